@@ -52,6 +52,7 @@ struct dashboard {
     char *stored;              /* their title; NULL: a cluster */
     struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
     int64_t patient_until; /* after a stop or a pause: so long, a frame waits for the whole round */
+    bool is_editing;       /* the runner waits for the program that has the terminal */
     struct buf route;      /* the endpoints that the clients have; empty: nothing may be sent */
 };
 
@@ -205,6 +206,7 @@ static void on_answer(void *context, const struct answer *answer)
     struct dashboard *dashboard = context;
     if (dashboard->recorder != NULL) recorder_answer(dashboard->recorder, answer);
     if (answer->kind == ANSWER_STATUS) route_soon(dashboard);
+    if (answer->kind == ANSWER_LEASES) draw_soon(dashboard);
 }
 
 static void on_account(void *context, uint64_t serial, struct bytes text)
@@ -236,13 +238,6 @@ static void on_key_answer(void *context, const struct key_answer *answer)
     draw_soon(dashboard);
 }
 
-static void on_change_done(void *context, const char *what, const char *error)
-{
-    struct dashboard *dashboard = context;
-    app_change_done(dashboard->frontend.app, what, error);
-    draw_soon(dashboard);
-}
-
 static void on_command_output(void *context, struct bytes text)
 {
     struct dashboard *dashboard = context;
@@ -267,8 +262,30 @@ static void on_command_secret(void *context, const char *prompt)
 static void on_command_end(void *context, int status)
 {
     struct dashboard *dashboard = context;
-    app_command_ended(dashboard->frontend.app, status);
+    const struct runner *runner = dashboard->runner;
+    app_command_ended(dashboard->frontend.app,
+                      (struct app_outcome){.status = status,
+                                           .comparisons_failed = runner_comparisons_failed(runner),
+                                           .can_undo = runner_can_undo(runner)});
+    if (dashboard->stored == NULL) collector_ask_lists(dashboard->core.collector);
     draw_soon(dashboard);
+}
+
+static void on_editor(void *context, char **arguments)
+{
+    struct dashboard *dashboard = context;
+    struct error *error = terminal_lend(&dashboard->frontend.terminal, arguments,
+                                        dashboard->frontend.options->environment, NULL);
+    dashboard->is_editing = error == NULL;
+    if (error != NULL) runner_answer(dashboard->runner, false);
+    error_free(error);
+}
+
+static void on_job_end(void *context, int status)
+{
+    struct dashboard *dashboard = context;
+    if (dashboard->is_editing) runner_answer(dashboard->runner, status == 0);
+    dashboard->is_editing = false;
 }
 
 /* May be called thousands of times per second. */
@@ -281,16 +298,6 @@ static void on_stream_news(void *context)
 
 /* ---- The app's edges ---- */
 
-static void edge_change(void *context, const struct app_change *change)
-{
-    struct dashboard *dashboard = context;
-    const char *refusal = route_choose(dashboard->core.model).refusal;
-    if (refusal == NULL)
-        asker_change(dashboard->core.asker, change);
-    else
-        app_message(dashboard->frontend.app, MODEL_WARNING, "%s", refusal);
-}
-
 static void edge_command(void *context, const char *line, struct bytes input, size_t columns)
 {
     struct dashboard *dashboard = context;
@@ -302,7 +309,7 @@ static void edge_command(void *context, const char *line, struct bytes input, si
     } else {
         buf_printf(&text, "Error: %s\n", route.refusal);
         app_command_output(dashboard->frontend.app, buf_bytes(&text));
-        app_command_ended(dashboard->frontend.app, SHELL_FAILED);
+        app_command_ended(dashboard->frontend.app, (struct app_outcome){.status = SHELL_FAILED});
     }
     buf_deinit(&text);
 }
@@ -455,11 +462,10 @@ struct error *dashboard_run(struct options *options, int *status)
                                   .frame_timer.run = on_frame_timer,
                                   .route_timer.run = on_route_timer};
     const struct collect_handler collect = {&dashboard, on_round, on_answer};
-    const struct ask_handler answers = {&dashboard, on_key_answer, on_change_done};
+    const struct ask_handler answers = {&dashboard, on_key_answer};
     const struct runner_handler runner = {&dashboard,        on_command_output, on_command_question,
-                                          on_command_secret, on_command_end,    NULL};
-    const struct app_edges edges = {.change = edge_change,
-                                    .command = edge_command,
+                                          on_command_secret, on_command_end,    on_editor};
+    const struct app_edges edges = {.command = edge_command,
                                     .stop_command = edge_stop_command,
                                     .answer_command = edge_answer_command,
                                     .give_command = edge_give_command,
@@ -475,7 +481,7 @@ struct error *dashboard_run(struct options *options, int *status)
         error = recorder_open(options->record, dashboard.core.model, &dashboard.recorder);
     if (error == NULL)
         error = frontend_open(&dashboard.frontend, options, dashboard.core.loop, dashboard.core.model, &edges,
-                              draw);
+                              draw, on_job_end);
     if (error != NULL) {
         core_close(&dashboard.core);
         error_free(recorder_close(dashboard.recorder));

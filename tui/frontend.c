@@ -5,6 +5,7 @@
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 void frontend_draw(struct frontend *frontend, struct canvas *canvas)
@@ -71,9 +72,15 @@ static void edge_picture(void *context, const char *path)
 
 /* ---- Life ---- */
 
+static bool is_set(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value != NULL && value[0] != 0;
+}
+
 struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
                             const struct model *model, const struct app_edges *edges,
-                            void (*draw)(void *context))
+                            void (*draw)(void *context), void (*on_job_end)(void *context, int status))
 {
     screen_set_theme(options->theme);
     struct error *unfit = screen_open(options->colour);
@@ -92,14 +99,18 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.copy = screen_copy;
     all.redraw = screen_redraw;
     all.set_theme = screen_set_theme;
+    all.has_editor = is_set("VISUAL") || is_set("EDITOR");
     all.place = runner_place;
+    all.writes = runner_writes;
+    all.is_complete = runner_is_complete;
     all.read_watch = runner_read_watch;
-    bool read_only = options->read_only || edges->change == NULL;
+    bool read_only = options->read_only || edges->terminal == NULL;
     *frontend = (struct frontend){.options = options, .loop = loop};
     frontend->app = app_new(model, &all, glyphs_get(options->ascii), read_only, &options->settings);
     if (options->settings.problem != NULL)
         app_message(frontend->app, MODEL_WARNING, "%s", options->settings.problem);
-    terminal_open(&frontend->terminal, loop, &(struct terminal_handler){frontend, on_input, draw, on_end});
+    terminal_open(&frontend->terminal, loop,
+                  &(struct terminal_handler){frontend, on_input, draw, on_end, on_job_end});
     return NULL;
 }
 

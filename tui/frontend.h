@@ -19,11 +19,12 @@ struct frontend {
 };
 
 /* Takes control of the terminal and makes the app. `edges` are those that reach the source of the model; the
- * others are added here. Without `change`, the app is read-only. `draw` is called when the terminal needs a
- * frame. Options, loop and model are borrowed. */
+ * others are added here. Without `terminal`, the app is read-only. `draw` is called when the terminal needs a
+ * frame, and `on_job_end`, which may be NULL, when a program that has borrowed it ends. Options, loop and model are borrowed. */
 struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
                             const struct model *model, const struct app_edges *edges,
-                            void (*draw)(void *context)) __attribute__((warn_unused_result));
+                            void (*draw)(void *context), void (*on_job_end)(void *context, int status))
+    __attribute__((warn_unused_result));
 /* Runs the loop until the user quits or a signal arrives, and restores the terminal. Returns the exit
  * status. */
 int frontend_run(struct frontend *frontend);

@@ -19,8 +19,8 @@ static const struct flag own_flags[] = {
     {"once", 0, FLAG_BOOL, "false", "print the overview once; exit status 0 if healthy, 1 if not", NULL},
     {"output", 'o', FLAG_STRING, "text", "format of --once (text, json)", "text json"},
     {"read-only", 0, FLAG_BOOL, "false", "refuse everything that would change the cluster", NULL},
-    {"theme", 0, FLAG_STRING, "dark", "colour theme (dark, light, mono, colour-blind)",
-     "dark light mono colour-blind"},
+    {"theme", 0, FLAG_STRING, "auto", "colour theme (auto, dark, light, mono, colour-blind)",
+     "auto dark light mono colour-blind"},
     {"record", 0, FLAG_STRING, "", "record everything that is shown, except keys and values, to this file",
      NULL},
     {"replay", 0, FLAG_STRING, "", "show a recording, without the cluster", NULL},
@@ -167,7 +167,7 @@ static enum options_outcome take_values(struct options *options, const struct fl
         return mistake("--replay cannot be combined with --record or --once");
     if (options->record != NULL && options->once) return mistake("--record cannot be combined with --once");
     if (theme_find(flag_string(flags, "theme")) == NULL)
-        return mistake("--theme must be dark, light, mono or colour-blind");
+        return mistake("--theme must be auto, dark, light, mono or colour-blind");
     if (!options->json && strcmp(output, "text") != 0) return mistake("--output must be text or json");
     if (flag_changed(flags, "output") && !options->once) return mistake("--output needs --once");
     return OPTIONS_RUN;

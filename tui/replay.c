@@ -88,7 +88,7 @@ static void edge_command(void *context, const char *line, struct bytes input, si
     (void)input;
     (void)columns;
     app_command_output(replay->frontend.app, bytes_from_string(not_here));
-    app_command_ended(replay->frontend.app, 0);
+    app_command_ended(replay->frontend.app, (struct app_outcome){.status = SHELL_OK});
 }
 
 static void edge_stop_command(void *context)
@@ -154,7 +154,7 @@ struct error *replay_run(struct options *options, int *status)
     TRY(recording_open(options->replay, &replay.recording));
     const struct model *model = recording_model(replay.recording);
     struct loop *loop = loop_new();
-    struct error *error = frontend_open(&replay.frontend, options, loop, model, &edges, draw);
+    struct error *error = frontend_open(&replay.frontend, options, loop, model, &edges, draw, NULL);
     if (error == NULL) {
         /* Start at the first refresh that shows something. */
         do go(&replay, 1);

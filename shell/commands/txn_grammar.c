@@ -36,7 +36,7 @@ struct bytes txn_trim(struct bytes text)
 /* The parts of a comparison that have been read. */
 struct compare_parts {
     struct bytes target, operator;
-    struct buf key, value;
+    struct buf key, range_end, value;
     bool complete;
 };
 
@@ -53,10 +53,12 @@ static bool read_literal(struct bytes *rest, struct buf *value)
     return true;
 }
 
-/* Reads `"KEY") OP "VALUE"` and returns the remaining text. */
+/* Reads `"KEY") OP "VALUE"` or `"KEY", "END") OP "VALUE"`, and returns the remaining text. */
 static struct bytes read_parts(struct bytes rest, struct compare_parts *parts)
 {
     if (!read_literal(&rest, &parts->key)) return rest;
+    struct bytes end = rest.size > 0 && rest.data[0] == ',' ? skip(rest, 1) : BYTES_EMPTY;
+    if (end.size > 0 && read_literal(&end, &parts->range_end)) rest = end;
     if (rest.size == 0 || rest.data[0] != ')') return rest;
     rest = skip(rest, 1);
     struct bytes after = skip_blanks(rest);
@@ -227,6 +229,7 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
     }
     *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
     compare->key = message_binary(arena_copy(arena, buf_bytes(&parts->key)));
+    compare->range_end = message_binary(arena_copy(arena, buf_bytes(&parts->range_end)));
     if (!read_value(target, &parts->value, arena, compare)) {
         buf_append_string(reason, "invalid txn compare request: ");
         buf_append_bytes(reason, line);
@@ -253,6 +256,7 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
     if (used != NULL) *used = line.size - rest.size;
     int status = build_compare(line, &parts, arena, compare, reason);
     buf_deinit(&parts.key);
+    buf_deinit(&parts.range_end);
     buf_deinit(&parts.value);
     return status;
 }

@@ -1,6 +1,6 @@
 /* txn_grammar: parses the text of transactions.
  *
- *     compare     TARGET("KEY") OP "VALUE"
+ *     compare     TARGET("KEY") OP "VALUE", or for all keys of a range TARGET("KEY", "END") OP "VALUE"
  *                 TARGET: ver version c create m mod val value lease; OP: = != < >
  *     operation   put, get or del with the command's own flags, words quoted as in a shell
  *

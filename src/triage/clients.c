@@ -1,5 +1,6 @@
 #include "triage/clients.h"
 
+#include "accounting/caller.h"
 #include "accounting/summary.h"
 #include "api/message.h"
 #include "triage/model.h"
@@ -13,6 +14,17 @@ void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientLi
     arena_free(member->clients_arena);
     member->clients_arena = arena_new();
     member->last_clients = (const void *)message_copy(&response->base, member->clients_arena);
+}
+
+double clients_sent_to_dashboards(const struct model_member *member)
+{
+    uint64_t per_minute = 0;
+    for (size_t i = 0; member->last_clients != NULL && i < member->last_clients->n_clients; i++) {
+        const Cetcdpb__Client *client = member->last_clients->clients[i];
+        if (client->caller != NULL && caller_is_dashboard(bytes_from_string(client->caller->agent)))
+            per_minute += load_of_message(client->load).per_minute.of[COST_BYTES_OUT];
+    }
+    return (double)per_minute / 60;
 }
 
 static void derive_gains(struct model_clients *clients, const Cetcdpb__Client *before, unsigned gains)

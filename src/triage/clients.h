@@ -9,6 +9,7 @@
 enum { CLIENTS_ASKED = 16 }; /* of each member, in each round */
 
 struct model;
+struct model_member;
 
 /* The sums over the members that have answered (accounting/summary.h); NULL: none has. */
 struct model_clients {
@@ -20,6 +21,8 @@ struct model_clients {
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
                    int64_t now);
+/* Bytes per second; 0 if the member does not tell. */
+double clients_sent_to_dashboards(const struct model_member *member);
 /* For model_refresh. */
 void clients_derive(struct model *model);
 

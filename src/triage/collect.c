@@ -222,6 +222,12 @@ static void take_reply(struct collector *collector, const struct question *quest
     /* Releases before 3.6 do not return the revision they hashed. */
     if (question->kind == ANSWER_HASH)
         ((Etcdserverpb__HashKVResponse *)(uintptr_t)response)->hash_revision = question->revision;
+    if (question->kind == ANSWER_ACCESS) {
+        struct model_own *own =
+            model_own_at(collector->model,
+                         ((const Etcdserverpb__RangeResponse *)(const void *)response)->header);
+        if (own != NULL) own->ranges++;
+    }
     deliver(collector, question, (struct answer){.message = response});
 }
 
@@ -554,7 +560,14 @@ static void on_write_event(void *context, struct client_event *event)
     const Etcdserverpb__WatchResponse *response = (const void *)event->response;
     if (event->kind == CLIENT_EVENT_END) {
         collector->watch = NULL;
+        for (size_t i = 0; !collector->closed && i < collector->model->member_count; i++)
+            collector->model->members[i]->own.is_watching = false;
         return;
+    }
+    struct model_own *own = collector->closed ? NULL : model_own_at(collector->model, response->header);
+    if (own != NULL) {
+        own->is_watching = true;
+        own->events += response->n_events;
     }
     if (collector->traffic.begun == 0) return; /* already reported */
     for (size_t i = 0; i < response->n_events; i++) {
@@ -604,6 +617,15 @@ static void ask_cluster(struct collector *collector)
     ask_leases(collector, endpoint);
     ask_access(collector, endpoint);
     start_traffic_watch(collector);
+}
+
+void collector_ask_lists(struct collector *collector)
+{
+    const char *endpoint = cluster_endpoint(collector->model);
+    collector->leases_asked = 0;
+    if (endpoint == NULL) return;
+    ask_members(collector, endpoint);
+    ask_leases(collector, endpoint);
 }
 
 /* ---- Metrics ---- */

@@ -36,6 +36,8 @@ void collector_close(struct collector *collector);
 void collector_round(struct collector *collector);
 /* Only makes the reads, for more samples between two rounds. */
 void collector_read(struct collector *collector);
+/* Asks for the members and the leases now, because the user may have changed them. */
+void collector_ask_lists(struct collector *collector);
 /* Whether any question is still open. */
 bool collector_is_busy(const struct collector *collector);
 /* Asks a member for a page of its HTTP server ("/metrics"), over the connection that the rounds use

@@ -74,7 +74,9 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
     member->txn_rate = scrape_rate(last->txns, now->txns, span);
     member->failure_rate = scrape_rate(last->rpc_failures, now->rpc_failures, span);
-    member->event_rate = scrape_rate(last->watch_events, now->watch_events, span);
+    member->event_rate = scrape_rate(last->watch_events, now->watch_events, span) -
+                         scrape_rate(last->own_events, now->own_events, span);
+    if (member->event_rate < 0) member->event_rate = 0;
     member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span);
     member->cpu = scrape_rate(last->cpu, now->cpu, span);
     member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at);
@@ -390,7 +392,8 @@ static void extend_histories(struct model *model)
         ring_push(&member->watcher_history, member->has_metrics ? scrape->watchers : NAN);
         ring_push(&member->cpu_history, member->cpu);
         ring_push(&member->event_history, member->event_rate);
-        ring_push(&member->sent_history, member->sent_rate);
+        double sent = member->sent_rate - clients_sent_to_dashboards(member);
+        ring_push(&member->sent_history, sent < 0 ? 0 : sent);
         ring_push(&member->grant_history, member->grant_rate);
     }
 }

@@ -495,10 +495,24 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     for (size_t i = 0; (double)i < moves && i < MODEL_ELECTIONS_MAX; i++)
         model->moves[model->move_count++ % MODEL_ELECTIONS_MAX] = model->wall;
     member->scrapes[member->scrape_next] = *scrape;
-    member->scrapes[member->scrape_next].own_reads = (double)member->experience.asked;
-    member->scrapes[member->scrape_next].own_failures = (double)member->experience.refused;
+    struct scrape *kept = &member->scrapes[member->scrape_next];
+    kept->own_reads = (double)(member->experience.asked + member->own.ranges);
+    kept->own_failures = (double)member->experience.refused;
+    kept->own_events = (double)member->own.events;
+    if (member->own.is_watching && kept->watchers >= 1 && kept->watch_streams >= 1) {
+        kept->watchers--;
+        kept->watch_streams--;
+    }
     member->scrape_next = (member->scrape_next + 1) % MODEL_WINDOW;
     if (member->scrape_count < MODEL_WINDOW) member->scrape_count++;
+}
+
+struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header)
+{
+    for (size_t i = 0; header != NULL && i < model->member_count; i++)
+        if (model->members[i]->has_id && model->members[i]->id == header->member_id)
+            return &model->members[i]->own;
+    return NULL;
 }
 
 void model_time_metrics(struct model *model, uint64_t serial, int64_t took)

@@ -150,6 +150,12 @@ struct model_member {
     struct arena *clients_arena;
     char local[MODEL_TEXT * 16]; /* why it does not answer, if it is on this host (host/postmortem.h) */
 
+    /* What this program causes there besides those reads, and which is not the cluster's load. */
+    struct model_own {
+        uint64_t ranges, events;
+        bool is_watching;
+    } own;
+
     struct model_fetch read; /* our linearizable reads */
     struct experience experience;
 
@@ -371,6 +377,8 @@ void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb_
 void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
                          int64_t wall);
 void model_apply_local(struct model *model, uint64_t serial, const char *account);
+/* Of the member that has sent this header; NULL if it is not known. */
+struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header);
 /* Reading a key succeeded. */
 void model_apply_access(struct model *model, int64_t now);
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);

@@ -26,18 +26,18 @@ struct scrape_peer {
 
 /* Values missing from the page are NAN. Counters count from the member's start. */
 struct scrape {
-    int64_t at;                         /* arrival time; ns, monotonic */
-    uint64_t server_id;                 /* 0: not reported */
-    double puts;                        /* counter: keys written, also in transactions */
-    double removals;                    /* counter: keys deleted, in any way */
-    double ranges, deletes, txns;       /* counters: RPCs handled */
-    double calls[GRPC_CODES];           /* counters: unary calls for keys, leases and logins, by their code */
-    double own_reads, own_failures;     /* counters: the collector's among those; set by the model */
-    double defragmenting, defragmented; /* 1: at the moment; counter: seconds */
-    double rpc_failures;                /* counter: RPCs that did not end with OK */
-    double proposals_committed;         /* counter */
-    double proposals_applied;           /* counter */
-    double proposals_failed;            /* counter */
+    int64_t at;                   /* arrival time; ns, monotonic */
+    uint64_t server_id;           /* 0: not reported */
+    double puts;                  /* counter: keys written, also in transactions */
+    double removals;              /* counter: keys deleted, in any way */
+    double ranges, deletes, txns; /* counters: RPCs handled */
+    double calls[GRPC_CODES];     /* counters: unary calls for keys, leases and logins, by their code */
+    double own_reads, own_failures, own_events; /* counters: the collector's among those; set by the model */
+    double defragmenting, defragmented;         /* 1: at the moment; counter: seconds */
+    double rpc_failures;                        /* counter: RPCs that did not end with OK */
+    double proposals_committed;                 /* counter */
+    double proposals_applied;                   /* counter */
+    double proposals_failed;                    /* counter */
     double proposals_pending;
     double has_leader;
     double leader_changes;                  /* counter */

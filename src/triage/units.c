@@ -42,6 +42,11 @@ struct unit_text units_count(double value)
     return scaled(value, 1000, " kMGTP");
 }
 
+struct unit_text units_whole(double value)
+{
+    return value > 0 && value < 0.5 ? (struct unit_text){"<1"} : units_count(round(value));
+}
+
 struct unit_text units_bytes(double bytes)
 {
     return scaled(bytes, 1024, "BKMGTP");

@@ -14,6 +14,8 @@ struct unit_text {
 
 /* At most 5 columns: "0", "7.2", "999", "1.2k", "312k", "1.2M". */
 struct unit_text units_count(double value);
+/* The same without fractions below 1000: "0", "<1", "7". */
+struct unit_text units_whole(double value);
 /* At most 5 columns, powers of 1024: "20K", "412M", "2.0G". */
 struct unit_text units_bytes(double bytes);
 /* At most 6 columns: "0.4ms", "12ms", "1.2s", "85us". */

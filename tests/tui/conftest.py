@@ -18,11 +18,10 @@ def shared_member():
 
 @pytest.fixture
 def etcdtop(request, sandbox):
-    """Starts etcdtop, by default on `server`. Its settings last as long as the test. A message is shown for five
-    refreshes, so with a short interval a test on a busy machine can miss it."""
+    """Starts etcdtop, by default on `server`. Its settings last as long as the test."""
     def start(*arguments, on=None, **settings):
         return sandbox.terminal(OURS.etcdtop, "--endpoints", on or request.getfixturevalue("server").address, *arguments,
-                                XDG_CONFIG_HOME=sandbox.folder, **settings)
+                                XDG_CONFIG_HOME=sandbox.folder, **{"EDITOR": None, "VISUAL": None, **settings})
     return start
 
 

@@ -54,7 +54,8 @@ def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, m
 def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, member):
     top = etcdtop(on=member.address, width=140, height=40)
     top.wait("★ leader")
-    top.send("W").wait(like(r"grpc-python.*\n.*\(etcdtop/"))
+    top.send("W").wait("grpc-python", "is left out", absent="(etcdtop/")
+    top.send("/etcdtop\r").wait("(etcdtop/")
     member.ctl("user", "add", "alice:slow-to-hash")
 
     def polling_was_slow():
@@ -105,10 +106,10 @@ def test_a_stream_says_who_has_made_a_change(etcdtop, member):
     top.wait("BY", like(r"by 127\.0\.0\.1:\d+ \(curl/8\)"))
 
 
-def test_an_etcdtop_that_polls_does_not_head_the_busiest_clients(etcdtop, member):
+def test_an_etcdtop_that_polls_is_not_among_the_busiest_clients(etcdtop, member):
     for agent, calls in ("etcdtop/0", 20), ("app", 1):
         caller = Caller(member, agent)
         member.sandbox.defer(caller.socket.close)
         for _ in range(calls):
             caller.call(b"KV/Range", rpc.RangeRequest(key=b"k"))
-    etcdtop(on=member.address, width=200, height=60).wait(like(r"busiest clients[\s\S]*\(app\)[\s\S]*\(etcdtop/0\)"))
+    etcdtop(on=member.address, width=200, height=60).wait(like(r"busiest clients[\s\S]*\(app\)"), absent="(etcdtop/")

@@ -21,13 +21,13 @@ def member(sandbox):
 
 @pytest.mark.quick
 def test_commands_run_and_are_recalled(top, server):
-    top.send(":put /cmd/a 'hello there'", ENTER).wait(":put /cmd/a", "OK")
+    top.send(":put /cmd/a 'hello there'", ENTER).wait("OK  (Z undoes it)", "findings")
     assert server.client.get(b"/cmd/a").kvs[0].value == b"hello there"
-    top.send("q", ":get /cmd/a", ENTER).wait(":get /cmd/a", "hello there")
+    top.send(":get /cmd/a", ENTER).wait(":get /cmd/a", "hello there")
     top.send("q", ":", UP, UP).wait(":put /cmd/a 'hello there'")
     top.send(DOWN).wait(":get /cmd/a")
     top.send(ESCAPE).wait("q quit")
-    top.send(":nonsense", ENTER).wait("unknown command", "(exit status 1)")
+    top.send(":nonsense", ENTER).wait("unknown command")
 
 
 def test_commands_are_completed(top):
@@ -66,9 +66,9 @@ def test_passwords_are_asked_for_unseen(etcdtop, member):
     top.send("secret", ENTER).wait(like(r"Type password of bob again for confirmation:.*\Z"))
     top.send("secret", ENTER).wait("User bob created")
     assert b"secret" not in top.raw
-    top.send("q", ":user passwd bob", ENTER).wait(like(r"Password of bob:.*\Z"))
-    top.send(ESCAPE).wait("(not done)")
-    top.send("q", ":", UP).wait(":user passwd bob")  # the history does not contain the answers
+    top.send(":user passwd bob", ENTER).wait(like(r"Password of bob:.*\Z"))
+    top.send(ESCAPE).wait("not done")
+    top.send(":", UP).wait(":user passwd bob")  # the history does not contain the answers
 
 
 def test_the_password_given_at_the_start_holds_for_all(etcdtop, member):
@@ -78,7 +78,7 @@ def test_the_password_given_at_the_start_holds_for_all(etcdtop, member):
     top.wait("Password:")
     top.send("hunter", ENTER).wait("HEALTHY")
     top.send(":put k v", ENTER).wait("OK")
-    top.send("q", "!").wait(SHELL_PROMPT)
+    top.send("!").wait(SHELL_PROMPT)
     top.send("get k", ENTER).wait(like("^v$"), SHELL_PROMPT)  # a Ctrl-D before the prompt would be lost
     top.send("\x04").wait("findings")
     assert b"hunter" not in Path(f"/proc/{top.child.pid}/cmdline").read_bytes()
@@ -131,9 +131,9 @@ def test_a_transaction_is_a_form(top, server):
     top.send(UP).wait("✖ value(")
     top.send('"').wait("● can be sent", absent="✖ value(")
     top.send(DOWN, DOWN, "put /app/rps 800", ENTER, ENTER, "get /app/", TAB).wait("/app/other  /app/rps")
-    top.send("rps", "\x18").wait(":txn", "SUCCESS", "OK")
+    top.send("rps", "\x18").wait("SUCCESS", "OK")
     assert server.client.get(b"/app/rps").kvs[0].value == b"800"
-    top.send("q").wait("transaction   ● was sent")
+    top.wait("transaction   ● was sent")
     top.send("\x18").wait("FAILURE", "/app/rps", "800")
 
 

@@ -15,7 +15,8 @@ def test_views_have_names(top):
                         ("overview", "findings")):
         top.send(f":{name}", ENTER).wait(f" {title}")
     top.send(":ra", TAB, ENTER).wait("raft  term")
-    top.send(":rafft", ENTER).wait("there is no rafft; did you mean :raft?")
+    top.send(":ease", ENTER).wait("leases  ")
+    top.send(":rafft", ENTER).wait("raft  term")
     top.send(":memeber list", ENTER).wait('unknown command "memeber"; did you mean member?')
     top.send(":member list", ENTER).wait("| started", "| m1")  # a command, not a view
 
@@ -100,7 +101,7 @@ def test_a_pause_holds_the_picture(etcdtop, server):
 
 def test_the_interval_and_the_theme_are_checked_and_kept(top, sandbox):
     top.send("i", CLEAR, "soon", ENTER).wait('invalid duration "soon"')
-    top.send(":theme pink", ENTER).wait("there is no theme pink; there are dark light mono colour-blind")
+    top.send(":theme pink", ENTER).wait("there is no theme pink; there are auto dark light mono colour-blind")
     assert b"38;5;28" not in top.raw
     top.send(":theme light", ENTER).wait("theme light: for a light background")
     assert b"38;5;28" in top.raw
@@ -108,9 +109,10 @@ def test_the_interval_and_the_theme_are_checked_and_kept(top, sandbox):
     assert sorted(sandbox.path("etcdtop/settings").read_text().splitlines()) == ["interval = 100ms", "theme = light"]
 
 
-def test_the_bottom_line_is_clicked(top):
-    top.mouse(0, top.wait("r raft").split("\n")[23].index("raft"), 23)
-    top.wait("raft  term")
+def test_the_bar_and_the_bottom_line_are_clicked(top):
+    top.mouse(0, top.text().split("\n")[1].index("raft"), 1)
+    top.mouse(0, top.wait("raft  term").split("\n")[23].index("back"), 23)
+    top.wait("findings")
 
 
 def test_a_recording_is_gone_through_without_the_cluster(etcdtop, member, sandbox):

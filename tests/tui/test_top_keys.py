@@ -101,16 +101,16 @@ def test_editing_asks_and_keeps_what_others_wrote(browse, server):
     top = select(browse(), "plain")
     top.wait("text 4B")
     top.send("e").wait("value: text")
-    top.send("!", ENTER).wait("put plain (5 bytes, now 4)?", "[y/N]")
+    top.send("!", ENTER).wait("text!", "[y/N]")
     top.send("n").wait("not done")
     assert stored(server) == KEYS
     top.send("e", "!", ENTER).wait("[y/N]")
-    top.send("y").wait("put plain: done")
+    top.send("y").wait("Z undoes it")
     assert stored(server)[b"plain"] == b"text!"
     top.wait("text!", "version 2")
     top.send("e", "?", ENTER).wait("[y/N]")
     server.client.put(b"plain", b"by another")
-    top.send("y").wait("the key was changed meanwhile")
+    top.send("y").wait("has changed the key meanwhile")
     assert stored(server)[b"plain"] == b"by another"
 
 
@@ -121,7 +121,7 @@ def test_deleting_a_key_asks(browse, server):
     top.send(ENTER).wait("not done")
     assert stored(server) == KEYS
     top.send(DELETE).wait("delete plain?")
-    top.send("y").wait("delete plain: done", "4 keys")
+    top.send("y").wait("deleted plain", "4 keys")
     assert KEYS.keys() - stored(server) == {b"plain"}
 
 
@@ -161,7 +161,7 @@ def test_a_long_question_leaves_room_for_the_answer(top, server):
     top.send("K").wait("2 keys with this prefix")
     top.send("x").wait("delete ALL 2 keys", "end/?")
     top.send("2").wait("Type 2 to go on: 2")
-    top.send(ENTER).wait(": done")
+    top.send(ENTER).wait("deleted 2 keys")
 
 
 def test_the_value_and_the_key_are_copied(browse):
@@ -180,7 +180,6 @@ def test_read_only_changes_no_key(browse, server):
         top.send(key).wait(f"{what} is off: --read-only")
     for command in "put plain x", "del plain", "compact 2", "member remove 1":
         top.send(f":{command}", ENTER).wait("off: --read-only")
-        top.send("q")
     top.send(":get plain", ENTER).wait(like("^ *text$"))
     assert stored(server) == KEYS
 
@@ -212,4 +211,4 @@ def test_deleted_keys_are_listed_and_one_comes_back(browse, server):
     top.send("b").wait("+ /bin", "Put these keys back")
     top.send("y").wait("1 created")
     assert (stored(server)[b"/bin"], b"/app/name" in stored(server)) == (KEYS[b"/bin"], False)
-    top.send(ESCAPE).wait("/app/name", absent="/bin")
+    top.wait("/app/name", absent="/bin")

@@ -36,22 +36,22 @@ def test_the_overview_shows_the_member(top, server):
 def test_it_fits_every_size(top):
     for width, height, columns in (120, 40, ("CPU", "WRITE")), (80, 24, ("READ", "FSYNC")), (60, 15, ("ROLE", "DB")):
         top.resize(width, height)
-        top.wait("HEALTHY", "events", *columns, like(r"\A.*write ok  read ok  0 may fail\n"), like(r"q quit.*\Z"))
+        top.wait(*columns, like(r"\A.*HEALTHY  tolerates no failure\n"), like(r"q quit.*\Z"))
     for size in (20, 4), (3, 1), (80, 24):
         top.resize(*size)
-    top.wait("HEALTHY", "q quit", "events")
+    top.wait("HEALTHY", "q quit", "read latency")
 
 
 def test_panels_fill_every_size_and_charts_mark_an_election(etcdtop, cluster):
     top = etcdtop("-d", "200ms", on=cluster[0].address, width=200, height=60)
     top.settle_limit = 0.3
-    top.wait("who reaches whom", "busiest clients", "/s out", like(r"read latency . m1 +[\d.]+.?s +m2 +[\d.]+.?s +m3 "), like(r"\dms┤"), like(r" -\d+s .* now "))
+    top.wait("who reaches whom", "busiest clients", "/s out", like(r"read latency ─+ 0\W\d+ms"), like(r"│ m3 \.*[▁-█]+ +[\d.]+.?s │"), like(r" -\d+s .* now "))
     cluster.move_leader(cluster.followers()[0])
-    top.wait(like("╰.*★election"), like(r"\d\d:\d\d:\d\d ★ "))
+    top.wait(like("╰.*(★ election| election ★)"), like(r"\d\d:\d\d:\d\d ★ "))
     for width, height in (200, 60), (160, 50), (120, 40), (80, 24):
         top.resize(width, height)
         top.until("each row between title and keys is framed to the last column",
-                  lambda width=width: all(len(row) == width for row in top.text().split("\n")[2:-1]))
+                  lambda width=width: all(len(row) == width for row in top.text().split("\n")[3:-1]))
     top.resize(200, 60)
     cluster[2].kill()
     top.wait(like("✖ down +✖ down"), like("READ {2,}WRITE"), like("USE {2,}ID"), "  q quit")
@@ -81,7 +81,7 @@ def test_a_filter_hides_members_until_escape(degraded, dead):
 def test_help_lists_the_keys_of_the_view(top):
     for key in "?", F1:
         top.send(key).wait("Keys of this view (overview)", "browse the keys")
-        top.send(PAGE_DOWN).wait("run an etcdctl command")
+        top.send(PAGE_DOWN).wait("find a view or an action")
         top.send(ESCAPE).wait("findings")
     top.send("K").wait("keys  all")
     top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")
@@ -182,14 +182,14 @@ def test_a_member_goes_away_and_comes_back(etcdtop, member):
 def test_a_cluster_that_was_founded_anew_is_not_called_down(etcdtop, sandbox):
     cluster = sandbox.cluster().start()
     top = etcdtop(on=cluster[0].address)
-    top.wait("1 may fail")
+    top.wait("tolerates 1 failure")
     for member in cluster:
         member.kill()
         shutil.rmtree(member.data)
     for member in cluster:
         member.flags = [*member.flags, "--initial-cluster-token=anew"]
     cluster.start()
-    top.wait("another cluster answers at the endpoints", "1 may fail")
+    top.wait("another cluster answers at the endpoints", "tolerates 1 failure")
     top.send(":put key value", ENTER).wait("start etcdtop again")
 
 
@@ -197,16 +197,16 @@ def test_a_member_is_followed_to_its_new_client_url(etcdtop, sandbox):
     cluster = sandbox.cluster().start()
     moved, address = cluster.followers()[0], f"127.0.0.1:{sandbox.port()}"
     top = etcdtop(on=",".join(member.address for member in cluster), width=160, height=50)
-    top.wait("1 may fail")
+    top.wait("tolerates 1 failure")
     moved.stop()
     moved.spawn(f"--listen-client-urls=http://{address}", f"--advertise-client-urls=http://{address}")
-    top.wait(like(f"{moved.name} .*{address} .*follower"), f"no member is known at {moved.address}", "1 may fail")
+    top.wait(like(f"{moved.name} .*{address} .*follower"), f"no member is known at {moved.address}", "tolerates 1 failure")
 
 
 def test_a_member_that_is_back_and_waits_for_a_quorum_is_not_called_down(etcdtop, sandbox):
     cluster = sandbox.cluster().start()
     top = etcdtop(on=cluster[0].address, width=160, height=50)
-    top.wait("1 may fail")
+    top.wait("tolerates 1 failure")
     for member in cluster:
         member.kill()
     row = f"{cluster[1].name} .*{cluster[1].address} .*"
@@ -227,7 +227,7 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     server.client.put(b"alien", b"x")
     top = terminal(OURS.etcdtop, ETCDCTL_ENDPOINTS=f"{given.address},{server.address}", ETCDCTL_KEEPALIVE_TIME="1h")
     top.settle_limit = 0.3  # four members seldom rest at the same moment, and each step below waits for its effect
-    top.wait("foreign", "1 may fail")
+    top.wait("foreign", "tolerates 1 failure")
     top.send("m").wait("membership", "foreign", absent="down")
     top.send("d").wait(" database ")
     top.send("G", "D").wait("not done", "belongs to another cluster")
@@ -235,11 +235,11 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     for key in "key1", "key2", "key3":
         if key == "key3":
             given.freeze()
-            # Commands avoid it once its status has failed. "0 may fail" has other causes, too.
+            # Commands avoid it once its status has failed. The verdict has other causes, too.
             top.send("t").wait(like(f"{given.name} (hangs|works with the others, but cannot be reached)"))
             top.send("w", ENTER).wait("stream  1 of 1")
         top.send(f":put {key} v", ENTER).wait("OK")
-        top.send("q").wait(like(f"NEW +{key}"))
+        top.wait(like(f"NEW +{key}"))
     top.send(":keys", ENTER).wait("3 keys", absent="alien")
     top.send("!").wait(like(">$"), absent="3 keys  ")
     top.send("put key4 v", ENTER).wait("OK")

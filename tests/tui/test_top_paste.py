@@ -11,7 +11,7 @@ def test_a_pasted_command_waits_for_enter(top, server):
     top.send("!", ENTER).wait("OK")
     assert [server.client.get(key).count for key in (b"/a", b"/b")] == [0, 0]
     assert server.client.get(b"/c").kvs[0].value == "名!".encode()
-    assert top.send("q", "q").ended() == 0
+    assert top.send("q").ended() == 0
     assert re.findall(rb"\x1b\[\?2004(.)", top.raw) == [b"h", b"l"]
 
 

@@ -6,7 +6,7 @@ from harness import users
 from harness.client import rpc
 from harness.terminal import CLEAR, ENTER, ESCAPE, like
 
-TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members   ", "d": " database   ",
+TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members  ", "d": " database   ",
           "v": " metrics  of m1", "u": " users  authentication is disabled"}
 
 
@@ -19,7 +19,7 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("t triage", "K keys", "r raft", "w watch", "q quit")
+    top.wait("Overview triage Keys Who raft watches leases members db users Metrics Journal", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:
@@ -31,7 +31,7 @@ def test_every_view_leads_to_every_other_and_back(top):
 def test_every_view_has_help_and_survives_every_size(top):
     for key, title in TITLES.items():
         top.send(key).wait(title)
-        top.send("?").wait("Keys of this view (", "how far each member is in the log", "every metric of a member")
+        top.send("?").wait("Keys of this view (", "Views")
         top.send("q").wait(title)
         for size in (40, 10), (20, 3), (200, 60), (80, 24):
             top.resize(*size)
@@ -67,11 +67,11 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     top.send("l").wait("2 in all", like(f"{lease} +1[56]m +16m +1 +with/lease"), like(rf"{other} +3\dm +33m +0"))
     top.send("/", lease, ENTER).wait("keys of the selected lease", "│ with/lease", absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
-    for answer, outcome, keys_left in ("n", "(not done)", 1), ("y", f"lease {lease} revoked", 0):
-        top.send("q", "x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
+    for answer, outcome, keys_left in ("n", "not done", 1), ("y", f"lease {lease} revoked", 0):
+        top.send("x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
         top.send(answer).wait(outcome)
         assert server.client.everything().count == keys_left
-    top.send("q", ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
+    top.send(ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
 
 
 def test_views_fill_a_large_terminal(etcdtop, member):
@@ -95,21 +95,20 @@ def test_without_an_answer_no_view_claims_anything(etcdtop, dead):
         top.send(key).wait(text)
 
 
-def test_a_long_title_goes_on_below(top):
-    top.send("v", "/resident_memory", ENTER).wait(like(r"\A metrics  /resident_memory .* may fail\n. of m1, \d+ values ─"),
-                                                 like(r"process_resident_memory_bytes +\d{7,} "))
-
-
-def test_members_are_added_and_removed(own, dead):
-    own.send("m").wait(like("[0-9a-f]+ +m1 +leader"), "voters 1, answering 1; learners 0", "0 may fail")
+def test_members_are_added_changed_and_removed(own, dead, sandbox):
+    own.resize(100, 24)
+    own.send("m").wait(like("[0-9a-f]+ +m1 +leader"), "voters 1, answering 1; learners 0", "tolerates no failure")
     own.send("L").wait("m1 leads already")
     own.send("p").wait("m1 is no learner")
-    own.send("a", CLEAR, f"m2 --learner --peer-urls=http://{dead}", ENTER).wait("added as learner to cluster")
+    own.send("a", "m2", ENTER, dead, ENTER).wait("this is no URL")
+    own.send(CLEAR, f"http://{dead}", ENTER, ENTER).wait("added as learner to cluster", "ETCD_INITIAL_CLUSTER")
     learner = re.search("([0-9a-f]{8,}) .*unstarted", own.send("q").wait("learners 1", "unstarted"))[1]
-    own.send("g" if own.row_with("unstarted") < own.row_with("leader") else "G", "x")
-    own.wait(like("Remove member .* from the cluster. .y/N."))
+    own.send("/", learner, ENTER, "y").wait(f"copied {learner}")
+    moved = f"http://127.0.0.1:{sandbox.port()}"
+    own.send("e", "j", ENTER, moved, ENTER, "y").wait(like(f"unstarted +{moved}"))
+    own.send("x").wait(like("Remove member .* from the cluster. .y/N."))
     own.send("y").wait("removed from cluster")
-    own.send("q").wait("learners 0", absent=learner)
+    own.send(ESCAPE).wait("learners 0", absent=learner)
 
 
 def test_the_database_is_defragmented_hashed_and_compacted(own, member):
@@ -118,8 +117,8 @@ def test_the_database_is_defragmented_hashed_and_compacted(own, member):
     own.send("x").wait("there is no alarm")
     own.send("D").wait(f"Defragment {member.address}?")
     own.send("y").wait("Finished defragmenting etcd member")
-    own.send("q", "H").wait(like(rf"{member.address}, \d+"))
-    own.send("q", "c", CLEAR, str(revision), ENTER).wait(f"Forget all history before revision {revision}?")
+    own.send("H").wait(like(rf"{member.address}, \d+"))
+    own.send("q", "c", str(revision), ENTER).wait(f"Forget all history before revision {revision}?")
     own.send("y").wait(f"compacted revision {revision}")
 
 
@@ -159,7 +158,7 @@ def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
     own.send("/", "bob", ENTER).wait("/bob", absent="ann")
     own.send("x").wait("Delete user bob? [y/N]")
     own.send("y").wait("User bob deleted")
-    own.send("q", ESCAPE).wait("ann", absent="bob")
+    own.send(ESCAPE).wait("ann", absent="bob")
     own.send("E").wait("enable authentication?")
     own.send("n").wait("authentication is disabled", "not done")
 

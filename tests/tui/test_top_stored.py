@@ -17,7 +17,7 @@ def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     top.send("l").wait(f"{lease:016x}")
     top.send(":get k --rev=2", ENTER).wait(":get k", "first")
     top.send(":del k", ENTER).wait("--read-only")
-    assert top.send("q", "q", "q").ended() == 0
+    assert top.send("q", "q").ended() == 0
     assert member.metric("grpc_server_started_total", grpc_method="Status") == asked
     assert "--from cannot be combined" in run(OURS.etcdtop, "--from", sandbox.path("s.db"), "--once", status=2).stderr
 

@@ -43,7 +43,7 @@ def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
 
 @pytest.mark.timed
 def test_its_own_stop_is_not_blamed_on_the_members(etcdtop, member):
-    top = etcdtop("-d", "100ms", on=member.address)
+    top = etcdtop("-d", "100ms", on=member.address, height=40)
     top.settle_limit = 0.1
     top.wait("HEALTHY")
     member.freeze()
@@ -85,7 +85,7 @@ def test_direct_colours_are_those_of_the_theme(sandbox, etcdtop):
     run("tic", "-x", "-o", sandbox.folder, "-",
         input="direct|direct colours,\n RGB, colors#0x1000000, pairs#0x10000, ccc@, initc@,\n"
               " setaf=\\E[38;2;%p1%{65536}%/%d;%p1%{256}%/%{255}%&%d;%p1%{255}%&%dm, use=screen-256color,\n")
-    top = etcdtop(TERM="direct", TERMINFO=sandbox.folder)
+    top = etcdtop("--theme=dark", TERM="direct", TERMINFO=sandbox.folder)
     top.expect("HEALTHY")
     assert b"38;2;95;175;95m" in top.raw
 
@@ -143,11 +143,11 @@ def test_users_and_roles_are_made_in_their_view(etcdtop, sandbox):
     top.send("a", "ann b", ENTER).wait(like(r"Password of ann b:.*\Z"))  # keys are an answer once it is in the bottom line
     top.send("secret", ENTER).wait(like(r"again for confirmation:.*\Z"))
     top.send("secret", ENTER).wait("User ann b created")
-    top.send("q", "A", "readers", ENTER).wait("Role readers created")
-    top.send("q").wait("ann b", "readers")
-    top.send("+", TAB).wait(':user grant-role "ann b" readers')
-    top.send(ENTER).wait("is granted")
-    top.send("q").wait(like("ann b +readers"))
+    top.send("A", "readers", ENTER).wait("Role readers created", like("^▸ readers"))
+    top.send("e", "+", "/app/", ENTER, ENTER).wait(like('readers +read +prefix "/app/"'))
+    top.send("g", "+", TAB).wait("role to grant to ann b: readers")
+    top.send(ENTER).wait("is granted", like("ann b +readers"))
+    top.send("G", "-", ENTER).wait(like("readers +nothing"))
 
 
 def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
@@ -172,7 +172,6 @@ def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
     top = etcdtop(on=cluster[0].address, width=200)
     top.send("m").wait(like("m1 +(leader|follower)"), "answering 2")
     top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
-    top.wait("waiting for your answer", absent="running")
 
 
 @pytest.mark.parametrize("text, message", [('theme = "light"  # mine', None), ("Theme: 'light'", None),

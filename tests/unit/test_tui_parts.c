@@ -3,7 +3,6 @@
 #include "base/wire.h"
 #include "shell/base/command.h"
 #include "tui/app/app_internal.h"
-#include "tui/app/names.h"
 #include "tui/app/runner.h"
 #include "tui/app/settings.h"
 #include "tui/data/diff.h"
@@ -12,7 +11,6 @@
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
 #include "tui/data/txn_form.h"
-#include "tui/screen/chart.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/term_line.h"
 
@@ -327,19 +325,6 @@ static void a_flood_of_events_takes_bounded_memory(void **state)
 
 /* ---- Lines ---- */
 
-static void names_of_views_hide_no_command(void **state)
-{
-    (void)state;
-    assert_ptr_equal(view_by_name(" raft "), &view_raft);
-    assert_ptr_equal(view_by_name("database"), &view_maintenance);
-    assert_ptr_equal(view_by_name("member list"), NULL);
-    assert_ptr_equal(view_by_name("rafts"), NULL);
-    assert_ptr_equal(view_by_name("roles"), &view_auth);
-    assert_string_equal(view_name_near("rols"), "roles");
-    for (size_t i = 0; command_root.children[i] != NULL; i++)
-        assert_null(view_by_name(command_root.children[i]->name));
-}
-
 static void commands_that_read_from_a_terminal_get_one(void **state)
 {
     (void)state;
@@ -433,7 +418,7 @@ static void settings_are_stored_as_lines(void **state)
 static void every_theme_distinguishes_good_from_bad(void **state)
 {
     (void)state;
-    assert_ptr_equal(theme_find("dark"), &themes[0]);
+    assert_ptr_equal(theme_find("auto"), &themes[0]);
     assert_null(theme_find("pink"));
     for (const struct theme *theme = themes; theme->name != NULL; theme++) {
         const struct theme_row *good = &theme->rows[STYLE_GOOD], *bad = &theme->rows[STYLE_BAD];
@@ -686,33 +671,6 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
     canvas_deinit(&canvas);
 }
 
-static void the_scale_of_a_chart_has_equal_steps(void **state)
-{
-    (void)state;
-    static const struct ring none;
-    struct chart chart = {.title = "", .if_empty = "", .format = units_count, .times = &none, .interval = 1};
-    struct canvas canvas = {.width = 0};
-    struct buf row = {0};
-    for (int height = CHART_HEIGHT_LEAST; height < 60; height += 3)
-        for (int top = 5; top < 60; top += 4) {
-            chart.floor = top;
-            canvas_resize(&canvas, 40, height, glyphs_get(true));
-            chart_draw(&canvas, (struct panel){0, 0, 40, height}, &chart);
-            double step = 0;
-            for (int y = height - 3, count = 0; y > 0; y--) {
-                buf_clear(&row);
-                canvas_row_text(&canvas, y, &row);
-                double number = strtod(buf_string(&row) + strspn(buf_string(&row), "| "), NULL);
-                if (number == 0) continue;
-                if (++count == 1) step = number;
-                assert_true(fabs(number - step * count) < 0.001);
-            }
-            assert_true(step > 0);
-        }
-    buf_deinit(&row);
-    canvas_deinit(&canvas);
-}
-
 /* ---- Every size ---- */
 
 static void every_view_draws_at_any_size_and_changes_nothing(void **state)
@@ -756,7 +714,8 @@ static const char *const synonyms[][8] = {
     {"back", "close", "left", NULL},
     {"mark", "page down", NULL}, /* Space: pages down in a text, where nothing can be marked */
     {"open", "page", "member", "client", "right", NULL},
-    {"watches", "watch", NULL},
+    {"grant", "attach", NULL}, /* + gives something to the selected item */
+    {"file", "snapshot", NULL},
 };
 
 static bool mean_the_same(const char *a, const char *b)
@@ -785,7 +744,6 @@ static void the_key_of_a_view_leads_to_it(void **state)
     for (size_t i = 0; i < VIEW_COUNT; i++)
         for (size_t k = 0; k < BINDING_KEYS_MAX && view_types[i]->keys[k] != INPUT_NONE; k++) {
             assert_null(app_find_binding(common, count, view_types[i]->keys[k]));
-            assert_ptr_equal(view_by_name(view_types[i]->name), view_types[i]);
             app_handle(app, &(struct input){.key = view_types[i]->keys[k]});
             assert_ptr_equal(app_current(app)->type, view_types[i]);
             app_leave(app);
@@ -808,9 +766,9 @@ static void a_key_means_the_same_everywhere(void **state)
     size_t count = 0, contradictions = 0;
     for (size_t i = 0; i < VIEW_COUNT; i++) {
         const struct view *view = app_view(app, view_types[i]);
-        for (size_t b = 0; b < view->binding_count; b++)
-            for (size_t k = 0; k < BINDING_KEYS_MAX && view->bindings[b].keys[k] != INPUT_NONE; k++) {
-                uint32_t key = view->bindings[b].keys[k];
+        for (size_t b = 0; b < view->type->binding_count; b++)
+            for (size_t k = 0; k < BINDING_KEYS_MAX && view->type->bindings[b].keys[k] != INPUT_NONE; k++) {
+                uint32_t key = view->type->bindings[b].keys[k];
                 size_t at = 0;
                 while (at < count && seen[at].key != key) at++;
                 /* In a form, control keys edit the text as in every other input line. */
@@ -819,10 +777,11 @@ static void a_key_means_the_same_everywhere(void **state)
                     assert_true(count < 256);
                     seen[count].key = key;
                     seen[count].view = view->type->name;
-                    seen[count++].label = view->bindings[b].label;
-                } else if (!mean_the_same(seen[at].label, view->bindings[b].label)) {
-                    print_error("%s (%x) is \"%s\" in %s and \"%s\" in %s\n", view->bindings[b].shown, key,
-                                seen[at].label, seen[at].view, view->bindings[b].label, view->type->name);
+                    seen[count++].label = view->type->bindings[b].label;
+                } else if (!mean_the_same(seen[at].label, view->type->bindings[b].label)) {
+                    print_error("%s (%x) is \"%s\" in %s and \"%s\" in %s\n", view->type->bindings[b].shown,
+                                key, seen[at].label, seen[at].view, view->type->bindings[b].label,
+                                view->type->name);
                     contradictions++;
                 }
             }
@@ -843,14 +802,12 @@ int main(void)
         cmocka_unit_test(differences_are_whole_words_and_lines),
         cmocka_unit_test(a_stream_shows_why_a_key_was_deleted),
         cmocka_unit_test(a_flood_of_events_takes_bounded_memory),
-        cmocka_unit_test(names_of_views_hide_no_command),
         cmocka_unit_test(commands_that_read_from_a_terminal_get_one),
         cmocka_unit_test(read_only_refuses_writes),
         cmocka_unit_test(a_watch_line_becomes_a_stream),
         cmocka_unit_test(hashes_show_which_member_differs),
         cmocka_unit_test(the_progress_of_members_is_read_from_the_leader),
         cmocka_unit_test(terms_and_leaders_are_drawn_over_time),
-        cmocka_unit_test(the_scale_of_a_chart_has_equal_steps),
         cmocka_unit_test(settings_are_stored_as_lines),
         cmocka_unit_test(every_theme_distinguishes_good_from_bad),
         cmocka_unit_test(a_recording_makes_the_same_model),

@@ -1,17 +1,33 @@
 #include "tui/app/app_internal.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#define NOTE_TIME (8 * SECOND)
+
 struct view *app_current(const struct app *app)
 {
     return app->stack[app->depth - 1];
 }
 
+const struct view_type *app_current_tab(const struct app *app)
+{
+    size_t at = app->depth - 1;
+    while (at > 0 && app->stack[at]->type->tab == NULL && app->stack[at]->type->parent == NULL) at--;
+    const struct view_type *type = app->stack[at]->type;
+    return type->parent != NULL ? type->parent : type;
+}
+
 /* ---- For views ---- */
+
+bool app_has_editor(const struct app *app)
+{
+    return app->edges.has_editor;
+}
 
 struct value_options app_values(const struct app *app)
 {
@@ -102,7 +118,7 @@ void app_message(struct app *app, enum model_severity severity, const char *form
     vsnprintf(app->message, sizeof(app->message), format, arguments);
     va_end(arguments);
     app->message_severity = severity;
-    app->message_frames = MESSAGE_FRAMES;
+    app->message_age = 0;
 }
 
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
@@ -121,19 +137,6 @@ void app_copy(struct app *app, struct bytes text, const char *format, ...)
     va_end(arguments);
     app->edges.copy(text);
     app_message(app, MODEL_NOTE, "copied %s", what);
-}
-
-void app_change(struct app *app, const struct app_change *change)
-{
-    assert(!app->read_only);
-    app->edges.change(app->edges.context, change);
-}
-
-void app_stop_command(struct app *app)
-{
-    if (!app->command_runs) return;
-    app->command_is_stopped = true;
-    app->edges.stop_command(app->edges.context);
 }
 
 /* ---- Life ---- */
@@ -181,7 +184,9 @@ void app_free(struct app *app)
     canvas_deinit(&app->before);
     free(app->filter_before);
     free(app->sought);
-    buf_deinit(&app->judged);
+    arena_free(app->run.arena);
+    arena_free(app->form.arena);
+    arena_free(app->menu.arena);
     buf_deinit(&app->completion.before);
     buf_deinit(&app->completion.range_end);
     free(app);
@@ -191,7 +196,9 @@ void app_free(struct app *app)
 
 void app_tick(struct app *app)
 {
-    if (app->message_frames > 0) app->message_frames--;
+    if (app->message_severity == MODEL_NOTE && app->message_age >= NOTE_TIME) app->message[0] = 0;
+    app->message_age += app->model->interval;
+    app->run.is_slow = app->run.is_running;
     app->refreshed = true;
     double seconds = (double)(app->model->now - app->ticked) / 1e9;
     for (size_t i = 0; i < app->streams.count && app->ticked != 0; i++)
@@ -254,66 +261,4 @@ void app_answer(struct app *app, const struct key_answer *answer)
         app_complete_answer(app, &own);
     else
         view_types[which]->answer(app->views[which], &own);
-}
-
-static void reload_views(struct app *app)
-{
-    for (size_t i = 0; i < VIEW_COUNT; i++)
-        if (view_types[i]->reload != NULL) view_types[i]->reload(app->views[i], app);
-}
-
-void app_change_done(struct app *app, const char *what, const char *error)
-{
-    /* A long key must leave room for the outcome. */
-    enum { WHAT_LEAST = 20, OTHER_COLUMNS = 15 };
-    int room = app->width - OTHER_COLUMNS - (error == NULL ? 0 : (int)strlen(error));
-    if (room < WHAT_LEAST) room = WHAT_LEAST;
-    const char *cut = strlen(what) > (size_t)room ? "..." : "";
-    if (error != NULL)
-        app_message(app, MODEL_ALERT, "%.*s%s failed: %s", room, what, cut, error);
-    else
-        app_message(app, MODEL_NOTE, "%.*s%s: done", room, what, cut);
-    reload_views(app);
-}
-
-void app_command_output(struct app *app, struct bytes text)
-{
-    app->command_output += text.size;
-    if (app->judge != NULL) buf_append_bytes(&app->judged, text);
-    view_pager_append(app_view(app, &view_pager), text);
-}
-
-void app_command_asks(struct app *app, const char *question)
-{
-    snprintf(app->question, sizeof(app->question), "%s", question);
-    view_pager_set_asking(app_view(app, &view_pager), true);
-    app->question_is_command = true;
-    app->mode = MODE_QUESTION;
-}
-
-void app_command_asks_secret(struct app *app, const char *prompt)
-{
-    app_start_prompt(app, USE_SECRET, prompt, BYTES_EMPTY);
-    app->prompt.is_hidden = true;
-}
-
-void app_command_ended(struct app *app, int status)
-{
-    app->command_runs = false;
-    if (app->mode == MODE_QUESTION && app->question_is_command) app->mode = MODE_VIEW;
-    if (app->mode == MODE_PROMPT && app->prompt_use == USE_SECRET) app->mode = MODE_VIEW;
-    struct buf text = {0};
-    if (app->command_is_declined)
-        buf_append_string(&text, "(not done)\n");
-    else if (app->command_is_stopped)
-        buf_append_string(&text, "(stopped)\n");
-    else if (status != 0)
-        buf_printf(&text, "(exit status %d)\n", status);
-    else if (app->command_output == 0)
-        buf_append_string(&text, "(no output)\n");
-    else if (app->judge != NULL)
-        app->judge(buf_bytes(&app->judged), &text);
-    view_pager_append(app_view(app, &view_pager), buf_bytes(&text));
-    buf_deinit(&text);
-    reload_views(app);
 }

@@ -5,22 +5,11 @@
 #ifndef TUI_APP_APP_H
 #define TUI_APP_APP_H
 
+#include "shell/base/command.h"
 #include "tui/app/view.h"
-#include "tui/data/deletion.h"
 #include "tui/data/stream.h"
 #include "tui/screen/prompt.h"
 #include "tui/screen/theme.h"
-
-/* A change of data that the user has confirmed. Borrowed for the call. */
-struct app_change {
-    enum { APP_PUT, APP_DELETE, APP_DELETE_COUNTED } kind;
-    struct bytes key;
-    struct bytes value; /* PUT */
-    /* for PUT and DELETE: the mod_revision of the key that the user saw; if it has changed, nothing
-     * happens */
-    int64_t expected_revision;
-    const struct deletion *deletion; /* DELETE_COUNTED, where `key` only names it in messages */
-};
 
 /* Where a command line runs: commands that read from a terminal get one, a transaction gets its form, and a
  * watch becomes a stream. APP_NOWHERE: there is no such command. */
@@ -37,7 +26,7 @@ struct app_edges {
     void (*copy)(struct bytes text); /* to the terminal's clipboard */
     /* redraws everything, because another program may have written to the terminal */
     void (*redraw)(void);
-    void (*change)(void *context, const struct app_change *change);
+    bool has_editor; /* the user has named one */
     /* Runs a command that reads `input`. Its output arrives through app_command_output, formatted for people
      * in so many columns or, if 0, for programs. */
     void (*command)(void *context, const char *line, struct bytes input, size_t columns);
@@ -47,6 +36,8 @@ struct app_edges {
     /* Lends the terminal to etcdctl with this command line. NULL: to its interactive shell. */
     void (*terminal)(void *context, const char *line);
     enum app_place (*place)(const char *line);
+    bool (*writes)(const char *line);
+    bool (*is_complete)(const char *line); /* a command with all the words that it needs */
     /* Makes the stream for a `watch` command line. Returns NULL with the reason if the line is invalid. */
     struct stream *(*read_watch)(const char *line, struct buf *reason);
     /* Fills the stream until it is dropped. */
@@ -61,6 +52,39 @@ struct app_edges {
     void (*step)(void *context, long refreshes);
     void (*keep_settings)(void *context);             /* saves the settings for the next run */
     void (*picture)(void *context, const char *path); /* saves the screen as SVG */
+};
+
+/* How a command has ended. */
+struct app_outcome {
+    int status;
+    bool comparisons_failed, can_undo;
+    struct bytes output; /* since its last question; set by the app */
+};
+
+/* An etcdctl command whose result appears in the status line. It gets a page only for what must be read: the changes
+ * that a question is about, or a long result. All is copied, and all but the line is optional. */
+struct app_job {
+    const char *line;
+    const char *title; /* stands for the line on the screen */
+    struct bytes input;
+    bool is_for_programs; /* it formats its output for programs, and asks nothing */
+    const char *done;     /* says that it has succeeded, in place of its output */
+    const char *conflict; /* says why a transaction's comparisons have failed */
+    /* Called at the end, with the view that has started it. It may replace the message. */
+    void (*then)(struct view *view, struct app *app, const struct app_outcome *outcome);
+};
+
+enum { APP_FIELDS_MAX = 3 };
+
+/* A line that the user is asked for. All is copied, and all but the label is optional. */
+struct app_field {
+    const char *label, *hint;
+    struct bytes text; /* a suggestion, which typing replaces */
+    bool edits_text;   /* it is no suggestion: typing goes on at its end */
+    bool may_be_empty;
+    enum word_kind takes; /* for Tab */
+    /* Returns what is wrong with an answer, which is then asked for again; or NULL. */
+    const char *(*check)(struct bytes answer);
 };
 
 struct app;
@@ -87,16 +111,16 @@ void app_set_stored(struct app *app, const char *title);
 void app_set_place(struct app *app, const char *place, bool is_paused);
 bool app_next_request(struct app *app, struct key_request *request);
 void app_answer(struct app *app, const struct key_answer *answer);
-void app_change_done(struct app *app, const char *what, const char *error);
 void app_command_output(struct app *app, struct bytes text);
 void app_command_asks(struct app *app, const char *question);
 void app_command_asks_secret(struct app *app, const char *prompt);
-void app_command_ended(struct app *app, int status);
+void app_command_ended(struct app *app, struct app_outcome outcome);
 
 /* ---- For views ---- */
 
 const struct model *app_model(const struct app *app);
 struct value_options app_values(const struct app *app);
+bool app_has_editor(const struct app *app);
 const struct glyphs *app_glyphs(const struct app *app);
 struct stream_list *app_streams(struct app *app);
 struct view *app_view(struct app *app, const struct view_type *type);
@@ -105,8 +129,11 @@ void app_open(struct app *app, const struct view_type *type);
 void app_leave(struct app *app);
 /* Replaces the present view, unless that is the overview. */
 void app_switch(struct app *app, const struct view_type *type);
-/* Runs an etcdctl command line as if the user had entered it. The pager shows its output. */
+/* Runs an etcdctl command line: as a job if it writes, else on a page. */
 void app_command(struct app *app, const char *line);
+void app_run(struct app *app, const struct app_job *job);
+/* Adds a line to those that Up recalls on the command line. */
+void app_remember_command(struct app *app, const char *line);
 /* Opens the command line with this text in it. */
 void app_begin_command(struct app *app, struct bytes text);
 /* Appends a word to a command line, in quotes if it needs them. */
@@ -114,27 +141,29 @@ void app_append_word(struct buf *line, struct bytes word);
 /* Like app_command; `judge` may append what the output means. */
 void app_command_judged(struct app *app, const char *line,
                         void (*judge)(struct bytes output, struct buf *verdict));
-/* Like app_command, for a command that reads `input`. */
-void app_command_reading(struct app *app, const char *line, struct bytes input);
 /* The user's watch streams. app_watch opens the stream for this range, and makes it if there is none. */
 void app_watch(struct app *app, struct bytes key, struct bytes range_end);
-void app_watch_line(struct app *app, const char *line);
+/* Returns NULL after showing why the line is invalid. */
+struct stream *app_watch_line(struct app *app, const char *line);
 void app_unwatch(struct app *app, struct stream *stream);
+/* Asks what to watch. The new stream replaces `replaced`, which may be NULL. */
+void app_ask_for_stream(struct app *app, struct stream *replaced);
 /* Asks for a file to save the stream to. Stops saving if it is being saved. */
 void app_save_stream(struct app *app, struct stream *stream);
+/* Shows a text in the status line, until the next key. A note also goes after a few seconds. */
 void app_message(struct app *app, enum model_severity severity, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Copies the text to the terminal's clipboard and says "copied" and what follows here, or why it did not. */
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void app_change(struct app *app, const struct app_change *change);
 void app_stop_command(struct app *app);
 /* Stores a setting for the next run. NULL restores the default. */
 void app_remember(struct app *app, const char *name, const char *value);
-/* Asks the user for a line. `done` gets what was entered and is not called if the user cancels. The label is
- * copied. */
-void app_prompt(struct app *app, const char *label, struct bytes initial,
-                void (*done)(struct view *view, struct app *app, struct bytes text));
+/* Asks for the fields, one after the other. `done` gets an answer for each, and is not called if the user cancels. */
+void app_prompt(struct app *app, const struct app_field *fields, size_t count,
+                void (*done)(struct view *view, struct app *app, const char *const *answers));
+/* For LIST_EDIT: lets the user choose among the view's bindings with BINDING_EDITS. */
+void app_offer_edits(struct view *view, struct app *app);
 /* Whether the view is shown and the user is not typing or answering something else. */
 bool app_may_ask(const struct app *app, const struct view *view);
 /* Asks for y or n. `yes` is called only after y. */

@@ -1,4 +1,4 @@
-/* Tab on the command line: commands, flags and views, and the members, leases, users, roles and keys that
+/* Tab on the command line and in fields: commands, flags and views, and the members, leases, users, roles and keys that
  * exist. What the model lacks is requested, and completed when the answer arrives. */
 #include "tui/app/app_internal.h"
 
@@ -36,8 +36,9 @@ static void finish(struct app *app, struct candidates *candidates, bool is_open)
 {
     struct buf addition = {0};
     candidates_finish(candidates, &addition);
-    if (is_open && candidates->count == 1) addition.size--;
+    if ((is_open || app->prompt_use == USE_FIELD) && candidates->count == 1) addition.size--;
     prompt_insert(&app->prompt, buf_bytes(&addition));
+    app_prompt_changed(app);
     buf_deinit(&addition);
 }
 
@@ -157,7 +158,10 @@ void app_complete(struct app *app)
     buf_clear(candidates.choices);
     buf_clear(&app->completion.before);
     buf_append_bytes(&app->completion.before, before);
-    if (txn_split_words(bytes_of(before.data, before.size - candidates.partial.size), arena, &words))
+    app->prompt.is_suggested = false;
+    if (app->prompt_use == USE_FIELD)
+        offer_kind(app, &candidates, arena, app->form.fields[app->form.at].takes);
+    else if (txn_split_words(bytes_of(before.data, before.size - candidates.partial.size), arena, &words))
         offer(app, &candidates, arena, &words);
     finish(app, &candidates, false);
     arena_free(arena);
@@ -215,7 +219,8 @@ static bool offer_keys(struct candidates *candidates, const struct key_answer *a
 void app_complete_answer(struct app *app, const struct key_answer *answer)
 {
     struct candidates candidates = {.choices = &app->prompt.choices};
-    bool is_wanted = app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND &&
+    bool is_wanted = app->mode == MODE_PROMPT &&
+                     (app->prompt_use == USE_COMMAND || app->prompt_use == USE_FIELD) &&
                      answer->id == app->completion.id &&
                      bytes_equal(before_cursor(app, &candidates.partial), buf_bytes(&app->completion.before));
     if (!is_wanted) return;

@@ -1,7 +1,69 @@
-/* Draws the frame: the view, and the bottom line with keys, a prompt, a question or a message. */
+/* Draws the frame around the view: the verdict, the bar of views, and from the bottom up the keys or a prompt, the
+ * status line and a menu. */
 #include "tui/app/app_internal.h"
 
-#include "tui/app/names.h"
+#include <stdio.h>
+
+/* ---- The bar ---- */
+
+/* From the roomiest to the tightest. */
+static const struct bar_form {
+    bool has_keys; /* "W clients"; otherwise "Who" */
+    int gap;
+} bar_forms[] = {{true, 3}, {true, 2}, {false, 2}, {false, 1}};
+
+/* Returns the width. */
+static int place_tabs(struct app *app, const struct bar_form *form)
+{
+    int x = 1;
+    app->tab_count = 0;
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view_type *type = view_types[i];
+        if (type->tab == NULL || !app_can_show(app, type)) continue;
+        struct button tab = {.x = x, .label = form->has_keys ? type->name : type->tab, .view = type};
+        if (form->has_keys) tab.key = bytes_of(type->shown, 1);
+        tab.end = x + 2 * (int)tab.key.size + (int)strlen(tab.label);
+        app->tabs[app->tab_count++] = tab;
+        x = tab.end + form->gap;
+    }
+    return x - form->gap + 1;
+}
+
+/* A bar that is too long for the screen moves, so that the present view is in it. */
+static void layout_bar(struct app *app)
+{
+    const struct bar_form *form = bar_forms;
+    while (place_tabs(app, form) > app->width && form->gap > 1) form++;
+    int shift = 0;
+    for (size_t i = 0; i < app->tab_count; i++)
+        if (app->tabs[i].view == app_current_tab(app) && app->tabs[i].end >= app->width)
+            shift = app->tabs[i].end + 1 - app->width;
+    for (size_t i = 0; i < app->tab_count; i++) {
+        app->tabs[i].x -= shift;
+        app->tabs[i].end -= shift;
+    }
+}
+
+static void draw_button(struct canvas *canvas, int y, const struct button *button)
+{
+    canvas_put(canvas, button->x, y, (int)button->key.size, STYLE_KEY, button->key);
+    canvas_text(canvas, button->end - (int)strlen(button->label), y, STYLE_KEY_LABEL, button->label);
+}
+
+static void draw_bar(const struct app *app, struct canvas *canvas)
+{
+    int margin = app->tab_count < 2 || app->tabs[1].x - app->tabs[0].end > 1;
+    canvas_fill(canvas, 0, BAR_ROW, canvas->width, STYLE_NORMAL, " ");
+    for (const struct button *tab = app->tabs; tab < app->tabs + app->tab_count; tab++) {
+        draw_button(canvas, BAR_ROW, tab);
+        canvas_restyle(canvas, tab->x, BAR_ROW, 1, STYLE_KEY);
+        if (tab->view == app_current_tab(app))
+            canvas_restyle(canvas, tab->x - margin, BAR_ROW, tab->end - tab->x + 2 * margin, STYLE_CURRENT);
+    }
+    canvas_band(canvas, 0, BAR_ROW, canvas->width, GROUND_BAR);
+}
+
+/* ---- The keys ---- */
 
 /* The key that stands for a binding. In a view that takes text, this is a key that is not a character. */
 static struct bytes shown_key(const struct view *view, const struct binding *binding)
@@ -15,42 +77,33 @@ static struct bytes shown_key(const struct view *view, const struct binding *bin
     return bytes_of(shown.data, size);
 }
 
-/* What the bottom line says about a binding; NULL: it is not listed, because its key would do nothing. */
-static const char *label_of(const struct app *app, const struct binding *binding)
-{
-    const struct view *view = app_current(app);
-    if ((binding->flags & BINDING_BOTTOM) == 0 || app_is_off(app, binding)) return NULL;
-    if ((binding->flags & BINDING_VIEW) != 0 && !app_can_show(app, view_by_name(binding->label))) return NULL;
-    /* A view's own binding of a key overrides the common one. */
-    const struct binding *own = app_find_binding(view->bindings, view->binding_count, binding->keys[0]);
-    if (own != NULL && own != binding) return NULL;
-    if (app_is_filter(binding) && view->type->filter == NULL) return NULL;
-    if (app_is_quit(binding)) return app->depth > 1 ? "back" : binding->label;
-    if (strcmp(binding->label, view->type->name) == 0) return NULL; /* it leads to the view that is open */
-    return own != NULL && view->type->hint != NULL ? view->type->hint(view, app->model, binding)
-                                                   : binding->label;
-}
-
-/* Returns the column of the next button. One that would reach `end` is left out. */
-static int add_button(struct app *app, int x, int end, const struct binding *binding, const char *label)
+/* Takes its width from *room, unless there is too little. */
+static void add_button(struct app *app, const struct binding *binding, const char *label, int *room)
 {
     struct bytes key = shown_key(app_current(app), binding);
-    int needed = (int)key.size + 1 + (int)strlen(label);
-    if (key.size == 0 || x + needed >= end || app->button_count == BUTTONS_MAX) return x;
-    int label_x = x + (int)key.size + (key.size > 1 || key.data[0] >= 'A'),
-        label_end = label_x + (int)strlen(label);
-    app->buttons[app->button_count++] = (struct button){x, label_x, label_end, key, label, binding};
-    return label_end + 1;
+    int width = label == NULL ? 0 : (int)key.size + 1 + (int)strlen(label);
+    if (label == NULL || key.size == 0 || width >= *room || app->button_count == BUTTONS_MAX) return;
+    app->buttons[app->button_count++] =
+        (struct button){.end = width, .key = key, .label = label, .binding = binding};
+    *room -= width + 1;
 }
 
-static int add_buttons(struct app *app, int x, int end, const struct binding *bindings, size_t count)
+/* The view's own binding of the key, or else the common one. */
+static const struct binding *binding_of(const struct app *app, uint32_t key)
 {
-    for (size_t i = 0; i < count; i++) {
-        const char *label = label_of(app, &bindings[i]);
-        if (bindings[i].keys[0] == 'q' && count > 1) continue; /* added separately, at the end */
-        if (label != NULL) x = add_button(app, x, end, &bindings[i], label);
-    }
-    return x;
+    const struct view_type *type = app_current(app)->type;
+    size_t count;
+    const struct binding *common = app_common_bindings(&count),
+                         *own = app_find_binding(type->bindings, type->binding_count, key);
+    return own != NULL ? own : app_find_binding(common, count, key);
+}
+
+static void add_key(struct app *app, const struct binding *binding, int *room)
+{
+    if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || app_is_off(app, binding)) return;
+    for (size_t i = 0; i < app->button_count; i++)
+        if (app->buttons[i].binding == binding) return;
+    add_button(app, binding, app_label(app, binding), room);
 }
 
 /* What stands before the buttons; or "". */
@@ -59,57 +112,91 @@ static const char *state_text(const struct app *app)
     return app->place[0] != 0 ? app->place : app->is_paused ? "paused: z goes on" : "";
 }
 
-/* The common keys come first. Quitting comes last, and there is always room for it. */
+/* The keys that lead everywhere else are always at the right. The keys of a list come first at the left. */
 static void layout_buttons(struct app *app)
 {
+    static const uint32_t at_right[] = {'q', '?', ':'}, of_lists[] = {'a', 'e', 'x', 'y', '/'},
+                          at_last[] = {'Z', ']'};
     const struct view *view = app_current(app);
     app->button_count = 0;
-    if (app->mode != MODE_VIEW || app->message_frames > 0) return;
-    int end = app->width - (int)strlen(" q quit");
-    int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3;
-    size_t count;
-    const struct binding *common = app_common_bindings(&count);
-    if (view->type->filter_text != NULL && view->type->filter_text(view)[0] != 0)
-        x = add_button(app, x, end, app_find_binding(common, count, INPUT_ESCAPE), "show all");
-    x = add_buttons(app, x, end, common, APP_COMMON_FIRST);
-    x = add_buttons(app, x, end, view->bindings, view->binding_count);
-    x = add_buttons(app, x, end, common + APP_COMMON_FIRST, count - APP_COMMON_FIRST);
-    const struct binding *quit = app_find_binding(view->bindings, view->binding_count, 'q');
-    if (quit == NULL) quit = app_find_binding(common, count, 'q');
-    x = add_buttons(app, x, app->width, quit, 1);
+    if (app->mode != MODE_VIEW) return;
+    int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3, room = app->width - x;
+    for (size_t i = 0; i < sizeof(at_right) / sizeof(at_right[0]); i++)
+        add_key(app, binding_of(app, at_right[i]), &room);
+    size_t right = app->button_count;
+    if (view->type->filter_text != NULL && view->type->filter_text(view)[0] != 0 &&
+        binding_of(app, INPUT_ESCAPE) != binding_of(app, 'q'))
+        add_button(app, binding_of(app, INPUT_ESCAPE), "show all", &room);
+    for (size_t i = 0; i < sizeof(of_lists) / sizeof(of_lists[0]); i++)
+        add_key(app, binding_of(app, of_lists[i]), &room);
+    for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
+    for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
+        add_key(app, binding_of(app, at_last[i]), &room);
     /* Where there is room, a second blank shows which label belongs to which key. */
-    if (x + (int)app->button_count > app->width) return;
-    for (int i = 0; i < (int)app->button_count; i++) {
-        app->buttons[i].x += i;
-        app->buttons[i].label_x += i;
-        app->buttons[i].end += i;
+    int gap = room >= (int)app->button_count - 1 ? 2 : 1, end = app->width - 1;
+    for (size_t i = 0; i < app->button_count; i++) {
+        struct button *button = &app->buttons[i];
+        button->x = i < right ? end - button->end : x;
+        button->end += button->x;
+        *(i < right ? &end : &x) = i < right ? button->x - gap : button->end + gap;
     }
 }
 
-static void draw_bottom_line(const struct app *app, struct canvas *canvas)
+/* ---- From the bottom up. Each returns the first row that it has used. ---- */
+
+static int draw_field(const struct app *app, struct canvas *canvas, int y)
 {
-    int y = canvas->height - 1;
+    const struct form *form = &app->form;
+    struct buf hint = {0};
+    for (size_t i = form->at; i-- > 0;) {
+        canvas_fill(canvas, 0, --y, canvas->width, STYLE_NORMAL, " ");
+        canvas_text(canvas, canvas_text(canvas, 0, y, STYLE_DIM, form->fields[i].label), y, STYLE_NORMAL,
+                    form->answers[i]);
+    }
+    buf_append_string(&hint, form->fields[form->at].hint);
+    if (app->prompt.is_suggested)
+        buf_printf(&hint, "%sTyping replaces the suggestion; Right keeps it.", hint.size > 0 ? " " : "");
+    y = prompt_draw_above(canvas, y, STYLE_DIM, buf_bytes(&hint));
+    buf_deinit(&hint);
+    view_draw_rule(canvas, --y);
+    return y;
+}
+
+static int draw_bottom_line(const struct app *app, struct canvas *canvas)
+{
+    int y = canvas->height - 1, first = y;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
     if (app->mode == MODE_PROMPT) {
-        prompt_draw(&app->prompt, canvas, y);
-    } else if (app->mode == MODE_QUESTION) {
-        int x = prompt_draw_label(canvas, y, STYLE_WARNING, app->question, 6);
+        first = prompt_draw(&app->prompt, canvas, y);
+        return app->prompt_use == USE_FIELD ? draw_field(app, canvas, first) : first;
+    }
+    if (app->mode == MODE_QUESTION) {
+        int x = prompt_draw_label(canvas, &first, STYLE_WARNING, app->question, 6);
         canvas_text(canvas, x + 1, y, STYLE_KEY, "[y/N]");
         canvas->cursor_x = x + 6 < canvas->width ? x + 6 : canvas->width - 1;
         canvas->cursor_y = y;
-    } else if (app->message_frames > 0) {
-        const char *glyph = view_severity_glyph(canvas->glyphs, app->message_severity);
-        enum style style = view_severity_style(app->message_severity);
-        int x = canvas_printf(canvas, 1, y, style, "%s ", glyph);
-        canvas_text(canvas, 1 + x, y, style, app->message);
+    } else if (app->mode == MODE_MENU) {
+        canvas_text(canvas, 1, y, STYLE_DIM, "Enter chooses, Esc cancels");
     } else {
         canvas_text(canvas, 1, y, app->place[0] != 0 ? STYLE_ACCENT : STYLE_WARNING, state_text(app));
-        for (size_t i = 0; i < app->button_count; i++) {
-            const struct button *button = &app->buttons[i];
-            canvas_put(canvas, button->x, y, (int)button->key.size, STYLE_KEY, button->key);
-            canvas_text(canvas, button->label_x, y, STYLE_KEY_LABEL, button->label);
-        }
+        for (size_t i = 0; i < app->button_count; i++) draw_button(canvas, y, &app->buttons[i]);
     }
+    return first;
+}
+
+static int draw_status(const struct app *app, struct canvas *canvas, int y)
+{
+    enum model_severity severity = app->message[0] != 0 ? app->message_severity : MODEL_NOTE;
+    struct buf text = {0};
+    if (app->message[0] != 0)
+        buf_printf(&text, " %s %s", view_severity_glyph(canvas->glyphs, severity), app->message);
+    else if (app->run.is_slow && !app->run.has_page && app->mode == MODE_VIEW)
+        buf_printf(&text, " %s running %.*s; Ctrl-C stops it", canvas->glyphs->ellipsis, MODEL_TEXT,
+                   app->run.job.title);
+    int first = prompt_draw_above(canvas, y, view_severity_style(severity), buf_bytes(&text));
+    for (int row = first; row < y; row++) canvas_band(canvas, 0, row, canvas->width, GROUND_BAR);
+    buf_deinit(&text);
+    return first;
 }
 
 void app_draw(struct app *app, struct canvas *canvas, int width, int height)
@@ -119,13 +206,17 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     app->width = canvas->width;
     app->height = canvas->height;
     view->type->layout(view, app->model, app->width, app->height - 1);
+    layout_bar(app);
     layout_buttons(app);
     view->type->draw(view, app->model, canvas);
     if (app->stored != NULL)
         view_draw_stored(canvas, app->stored);
     else
-        view_draw_verdict(canvas, app->model);
-    draw_bottom_line(app, canvas);
+        view_draw_verdict(canvas, app->model, false);
+    draw_bar(app, canvas);
+    int y = draw_status(app, canvas, draw_bottom_line(app, canvas));
+    if (app->mode == MODE_MENU || (app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND))
+        app_menu_draw(app, canvas, y);
     if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
     if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)
         canvas_copy(&app->before, canvas);

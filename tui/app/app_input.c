@@ -1,11 +1,10 @@
-/* Dispatches input: keys to their bindings, entered lines to the view that asked, commands to where they
- * run. */
+/* Dispatches input: keys to their bindings, and entered lines to whoever has asked for them. */
 #include "tui/app/app_internal.h"
 
 #include "base/memory.h"
 #include "triage/units.h"
-#include "tui/app/names.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,16 +15,36 @@ void app_start_prompt(struct app *app, enum prompt_use use, const char *label, s
 {
     snprintf(app->prompt_label, sizeof(app->prompt_label), "%s", label);
     prompt_start(&app->prompt, app->prompt_label, initial);
+    app->prompt.is_field = use != USE_COMMAND && use != USE_FILTER;
+    app->prompt.is_suggested = initial.size > 0;
     app->prompt_use = use;
+    app->asking_view = app_current(app);
     app->mode = MODE_PROMPT;
-    app->message_frames = 0;
+    app->message[0] = 0;
 }
 
-void app_prompt(struct app *app, const char *label, struct bytes initial,
-                void (*done)(struct view *view, struct app *app, struct bytes text))
+static void start_field(struct app *app)
 {
-    app_start_prompt(app, USE_TEXT, label, initial);
-    app->prompt_done = done;
+    const struct app_field *field = &app->form.fields[app->form.at];
+    app_start_prompt(app, USE_FIELD, field->label, field->text);
+    app->prompt.is_suggested &= !field->edits_text;
+}
+
+void app_prompt(struct app *app, const struct app_field *fields, size_t count,
+                void (*done)(struct view *view, struct app *app, const char *const *answers))
+{
+    assert(count > 0 && count <= APP_FIELDS_MAX);
+    arena_free(app->form.arena);
+    struct arena *arena = arena_new();
+    app->form = (struct form){.count = count, .done = done, .arena = arena};
+    for (size_t i = 0; i < count; i++) {
+        struct app_field *field = &app->form.fields[i];
+        *field = fields[i];
+        field->label = arena_printf(arena, "%s: ", field->label);
+        field->hint = arena_printf(arena, "%s", field->hint == NULL ? "" : field->hint);
+        field->text = arena_copy(arena, field->text);
+    }
+    start_field(app);
 }
 
 static void start_question(struct app *app, void (*yes)(struct view *view, struct app *app),
@@ -34,9 +53,9 @@ static void start_question(struct app *app, void (*yes)(struct view *view, struc
     vsnprintf(app->question, sizeof(app->question), format, arguments);
     app->question_yes = yes;
     app->question_is_command = false;
-    app->question_view = app_current(app);
+    app->asking_view = app_current(app);
     app->mode = MODE_QUESTION;
-    app->message_frames = 0;
+    app->message[0] = 0;
 }
 
 bool app_may_ask(const struct app *app, const struct view *view)
@@ -66,98 +85,39 @@ void app_ask_number(struct app *app, void (*yes)(struct view *view, struct app *
     app_start_prompt(app, USE_NUMBER, label, BYTES_EMPTY);
 }
 
-/* ---- Commands ---- */
-
 void app_begin_command(struct app *app, struct bytes text)
 {
     app_start_prompt(app, USE_COMMAND, ":", text);
+    app->prompt.is_suggested = false;
     app->prompt.history = &app->commands;
     app->prompt.history_at = app->commands.count;
+    app_menu_match(app);
 }
 
-static bool is_blank(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] != ' ') return false;
-    return true;
-}
+/* ---- Answers ---- */
 
-static void start_command(struct app *app, const char *line, struct bytes input,
-                          void (*judge)(struct bytes output, struct buf *verdict))
+static void enter_field(struct app *app)
 {
-    if (app->command_runs) {
-        app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C in its page stops it");
+    struct form *form = &app->form;
+    const struct app_field *field = &form->fields[form->at];
+    struct bytes text = buf_bytes(&app->prompt.text);
+    const char *mistake = text.size == 0 && !field->may_be_empty ? "this cannot be empty; Esc cancels"
+                          : field->check != NULL                 ? field->check(text)
+                                                                 : NULL;
+    if (mistake != NULL) {
+        app->mode = MODE_PROMPT;
+        app_message(app, MODEL_WARNING, "%s", mistake);
         return;
     }
-    struct view *pager = app_view(app, &view_pager);
-    struct buf title = {0};
-    buf_printf(&title, ":%s", line);
-    view_pager_start(pager, buf_string(&title), true);
-    buf_deinit(&title);
-    app->command_runs = true;
-    app->command_is_stopped = app->command_is_declined = false;
-    app->command_output = 0;
-    app->judge = judge;
-    buf_clear(&app->judged);
-    app_open(app, &view_pager);
-    /* The pager's text begins in the second column. */
-    app->edges.command(app->edges.context, line, input, judge != NULL ? 0 : (size_t)app->width - 1);
-}
-
-void app_command(struct app *app, const char *line)
-{
-    start_command(app, line, BYTES_EMPTY, NULL);
-}
-
-void app_command_judged(struct app *app, const char *line,
-                        void (*judge)(struct bytes output, struct buf *verdict))
-{
-    start_command(app, line, BYTES_EMPTY, judge);
-}
-
-void app_command_reading(struct app *app, const char *line, struct bytes input)
-{
-    start_command(app, line, input, NULL);
-}
-
-/* Handles lines that are not etcdctl commands: ":theme NAME", ":picture FILE". Returns false for others. */
-static bool enter_own(struct app *app, const char *line)
-{
-    size_t name = strcspn(line, " ");
-    const char *word = line + name + strspn(line + name, " ");
-    if (name == strlen("theme") && strncmp(line, "theme", name) == 0)
-        app_change_theme(app, word);
-    else if (name == strlen("picture") && strncmp(line, "picture", name) == 0)
-        app->edges.picture(app->edges.context, word[0] == 0 ? "etcdtop.svg" : word);
-    else
-        return false;
-    return true;
-}
-
-static void enter_command(struct app *app)
-{
-    const char *line = buf_string(&app->prompt.text);
-    if (is_blank(buf_bytes(&app->prompt.text))) return;
-    prompt_history_add(&app->commands, line);
-    if (enter_own(app, line)) return;
-    const struct view_type *view = view_by_name(line);
-    enum app_place place = view == NULL ? app->edges.place(line) : APP_HERE;
-    const char *near = place == APP_NOWHERE ? view_name_near(line) : NULL;
-    if (view != NULL)
-        app_switch(app, view);
-    else if (near != NULL)
-        app_message(app, MODEL_WARNING, "there is no %.*s; did you mean :%s?", (int)strcspn(line, " "), line,
-                    near);
-    else if (place == APP_HERE || place == APP_NOWHERE)
-        app_command(app, line);
-    else if (place == APP_WATCH)
-        app_watch_line(app, line);
-    else if (app->read_only)
-        app_message(app, MODEL_WARNING, "commands that may change something are off: --read-only");
-    else if (place == APP_FORM)
-        app_open(app, &view_transaction);
-    else
-        app->edges.terminal(app->edges.context, line);
+    form->answers[form->at++] = arena_string(form->arena, text);
+    if (form->at < form->count) {
+        start_field(app);
+        return;
+    }
+    struct form whole = *form; /* `done` may start the next one */
+    form->arena = NULL;
+    whole.done(app->asking_view, app, whole.answers);
+    arena_free(whole.arena);
 }
 
 static void enter_number(struct app *app)
@@ -171,7 +131,7 @@ static void enter_number(struct app *app)
     char *end;
     int64_t number = strtoll(digits, &end, 10);
     if (count > 0 && *end == 0 && number == app->question_number)
-        app->question_yes(app->question_view, app);
+        app->question_yes(app->asking_view, app);
     else
         app_message(app, MODEL_NOTE, "not done: the number was %s", units_grouped(app->question_number).text);
 }
@@ -180,6 +140,7 @@ static void enter_number(struct app *app)
 static void enter_secret(struct app *app)
 {
     struct buf *text = &app->prompt.text;
+    app_command_answered(app, true);
     app->edges.give_command(app->edges.context, buf_bytes(text));
     if (text->size > 0) explicit_bzero(text->data, text->size);
     buf_clear(text);
@@ -187,11 +148,12 @@ static void enter_secret(struct app *app)
 
 static void prompt_entered(struct app *app)
 {
-    struct view *view = app_current(app);
+    struct view *view = app->asking_view;
     app->mode = MODE_VIEW;
     switch (app->prompt_use) {
     case USE_COMMAND:
-        enter_command(app);
+        app_remember_command(app, buf_string(&app->prompt.text));
+        app_menu_choose(app);
         break;
     case USE_FILTER:
         view->type->filter(view, buf_string(&app->prompt.text));
@@ -205,46 +167,57 @@ static void prompt_entered(struct app *app)
     case USE_NUMBER:
         enter_number(app);
         break;
-    case USE_TEXT: {
-        struct buf text = app->prompt.text; /* `done` may start the next prompt */
-        app->prompt.text = (struct buf){0};
-        app->prompt_done(view, app, buf_bytes(&text));
-        buf_deinit(&text);
+    case USE_FIELD:
+        enter_field(app);
         break;
-    }
     }
 }
 
-/* The user has refused what the running command is about to do. */
-static void decline(struct app *app)
+static void prompt_left(struct app *app)
 {
-    app->command_is_declined = true;
+    app->mode = MODE_VIEW;
+    if (app->prompt_use == USE_FILTER) app->asking_view->type->filter(app->asking_view, app->filter_before);
+    if (app->prompt_use == USE_NUMBER || app->prompt_use == USE_FIELD)
+        app_message(app, MODEL_NOTE, "not done");
+    if (app->prompt_use != USE_SECRET) return;
+    app_command_answered(app, false);
     app->edges.stop_command(app->edges.context);
+}
+
+void app_prompt_changed(struct app *app)
+{
+    if (app->prompt_use == USE_COMMAND) app_menu_match(app);
+    if (app->prompt_use == USE_FILTER)
+        app->asking_view->type->filter(app->asking_view, buf_string(&app->prompt.text));
 }
 
 static void handle_prompt(struct app *app, uint32_t key)
 {
-    struct view *view = app_current(app);
-    if (key == INPUT_TAB && app->prompt_use == USE_COMMAND) {
+    bool is_command = app->prompt_use == USE_COMMAND;
+    if (key == INPUT_TAB && (is_command || app->prompt_use == USE_FIELD)) {
         app_complete(app);
         return;
     }
-    switch (prompt_key(&app->prompt, key)) {
-    case PROMPT_GOES_ON:
-        break;
-    case PROMPT_CHANGED:
-        if (app->prompt_use == USE_FILTER) view->type->filter(view, buf_string(&app->prompt.text));
-        break;
-    case PROMPT_DONE:
-        prompt_entered(app);
-        break;
-    case PROMPT_LEFT:
-        app->mode = MODE_VIEW;
-        if (app->prompt_use == USE_FILTER) view->type->filter(view, app->filter_before);
-        if (app->prompt_use == USE_NUMBER) app_message(app, MODEL_NOTE, "not done");
-        if (app->prompt_use == USE_SECRET) decline(app);
-        break;
+    /* Once a line is recalled, the arrows stay in the history. */
+    if (is_command && app->prompt.history_at == app->commands.count && app_menu_move(app, key)) return;
+    enum prompt_outcome outcome = prompt_key(&app->prompt, key);
+    if (outcome == PROMPT_CHANGED) app_prompt_changed(app);
+    if (outcome == PROMPT_DONE) prompt_entered(app);
+    if (outcome == PROMPT_LEFT) prompt_left(app);
+}
+
+/* The key of an item chooses it, too. */
+static void handle_menu(struct app *app, uint32_t key)
+{
+    struct menu *menu = &app->menu;
+    if (app_menu_move(app, key == 'j' ? INPUT_DOWN : key == 'k' ? INPUT_UP : key)) return;
+    if (key == INPUT_ESCAPE || key == 'q' || key == INPUT_CONTROL('C')) app->mode = MODE_VIEW;
+    for (size_t i = 0; i < menu->rows.count; i++) {
+        if (app_find_binding(menu->items[i].binding, 1, key) == NULL) continue;
+        menu->rows.selected = i;
+        key = INPUT_ENTER;
     }
+    if (key == INPUT_ENTER) app_menu_choose(app);
 }
 
 static void handle_question(struct app *app, uint32_t key)
@@ -252,46 +225,85 @@ static void handle_question(struct app *app, uint32_t key)
     bool yes = key == 'y' || key == 'Y';
     bool no = key == 'n' || key == 'N' || key == INPUT_ESCAPE || key == INPUT_ENTER || key == 'q' ||
               key == INPUT_CONTROL('C');
-    if (!yes && !no) return;
+    if (!yes && !no) { /* the changes that it is about may be long */
+        const struct binding *binding = app_find_binding(view_pager.bindings, view_pager.binding_count, key);
+        if (app_shows(app, &view_pager) && binding != NULL && app_only_moves(binding))
+            app_run_binding(app, binding);
+        return;
+    }
     app->mode = MODE_VIEW;
-    view_pager_set_asking(app_view(app, &view_pager), false);
-    app->command_is_declined |= app->question_is_command && no;
+    if (app->question_is_command) app_command_answered(app, yes);
     if (app->question_is_command)
         app->edges.answer_command(app->edges.context, yes);
     else if (yes)
-        app->question_yes(app->question_view, app);
+        app->question_yes(app->asking_view, app);
     else
         app_message(app, MODEL_NOTE, "not done");
 }
 
-static void run_binding(struct app *app, const struct binding *binding)
+/* ---- Keys of views ---- */
+
+void app_run_binding(struct app *app, const struct binding *binding)
 {
-    app->message_frames = 0;
-    if (app_is_off(app, binding))
+    struct view *view = app_current(app);
+    if (app_is_off(app, binding)) {
         app_message(app, MODEL_WARNING, "%s is off: --read-only", binding->label);
-    else if ((binding->flags & BINDING_VIEW) != 0)
-        app_switch(app, view_by_name(binding->label));
-    else
-        binding->run(app_current(app), app);
+        return;
+    }
+    bool applies = app_only_moves(binding) || app_label(app, binding) != NULL;
+    binding->run(view, app);
+    if (!applies && app->message[0] == 0 && app_may_ask(app, view) && !app->run.is_running)
+        app_message(app, MODEL_NOTE, "%s: nothing is selected that it applies to", binding->label);
+}
+
+static const struct view_type *view_of_key(uint32_t key)
+{
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        for (size_t k = 0; k < BINDING_KEYS_MAX && view_types[i]->keys[k] != INPUT_NONE; k++)
+            if (view_types[i]->keys[k] == key) return view_types[i];
+    return NULL;
+}
+
+static void handle_key(struct app *app, uint32_t key)
+{
+    struct view *view = app_current(app);
+    if (view->type->take_key != NULL && view->type->take_key(view, app, key)) return;
+    size_t count;
+    const struct binding *common = app_common_bindings(&count);
+    const struct binding *binding = app_find_binding(view->type->bindings, view->type->binding_count, key);
+    if (binding == NULL) binding = app_find_binding(common, count, key);
+    if (binding != NULL)
+        app_run_binding(app, binding);
+    else if (view_of_key(key) != NULL)
+        app_switch(app, view_of_key(key));
+    else if (key > ' ' && key < 0x7f)
+        app_message(app, MODEL_NOTE, "%c does nothing here: ? lists the keys, and : finds anything by name",
+                    (char)key);
+}
+
+static const struct button *button_at(const struct button *buttons, size_t count, int x)
+{
+    for (size_t i = 0; i < count; i++)
+        if (x >= buttons[i].x && x < buttons[i].end) return &buttons[i];
+    return NULL;
 }
 
 static void handle_click(struct app *app, int x, int y)
 {
     struct view *view = app_current(app);
-    if (y != app->height - 1) {
-        if (view->type->click != NULL) view->type->click(view, app, x, y);
-        return;
-    }
-    for (size_t i = 0; i < app->button_count; i++)
-        if (x >= app->buttons[i].x && x < app->buttons[i].end) {
-            run_binding(app, app->buttons[i].binding);
-            return;
-        }
+    const struct button *button = y == app->height - 1 ? button_at(app->buttons, app->button_count, x)
+                                  : y == BAR_ROW       ? button_at(app->tabs, app->tab_count, x)
+                                                       : NULL;
+    if (button != NULL && button->view != NULL)
+        app_switch(app, button->view);
+    else if (button != NULL)
+        app_run_binding(app, button->binding);
+    else if (y != app->height - 1 && view->type->click != NULL)
+        view->type->click(view, app, x, y);
 }
 
 static void paste_into_prompt(struct app *app, const char *text)
 {
-    struct view *view = app_current(app);
     struct buf *remark = &app->prompt.choices;
     struct bytes line;
     buf_clear(remark);
@@ -299,15 +311,17 @@ static void paste_into_prompt(struct app *app, const char *text)
         buf_append_string(remark, "not pasted: the text has several lines");
     else if (!prompt_insert(&app->prompt, line))
         buf_printf(remark, "not pasted: a line holds %d KiB at most", PROMPT_SIZE_MAX / 1024);
-    else if (app->prompt_use == USE_FILTER)
-        view->type->filter(view, buf_string(&app->prompt.text));
+    else
+        app_prompt_changed(app);
 }
 
 /* Pasted text is no series of keys, and it confirms nothing. It waits in a line for Enter. */
 static void handle_paste(struct app *app, const char *text)
 {
     struct view *view = app_current(app);
-    if (app->mode == MODE_QUESTION || (app->mode == MODE_PROMPT && app->prompt_use == USE_NUMBER)) return;
+    if (app->mode == MODE_QUESTION || app->mode == MODE_MENU ||
+        (app->mode == MODE_PROMPT && app->prompt_use == USE_NUMBER))
+        return;
     if (app->mode == MODE_VIEW && view->type->take_paste != NULL) {
         view->type->take_paste(view, app, text);
         return;
@@ -320,35 +334,24 @@ static void handle_paste(struct app *app, const char *text)
 
 void app_handle(struct app *app, const struct input *input)
 {
-    if (input->key == INPUT_PASTE) {
-        handle_paste(app, input->pasted);
-        return;
-    }
-    if (app->mode == MODE_PROMPT) {
-        handle_prompt(app, input->key);
-        return;
-    }
-    if (app->mode == MODE_QUESTION) {
-        handle_question(app, input->key);
-        return;
-    }
     struct view *view = app_current(app);
+    uint32_t key = input->key;
+    app->message[0] = 0;
     /* The previous key may have changed the rows, and no frame was drawn since. */
-    if (app->width > 0) view->type->layout(view, app->model, app->width, app->height - 1);
-    if (input->key == INPUT_CLICK) {
+    if (app->width > 0 && app->mode == MODE_VIEW)
+        view->type->layout(view, app->model, app->width, app->height - 1);
+    if (key == INPUT_PASTE)
+        handle_paste(app, input->pasted);
+    else if (app->mode == MODE_PROMPT)
+        handle_prompt(app, key);
+    else if (app->mode == MODE_QUESTION)
+        handle_question(app, key);
+    else if (app->mode == MODE_MENU)
+        handle_menu(app, key);
+    else if (key == INPUT_CLICK)
         handle_click(app, input->x, input->y);
-        return;
-    }
-    if (input->key == INPUT_WHEEL_UP || input->key == INPUT_WHEEL_DOWN) {
-        if (view->type->move != NULL)
-            view->type->move(view,
-                             input->key == INPUT_WHEEL_UP ? -view->type->wheel_rows : view->type->wheel_rows);
-        return;
-    }
-    if (view->type->take_key != NULL && view->type->take_key(view, app, input->key)) return;
-    const struct binding *binding = app_find_binding(view->bindings, view->binding_count, input->key);
-    size_t count;
-    const struct binding *common = app_common_bindings(&count);
-    if (binding == NULL) binding = app_find_binding(common, count, input->key);
-    if (binding != NULL) run_binding(app, binding);
+    else if (key != INPUT_WHEEL_UP && key != INPUT_WHEEL_DOWN)
+        handle_key(app, key);
+    else if (view->type->move != NULL)
+        view->type->move(view, key == INPUT_WHEEL_UP ? -view->type->wheel_rows : view->type->wheel_rows);
 }

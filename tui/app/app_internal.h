@@ -1,25 +1,65 @@
 /* The internals of the app, shared by app.c (lifetime, views, incoming answers), app_keys.c (keys that work
- * in all views, the help page), app_input.c (dispatch, prompts, commands), app_complete.c, app_streams.c and app_draw.c. */
+ * in all views, the help page), app_input.c (dispatch, prompts), app_command.c, app_menu.c, app_complete.c,
+ * app_streams.c and app_draw.c. */
 #ifndef TUI_APP_APP_INTERNAL_H
 #define TUI_APP_APP_INTERNAL_H
 
 #include "tui/app/app.h"
 #include "tui/app/settings.h"
 
-enum { MESSAGE_FRAMES = 5 };
-
-/* The keys in the bottom line that can be clicked. */
-enum { BUTTONS_MAX = 64 };
+/* A key in the bottom line, or a view in the bar. Both can be clicked. */
+enum { BUTTONS_MAX = 64, BAR_ROW = 1 };
 struct button {
-    int x, label_x, end;
-    struct bytes key;
+    int x, end;
+    struct bytes key; /* may be empty */
     const char *label;
     const struct binding *binding;
+    const struct view_type *view;
 };
 
-enum mode { MODE_VIEW, MODE_PROMPT, MODE_QUESTION };
+/* The keys go to the view, to a prompt, to a question, or to the menu of app_offer_edits. */
+enum mode { MODE_VIEW, MODE_PROMPT, MODE_QUESTION, MODE_MENU };
 
-enum prompt_use { USE_COMMAND, USE_FILTER, USE_TEXT, USE_SECRET, USE_NUMBER };
+/* A view to go to, a binding of a view or of all views, or a command line. */
+struct menu_item {
+    const struct view_type *view;
+    const struct binding *binding;
+    const char *line;
+    const char *name, *help;
+    int rank; /* the lowest comes first */
+};
+
+enum { MENU_ITEMS_MAX = 160, MENU_ROWS = 12 };
+
+struct menu {
+    struct menu_item items[MENU_ITEMS_MAX];
+    struct selection rows;
+    bool has_selection; /* otherwise Enter does nothing, and Up recalls */
+    struct arena *arena;
+};
+
+/* What app_prompt asks for. */
+struct form {
+    struct app_field fields[APP_FIELDS_MAX];
+    const char *answers[APP_FIELDS_MAX];
+    size_t count, at;
+    void (*done)(struct view *view, struct app *app, const char *const *answers);
+    struct arena *arena;
+};
+
+/* The command that runs, or that ran last. Its output is in the pager. */
+struct run {
+    struct app_job job; /* in the arena */
+    struct arena *arena;
+    struct view *view;                                       /* that has started it */
+    void (*judge)(struct bytes output, struct buf *verdict); /* interprets the output; or NULL */
+    bool is_running, is_stopped, is_declined;
+    bool has_page;     /* it is no job */
+    bool borrows_page; /* for a question */
+    bool is_slow;      /* it has run since the last refresh */
+};
+
+enum prompt_use { USE_COMMAND, USE_FILTER, USE_FIELD, USE_SECRET, USE_NUMBER };
 
 /* What Tab asks the cluster for. */
 struct completion {
@@ -42,7 +82,7 @@ struct app {
     const char *stored; /* the title of stored data; NULL: a cluster */
 
     struct stream_list streams;
-    struct stream *saved_stream;    /* the stream for which a file name is being asked; may no longer exist */
+    struct stream *asked_stream;    /* that a prompt is about; may no longer exist */
     struct view *views[VIEW_COUNT]; /* in the order of view_types */
     struct view *stack[VIEW_COUNT];
     size_t depth;
@@ -52,26 +92,25 @@ struct app {
     enum prompt_use prompt_use;
     char prompt_label[MODEL_TEXT * 2 + 64];
     char *filter_before;
-    void (*prompt_done)(struct view *view, struct app *app, struct bytes text);
+    struct view *asking_view; /* that the prompt or the question belongs to */
+    struct form form;
+    struct menu menu;
     struct prompt_history commands;
     struct completion completion;
 
     char question[MODEL_TEXT * 2];
     void (*question_yes)(struct view *view, struct app *app);
     bool question_is_command;
-    struct view *question_view;
     int64_t question_number; /* the number that the user must type */
-    bool command_runs, command_is_stopped, command_is_declined;
-    size_t command_output;
-    void (*judge)(struct bytes output, struct buf *verdict); /* interprets the command's output; or NULL */
-    struct buf judged;
+    struct run run;
+    bool can_undo; /* the last change */
 
-    char message[MODEL_TEXT * 2];
+    char message[MODEL_TEXT * 4]; /* "": none */
     enum model_severity message_severity;
-    int message_frames; /* number of refreshes for which the message stays */
+    int64_t message_age; /* nanoseconds */
 
-    struct button buttons[BUTTONS_MAX];
-    size_t button_count;
+    struct button buttons[BUTTONS_MAX], tabs[VIEW_COUNT];
+    size_t button_count, tab_count;
 
     int width, height; /* of the last frame */
     struct canvas before;
@@ -85,24 +124,41 @@ struct view *app_current(const struct app *app);
 
 bool app_can_show(const struct app *app, const struct view_type *type);
 
-/* The bindings that all views share. The first three are listed first in the bottom line. */
-enum { APP_COMMON_FIRST = 3 };
+/* The view whose word is marked in the bar. */
+const struct view_type *app_current_tab(const struct app *app);
+
+/* The bindings that all views share. A view's own come first, and the keys of the views last. */
 const struct binding *app_common_bindings(size_t *count);
 /* NULL: the key has no binding. */
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key);
 /* Whether --read-only disables the binding. */
 bool app_is_off(const struct app *app, const struct binding *binding);
+/* What a binding of the visible view, or a common one, is called as things are; NULL: it would do nothing. */
+const char *app_label(const struct app *app, const struct binding *binding);
+bool app_only_moves(const struct binding *binding);
+void app_run_binding(struct app *app, const struct binding *binding);
 /* Sets the theme with this name; "": the next one. */
 void app_change_theme(struct app *app, const char *name);
-/* Whether the binding starts a filter. */
-bool app_is_filter(const struct binding *binding);
-/* Whether the binding leaves the view. */
-bool app_is_quit(const struct binding *binding);
+
+/* Runs what the user has typed after the colon. */
+void app_enter_line(struct app *app, const char *line);
+/* The user has answered the running command's question, or has refused to. */
+void app_command_answered(struct app *app, bool goes_on);
+
+/* Fills the menu with what matches the command line. */
+void app_menu_match(struct app *app);
+/* Handles the keys that move in the menu. Returns false for others. */
+bool app_menu_move(struct app *app, uint32_t key);
+void app_menu_choose(struct app *app);
+/* Draws it above row y. */
+void app_menu_draw(const struct app *app, struct canvas *canvas, int y);
 
 /* Tells the user, once, of each stream that can no longer be saved. */
 void app_tell_file_errors(struct app *app);
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);
+/* Brings the menu or the filter up to date. */
+void app_prompt_changed(struct app *app);
 
 /* Completes the word before the cursor of the command line, now or when the cluster has answered. */
 void app_complete(struct app *app);

@@ -56,12 +56,47 @@ static void run_quit_at_once(struct view *view, struct app *app)
     app->edges.quit(app->edges.context);
 }
 
+static void run_interrupt(struct view *view, struct app *app)
+{
+    if (app->run.is_running)
+        app_stop_command(app);
+    else
+        run_quit_at_once(view, app);
+}
+
+static void run_undo(struct view *view, struct app *app)
+{
+    (void)view;
+    app_run(app, &(struct app_job){.line = "undo"});
+}
+
+static void step_in_bar(struct app *app, size_t step)
+{
+    size_t at = 0;
+    while (view_types[at] != app_current_tab(app)) at++;
+    do at = (at + step) % VIEW_COUNT;
+    while (view_types[at]->tab == NULL || !app_can_show(app, view_types[at]));
+    app_switch(app, view_types[at]);
+}
+
+static void run_next_view(struct view *view, struct app *app)
+{
+    (void)view;
+    step_in_bar(app, 1);
+}
+
+static void run_previous_view(struct view *view, struct app *app)
+{
+    (void)view;
+    step_in_bar(app, VIEW_COUNT - 1);
+}
+
 /* ---- Going to the next one that was searched for ---- */
 
 static void find(struct view *view, struct app *app, bool forward)
 {
     if (app->sought == NULL)
-        app_message(app, MODEL_NOTE, "search with / first");
+        app_message(app, MODEL_NOTE, "n and N go to the matches of /, so search first; a adds something new");
     else if (view->type->find == NULL)
         app_message(app, MODEL_NOTE, "nothing to search here");
     else if (!view->type->find(view, app->model, app->sought, forward))
@@ -119,21 +154,19 @@ static void run_leap_on(struct view *view, struct app *app)
     step(app, LEAP);
 }
 
-static void take_interval(struct view *view, struct app *app, struct bytes text)
+static void take_interval(struct view *view, struct app *app, const char *const *answers)
 {
-    struct buf line = {0}, reason = {0};
+    struct buf reason = {0};
     int64_t interval;
     (void)view;
-    buf_append_bytes(&line, text);
-    if (!text_parse_go_duration(buf_string(&line), &interval, &reason))
+    if (!text_parse_go_duration(answers[0], &interval, &reason))
         app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
     else if (interval < APP_INTERVAL_LEAST || interval > APP_INTERVAL_MOST)
         app_message(app, MODEL_WARNING, "an interval is between 100ms and 1h");
     else {
         app->edges.set_interval(app->edges.context, interval);
-        app_remember(app, "interval", buf_string(&line));
+        app_remember(app, "interval", answers[0]);
     }
-    buf_deinit(&line);
     buf_deinit(&reason);
 }
 
@@ -142,7 +175,8 @@ static void run_interval(struct view *view, struct app *app)
     struct buf now = {0};
     (void)view;
     text_go_duration(&now, app->model->interval);
-    app_prompt(app, "time between refreshes: ", buf_bytes(&now), take_interval);
+    app_prompt(app, &(struct app_field){.label = "time between refreshes", .text = buf_bytes(&now)}, 1,
+               take_interval);
     buf_deinit(&now);
 }
 
@@ -183,8 +217,8 @@ static const struct binding common[] = {
     {{'?', INPUT_F(1)}, "? F1", "help", "show the keys of this view", BINDING_BOTTOM, run_help},
     {{':'},
      ":",
-     "command",
-     "go to a view by its name (:raft), or run an etcdctl command; Tab completes, up and down recall",
+     "menu",
+     "find a view or an action by a part of its name, or run an etcdctl command; Tab completes, Up recalls",
      BINDING_BOTTOM,
      run_command},
     {{'/', INPUT_F(3), INPUT_F(4)},
@@ -193,6 +227,14 @@ static const struct binding common[] = {
      "show only what contains a text",
      BINDING_BOTTOM,
      run_filter},
+    {{'Z'},
+     "Z",
+     "undo",
+     "take back the last change of keys; shows it and asks first",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_undo},
+    {{']'}, "]", "next view", "the next view in the bar", BINDING_BOTTOM, run_next_view},
+    {{'['}, "[", "previous view", "the view before it in the bar", 0, run_previous_view},
     {{'!'},
      "!",
      "shell",
@@ -220,7 +262,13 @@ static const struct binding common[] = {
      "leave what is open here, else back; quit from the overview",
      BINDING_BOTTOM,
      run_quit},
-    {{INPUT_F(10), INPUT_CONTROL('C')}, "F10 ^C", "quit", "quit", 0, run_quit_at_once},
+    {{INPUT_F(10)}, "F10", "exit", "quit from any view", 0, run_quit_at_once},
+    {{INPUT_CONTROL('C')},
+     "^C",
+     "stop",
+     "stop the running command; if there is none, quit",
+     0,
+     run_interrupt},
 };
 
 enum { COMMON = sizeof(common) / sizeof(common[0]) };
@@ -231,14 +279,15 @@ const struct binding *app_common_bindings(size_t *count)
     return common;
 }
 
-bool app_is_filter(const struct binding *binding)
+const char *app_label(const struct app *app, const struct binding *binding)
 {
-    return binding->run == run_filter;
-}
-
-bool app_is_quit(const struct binding *binding)
-{
-    return binding->run == run_quit;
+    const struct view *view = app_current(app);
+    if (binding->run == run_filter && view->type->filter == NULL) return NULL;
+    if (binding->run == run_undo && !app->can_undo) return NULL;
+    if (binding->run == run_quit && app->depth > 1) return "back";
+    for (size_t i = 0; i < COMMON; i++)
+        if (binding == &common[i]) return binding->label;
+    return view->type->hint != NULL ? view->type->hint(view, app->model, binding) : binding->label;
 }
 
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key)
@@ -254,14 +303,13 @@ bool app_is_off(const struct app *app, const struct binding *binding)
     return app->read_only && (binding->flags & BINDING_CHANGES) != 0;
 }
 
-/* ---- The help page ---- */
-
-/* Keys that move are the same in all views, so the help page lists them once. */
-static bool only_moves(const struct binding *binding)
+bool app_only_moves(const struct binding *binding)
 {
     return binding->run == view_up || binding->run == view_down || binding->run == view_page_up ||
            binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
 }
+
+/* ---- The help page ---- */
 
 /* Appends the text after the indent, wrapped at 80 columns. */
 static void append_wrapped(struct buf *out, const char *text)
@@ -279,8 +327,12 @@ static void append_bindings(const struct app *app, const struct binding *binding
                             struct buf *out)
 {
     for (size_t i = 0; i < count; i++) {
-        if (only_moves(&bindings[i]) || bindings[i].help == NULL) continue;
-        buf_printf(out, "  %-*s", HELP_INDENT - 2, bindings[i].shown);
+        /* Keys that move are the same in all views, so they are listed once. */
+        if (app_only_moves(&bindings[i]) || bindings[i].help == NULL) continue;
+        if (bindings[i].shown != NULL)
+            buf_printf(out, "  %-*s", HELP_INDENT - 2, bindings[i].shown);
+        else
+            buf_printf(out, "  :%-*s", HELP_INDENT - 3, bindings[i].label);
         append_wrapped(out, bindings[i].help);
         if (app_is_off(app, &bindings[i])) buf_append_string(out, " (off: --read-only)");
         buf_append_byte(out, '\n');
@@ -293,14 +345,21 @@ static void run_help(struct view *view, struct app *app)
     if (view == page) return;
     struct buf text = {0};
     buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
-    append_bindings(app, view->bindings, view->binding_count, &text);
+    append_bindings(app, view->type->bindings, view->type->binding_count, &text);
+    buf_append_string(&text, "\nViews\n\n");
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view_type *type = view_types[i];
+        if (!type->is_unlisted && app_can_show(app, type))
+            buf_printf(&text, "  %-*s:%-10s%s\n", HELP_INDENT - 2, type->shown != NULL ? type->shown : "",
+                       type->name, type->help);
+    }
     buf_append_string(&text, "\nEverywhere\n\n");
     append_bindings(app, common, COMMON, &text);
     buf_append_string(&text, "  Up Down k j  a row up or down\n"
                              "  PgUp PgDn    a page up or down\n"
                              "  Home End g G the first, the last\n"
                              "  ^Z           suspend; fg goes on\n"
-                             "  :theme NAME  how it looks: dark, light, mono, colour-blind\n"
+                             "  :theme NAME  how it looks: auto, dark, light, mono, colour-blind\n"
                              "  :picture F   what is shown, as a picture (SVG) in the file F\n");
     buf_append_string(&text, "\nReading the screen\n\n"
                              "  A value that could not be fetched is ? and how long ago it was known.\n"

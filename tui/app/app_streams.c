@@ -1,7 +1,10 @@
 /* The user's watch streams: creating, ending and saving them. */
 #include "tui/app/app_internal.h"
 
+#include "base/memory.h"
+
 #include <assert.h>
+#include <stdlib.h>
 
 static void show_stream(struct app *app, size_t at)
 {
@@ -9,52 +12,53 @@ static void show_stream(struct app *app, size_t at)
     app_open(app, &view_stream);
 }
 
-static void add_stream(struct app *app, struct stream *stream)
+static struct stream *add_stream(struct app *app, struct stream *stream)
 {
     struct stream_list *streams = &app->streams;
     if (streams->count == STREAMS_MAX) {
         app_message(app, MODEL_WARNING, "there are %d streams already: end one (x in the watches view)",
                     STREAMS_MAX);
         stream_free(stream);
-        return;
+        return NULL;
     }
     stream->values = app->edges.values;
     streams->items[streams->count] = stream;
     app->edges.follow(app->edges.context, stream);
     show_stream(app, streams->count++);
+    return stream;
 }
 
-/* Shows the running stream for this range. Returns false if there is none. */
-static bool show_stream_of(struct app *app, struct bytes key, struct bytes range_end)
+/* Shows the running stream for this range. Returns NULL if there is none. */
+static struct stream *show_stream_of(struct app *app, struct bytes key, struct bytes range_end)
 {
     for (size_t i = 0; i < app->streams.count; i++) {
-        const struct stream *stream = app->streams.items[i];
+        struct stream *stream = app->streams.items[i];
         if (stream->state == STREAM_ENDED || !bytes_equal(buf_bytes(&stream->key), key) ||
             !bytes_equal(buf_bytes(&stream->range_end), range_end))
             continue;
         show_stream(app, i);
-        return true;
+        return stream;
     }
-    return false;
+    return NULL;
 }
 
 void app_watch(struct app *app, struct bytes key, struct bytes range_end)
 {
-    if (!show_stream_of(app, key, range_end)) add_stream(app, stream_new(key, range_end, 0));
+    if (show_stream_of(app, key, range_end) == NULL) add_stream(app, stream_new(key, range_end, 0));
 }
 
-void app_watch_line(struct app *app, const char *line)
+struct stream *app_watch_line(struct app *app, const char *line)
 {
     struct buf reason = {0};
-    struct stream *stream = app->edges.read_watch(line, &reason);
-    if (stream == NULL)
-        app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
-    else if (stream->start_revision == 0 &&
-             show_stream_of(app, buf_bytes(&stream->key), buf_bytes(&stream->range_end)))
-        stream_free(stream);
-    else
-        add_stream(app, stream);
+    struct stream *stream = app->edges.read_watch(line, &reason), *running = NULL;
+    if (stream == NULL) app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
     buf_deinit(&reason);
+    if (stream == NULL) return NULL;
+    if (stream->start_revision == 0 && stream->start_time == 0)
+        running = show_stream_of(app, buf_bytes(&stream->key), buf_bytes(&stream->range_end));
+    if (running == NULL) return add_stream(app, stream);
+    stream_free(stream);
+    return running;
 }
 
 void app_unwatch(struct app *app, struct stream *stream)
@@ -70,17 +74,50 @@ void app_unwatch(struct app *app, struct stream *stream)
     if (streams->selected > 0 && streams->selected >= streams->count) streams->selected--;
 }
 
-static void take_path(struct view *view, struct app *app, struct bytes text)
+static bool is_listed(const struct app *app, const struct stream *stream)
+{
+    bool is_there = false;
+    for (size_t i = 0; i < app->streams.count; i++) is_there |= app->streams.items[i] == stream;
+    return is_there;
+}
+
+/* The answer is a prefix, unless it begins with options of its own. */
+static void take_watch(struct view *view, struct app *app, const char *const *answers)
+{
+    const char *text = answers[0] + strspn(answers[0], " ");
+    char *line = mem_printf("watch %s%s", text[0] == '-' ? "" : "--prefix ", text[0] == 0 ? "\"\"" : text);
+    struct stream *stream = app_watch_line(app, line);
+    (void)view;
+    free(line);
+    if (stream == NULL || stream == app->asked_stream || !is_listed(app, app->asked_stream)) return;
+    app_unwatch(app, app->asked_stream);
+    for (size_t i = 0; i < app->streams.count; i++)
+        if (app->streams.items[i] == stream) app->streams.selected = i;
+}
+
+void app_ask_for_stream(struct app *app, struct stream *replaced)
+{
+    struct buf key = {0};
+    if (replaced != NULL && replaced->key.size > 0 && replaced->key.data[0] != 0)
+        app_append_word(&key, buf_bytes(&replaced->key));
+    app->asked_stream = replaced;
+    app_prompt(app,
+               &(struct app_field){.label = "watch the prefix",
+                                   .hint =
+                                       "Empty: all keys. From the past: /app --rev=1200, or /app --at=10m.",
+                                   .text = buf_bytes(&key),
+                                   .may_be_empty = true,
+                                   .takes = WORD_KEY},
+               1, take_watch);
+    buf_deinit(&key);
+}
+
+static void take_path(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
-    struct buf path = {0};
-    buf_append_bytes(&path, text);
-    bool is_there = false;
-    for (size_t i = 0; i < app->streams.count; i++) is_there |= app->streams.items[i] == app->saved_stream;
-    if (is_there && text.size > 0 &&
-        app->edges.save(app->edges.context, app->saved_stream, buf_string(&path)))
-        app_message(app, MODEL_NOTE, "saving to %s: f ends that", buf_string(&path));
-    buf_deinit(&path);
+    if (is_listed(app, app->asked_stream) &&
+        app->edges.save(app->edges.context, app->asked_stream, answers[0]))
+        app_message(app, MODEL_NOTE, "saving to %s: f ends that", answers[0]);
 }
 
 void app_tell_file_errors(struct app *app)
@@ -101,6 +138,7 @@ void app_save_stream(struct app *app, struct stream *stream)
         app->edges.save(app->edges.context, stream, NULL);
         return;
     }
-    app->saved_stream = stream;
-    app_prompt(app, "save to file: ", BYTES_LITERAL("events.jsonl"), take_path);
+    app->asked_stream = stream;
+    app_prompt(app, &(struct app_field){.label = "save to file", .text = BYTES_LITERAL("events.jsonl")}, 1,
+               take_path);
 }

@@ -15,8 +15,7 @@ struct inquiry {
     uint64_t id;                     /* id of the request */
     uint64_t member;                 /* the serial of the one that is asked */
     enum key_request_kind asked_for; /* keys, users and roles */
-    struct buf body;                 /* for users and roles: the name; for a change: a description */
-    const char *conflict;            /* for a change: what it means if its comparison fails */
+    struct buf body;                 /* for users and roles: the name */
 };
 
 struct asker {
@@ -83,6 +82,8 @@ static void on_keys(void *context, struct client_reply *reply)
         answer.error = failure_words(reply->error);
         answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
     } else {
+        struct model_own *own = model_own_at(asker->model, response->header);
+        if (own != NULL) own->ranges++;
         answer.kvs = response->kvs;
         answer.kv_count = response->n_kvs;
         answer.more = response->more;
@@ -251,113 +252,4 @@ void asker_ask(struct asker *asker, const struct key_request *request)
         ask_auth(asker, request);
     else
         ask_range(asker, request);
-}
-
-/* ---- Changes ---- */
-
-static void on_changed(void *context, struct client_reply *reply)
-{
-    struct inquiry *inquiry = context;
-    struct asker *asker = inquiry->asker;
-    struct buf what = inquiry->body;
-    const char *conflict = inquiry->conflict;
-    inquiry->body = (struct buf){0};
-    inquiry_free(inquiry);
-    const char *error = NULL;
-    if (reply->error != NULL) {
-        error = failure_words(reply->error);
-    } else if (!((const Etcdserverpb__TxnResponse *)(const void *)reply->response)->succeeded) {
-        error = conflict;
-    }
-    if (!asker->closed) asker->handler.on_change_done(asker->handler.context, buf_string(&what), error);
-    buf_deinit(&what);
-}
-
-/* Changes the key only if it is still as the user saw it. */
-static void change_if_unchanged(struct asker *asker, const struct app_change *change,
-                                Etcdserverpb__RequestOp *operation, struct inquiry *inquiry)
-{
-    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares = &compare;
-    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
-    compare.key = message_binary(change->key);
-    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare.mod_revision = change->expected_revision;
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.n_compare = 1;
-    txn.compare = &compares;
-    txn.n_success = 1;
-    txn.success = &operation;
-    inquiry->conflict = "the key was changed meanwhile; nothing was done";
-    struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
-    client_call(asker->client, CLIENT_TXN, &txn.base, &options, on_changed, inquiry);
-}
-
-/* Deletes one range, and compares that it has no key that is newer than its count. */
-struct guarded_delete {
-    Etcdserverpb__Compare compare;
-    Etcdserverpb__DeleteRangeRequest request;
-    Etcdserverpb__RequestOp operation;
-};
-
-static void guard_delete(struct guarded_delete *out, const struct deletion_range *range)
-{
-    *out = (struct guarded_delete){ETCDSERVERPB__COMPARE__INIT, ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT,
-                                   ETCDSERVERPB__REQUEST_OP__INIT};
-    out->compare.key = out->request.key = message_binary(buf_bytes(&range->key));
-    out->compare.range_end = out->request.range_end = message_binary(buf_bytes(&range->end));
-    out->compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    out->compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
-    out->compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    out->compare.create_revision = range->revision + 1;
-    out->operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    out->operation.request_delete_range = &out->request;
-}
-
-static void delete_counted(struct asker *asker, const struct deletion *deletion, struct inquiry *inquiry)
-{
-    struct guarded_delete *deletes = mem_zalloc(deletion->count, sizeof(*deletes));
-    Etcdserverpb__Compare *compares[DELETION_RANGES_MAX];
-    Etcdserverpb__RequestOp *operations[DELETION_RANGES_MAX];
-    for (size_t i = 0; i < deletion->count; i++) {
-        guard_delete(&deletes[i], &deletion->ranges[i]);
-        compares[i] = &deletes[i].compare;
-        operations[i] = &deletes[i].operation;
-    }
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.n_compare = txn.n_success = deletion->count;
-    txn.compare = compares;
-    txn.success = operations;
-    inquiry->conflict = "keys were added meanwhile; nothing was done";
-    struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
-    client_call(asker->client, CLIENT_TXN, &txn.base, &options, on_changed, inquiry);
-    free(deletes);
-}
-
-void asker_change(struct asker *asker, const struct app_change *change)
-{
-    struct inquiry *inquiry = inquiry_new(asker);
-    buf_append_string(&inquiry->body, change->kind == APP_PUT ? "put " : "delete ");
-    buf_append_bytes(&inquiry->body, change->key);
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__DeleteRangeRequest delete = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    put.key = delete.key = message_binary(change->key);
-    switch (change->kind) {
-    case APP_PUT:
-        put.value = message_binary(change->value);
-        put.ignore_lease = true; /* keeps the key's lease */
-        operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-        operation.request_put = &put;
-        change_if_unchanged(asker, change, &operation, inquiry);
-        break;
-    case APP_DELETE:
-        operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-        operation.request_delete_range = &delete;
-        change_if_unchanged(asker, change, &operation, inquiry);
-        break;
-    case APP_DELETE_COUNTED:
-        delete_counted(asker, change->deletion, inquiry);
-        break;
-    }
 }

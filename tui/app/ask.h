@@ -1,4 +1,4 @@
-/* ask: sends the requests and changes of views to the cluster and passes the answers to the app.
+/* ask: sends the requests of views to the cluster and passes the answers to the app.
  *
  * This is for single requests. What is always on the screen is collected in rounds (triage/collect.h). */
 #ifndef TUI_APP_ASK_H
@@ -14,7 +14,6 @@ struct asker;
 struct ask_handler {
     void *context;
     void (*on_answer)(void *context, const struct key_answer *answer);
-    void (*on_change_done)(void *context, const char *what, const char *error);
 };
 
 /* All arguments must outlive the asker. */
@@ -27,6 +26,5 @@ void asker_close(struct asker *asker);
 void asker_free(struct asker *asker);
 
 void asker_ask(struct asker *asker, const struct key_request *request);
-void asker_change(struct asker *asker, const struct app_change *change);
 
 #endif

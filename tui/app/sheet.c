@@ -6,6 +6,7 @@
 #include "tui/screen/sparkline.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -37,11 +38,10 @@ int page_row(struct page *page, bool *is_selected)
     size_t row = page->row_count++;
     bool selected = row == page->selected;
     if (selected) page->selected_line = page->at;
+    if (selected) page->selected_width = page->width;
     if (is_selected != NULL) *is_selected = selected;
     if (page->row_at != NULL && is_in_window(page, page->at)) page->row_at[page->at - page->top] = row;
-    int y = page_line(page);
-    if (y >= 0 && selected) canvas_text(page->canvas, 0, y, STYLE_ACCENT, page->glyphs->cursor);
-    return y;
+    return page_line(page);
 }
 
 void page_say(struct page *page, const char *label, const char *value)
@@ -97,6 +97,14 @@ void page_note(struct page *page, enum style style, const char *format, ...)
     va_end(arguments);
     canvas_put(page->canvas, page->x + 2, y, page->width - 2, style, buf_bytes(&text));
     buf_deinit(&text);
+}
+
+void page_empty(struct page *page, const struct sheet *sheet, const char *why)
+{
+    if (sheet->view.filter[0] != 0)
+        page_note(page, STYLE_DIM, "nothing here contains \"%s\"; Esc shows all", sheet->view.filter);
+    else
+        page_note(page, STYLE_DIM, "%s", why);
 }
 
 void page_graph(struct page *page, const char *label, const struct ring *ring, double floor,
@@ -247,7 +255,6 @@ void sheet_draw(const struct view *view, const struct model *model, struct canva
     if (view->type->headline != NULL) view->type->headline(sheet, model, &headline);
     canvas_put(canvas, x + 2, 0, canvas->width - x - 3, STYLE_NORMAL, buf_bytes(&headline));
     canvas_live(canvas, x + 2, 0, canvas->width - x - 3);
-    view_draw_rule(canvas, 1);
     struct page out = {.canvas = canvas,
                        .glyphs = canvas->glyphs,
                        .width = sheet->width,
@@ -255,6 +262,9 @@ void sheet_draw(const struct view *view, const struct model *model, struct canva
                        .height = sheet->height,
                        .selected = sheet->row_count > 0 ? sheet->selected : SIZE_MAX};
     write_whole(sheet, &out, model);
+    if (sheet->row_count > 0 && is_in_window(&out, out.selected_line))
+        view_draw_cursor(canvas, 0, SHEET_HEADER + (int)(out.selected_line - out.top),
+                         out.selected_width - 1);
     buf_deinit(&headline);
 }
 
@@ -342,9 +352,8 @@ void sheet_choose(struct view *view, struct app *app)
 
 const struct model_member *sheet_selected_member(const struct sheet *sheet, const struct model *model)
 {
-    if (sheet->selected < sheet->serial_count)
-        return model_member_by_serial(model, sheet->serials[sheet->selected]);
-    return sheet->selected < model->member_count ? model->members[sheet->selected] : NULL;
+    if (sheet->selected >= sheet->serial_count) return NULL;
+    return model_member_by_serial(model, sheet->serials[sheet->selected]);
 }
 
 const struct model_member *sheet_commanded_member(struct view *view, struct app *app)
@@ -409,12 +418,16 @@ void sheet_order_members(struct sheet *sheet, const struct model *model, sheet_v
 {
     uint64_t selected = sheet->selected < sheet->serial_count ? sheet->serials[sheet->selected] : 0;
     sheet_order(sheet, sheet->order, model->member_count, value, context);
+    size_t count = 0;
     for (size_t i = 0; i < model->member_count; i++) {
-        sheet->serials[i] = model->members[sheet->order[i]]->serial;
+        const struct model_member *member = model->members[sheet->order[i]];
+        if (!sheet_passes_member(sheet, member)) continue;
         /* the selected member may have changed its row */
-        if (sheet->serials[i] == selected) sheet->selected = i;
+        if (member->serial == selected) sheet->selected = count;
+        sheet->order[count] = sheet->order[i];
+        sheet->serials[count++] = member->serial;
     }
-    sheet->serial_count = model->member_count;
+    sheet->serial_count = count;
 }
 
 static void remember(const struct sheet *sheet, struct app *app, const char *what, const char *value)
@@ -487,21 +500,19 @@ static bool read_columns(const struct sheet *sheet, const char *text, uint32_t *
     return true;
 }
 
-static void take_columns(struct view *view, struct app *app, struct bytes text)
+static void take_columns(struct view *view, struct app *app, const char *const *answers)
 {
     struct sheet *sheet = sheet_of(view);
-    struct buf line = {0}, unknown = {0}, all = {0};
+    struct buf unknown = {0}, all = {0};
     uint32_t hidden;
-    buf_append_bytes(&line, text);
-    if (read_columns(sheet, buf_string(&line), &hidden, &unknown)) {
+    if (read_columns(sheet, answers[0], &hidden, &unknown)) {
         sheet->hidden = hidden;
-        remember(sheet, app, "columns", hidden == 0 ? NULL : buf_string(&line));
+        remember(sheet, app, "columns", hidden == 0 ? NULL : answers[0]);
     } else {
         write_columns(sheet, 0, &all);
         app_message(app, MODEL_WARNING, "there is no column %s; there are %s", buf_string(&unknown),
                     buf_string(&all));
     }
-    buf_deinit(&line);
     buf_deinit(&unknown);
     buf_deinit(&all);
 }
@@ -511,7 +522,11 @@ void sheet_choose_columns(struct view *view, struct app *app)
     struct sheet *sheet = sheet_of(view);
     struct buf shown = {0};
     write_columns(sheet, sheet->hidden, &shown);
-    app_prompt(app, "columns (empty: all): ", buf_bytes(&shown), take_columns);
+    app_prompt(app,
+               &(struct app_field){.label = "columns (empty: all)",
+                                   .text = buf_bytes(&shown),
+                                   .may_be_empty = true},
+               1, take_columns);
     buf_deinit(&shown);
 }
 
@@ -542,6 +557,14 @@ void sheet_recall(struct view *view, struct settings *settings)
 }
 
 /* ---- filtering ---- */
+
+bool sheet_passes_member(const struct sheet *sheet, const struct model_member *member)
+{
+    char id[24];
+    snprintf(id, sizeof(id), "%" PRIx64, member->id);
+    return sheet_passes(sheet, model_member_label(member).text) || sheet_passes(sheet, member->endpoint) ||
+           strcasecmp(sheet->view.filter, id) == 0;
+}
 
 bool sheet_passes(const struct sheet *sheet, const char *text)
 {

@@ -21,6 +21,7 @@ struct page {
     size_t top, height, at;     /* lines */
     size_t selected, row_count; /* of the rows that can be selected */
     size_t selected_line;
+    int selected_width;
     size_t *row_at; /* the row on each line of the window; SIZE_MAX: none; NULL: not needed */
     /* While the page is split: its width, and the lines where the halves begin and where the left one
      * ends. */
@@ -61,10 +62,11 @@ bool sheet_find(struct view *view, const struct model *model, const char *text, 
 void sheet_recall(struct view *view, struct settings *settings);
 /* For `write` in a sheet with VIEW_FILTER: whether a row with this text is shown. */
 bool sheet_passes(const struct sheet *sheet, const char *text);
+bool sheet_passes_member(const struct sheet *sheet, const struct model_member *member);
 
 /* Begins the next line. Returns its row on the canvas, or -1 if it is outside the window. */
 int page_line(struct page *page);
-/* Begins a line that can be selected, and draws the cursor. *is_selected may be NULL. */
+/* Begins a line that can be selected. *is_selected may be NULL. */
 int page_row(struct page *page, bool *is_selected);
 void page_say(struct page *page, const char *label, const char *value);
 /* On a terminal of at least `least` columns, what is written from page_split on stands in the left half, and what is written from
@@ -77,6 +79,8 @@ void page_join(struct page *page);
 void page_heading(struct page *page, const char *text);
 void page_note(struct page *page, enum style style, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* For a list without rows: says why, or that the filter hides them. */
+void page_empty(struct page *page, const struct sheet *sheet, const char *why);
 /* The latest value stands at the graph's end. */
 void page_graph(struct page *page, const char *label, const struct ring *ring, double floor,
                 const char *value);
@@ -106,7 +110,7 @@ typedef struct sheet_value sheet_value_fn(const void *context, size_t item, size
 /* Stores 0 to count - 1 in the order that the user has selected. */
 void sheet_order(const struct sheet *sheet, size_t *order, size_t count, sheet_value_fn *value,
                  const void *context);
-/* For `layout` in sheets whose rows are the members of the model: fills sheet->order, and keeps the selection
+/* For `layout` in sheets whose rows are the members of the model: fills sheet->order with those that pass the filter, and keeps the selection
  * on its member. */
 void sheet_order_members(struct sheet *sheet, const struct model *model, sheet_value_fn *value,
                          const void *context);

@@ -9,7 +9,7 @@
 
 enum {
     FAR = 1 << 24,    /* more rows than any view has */
-    TITLE_LEAST = 28, /* columns of the top line that a long verdict leaves to the view */
+    TITLE_LEAST = 24, /* columns of the top line that a long verdict leaves to the view */
     GAP = 2,          /* blank columns between the two */
 };
 
@@ -19,32 +19,10 @@ const struct view_type *const view_types[VIEW_COUNT] = {
 #undef VIEW
 };
 
-static void add_siblings(struct buf *bindings)
-{
-    for (size_t i = 0; i < VIEW_COUNT; i++) {
-        const struct view_type *type = view_types[i];
-        struct binding binding = {.shown = type->shown,
-                                  .label = type->name,
-                                  .help = type->help,
-                                  .flags = BINDING_BOTTOM | BINDING_VIEW};
-        memcpy(binding.keys, type->keys, sizeof(binding.keys));
-        if (type->keys[0] != INPUT_NONE) buf_append(bindings, &binding, sizeof(binding));
-    }
-}
-
 struct view *view_new(const struct view_type *type, struct app *app)
 {
-    struct buf bindings = {0};
-    for (size_t i = 0; i < type->binding_count; i++) {
-        if ((type->bindings[i].flags & BINDING_VIEW) != 0)
-            add_siblings(&bindings);
-        else
-            buf_append(&bindings, &type->bindings[i], sizeof(struct binding));
-    }
     struct view *view = mem_zalloc(1, type->size);
     view->type = type;
-    view->binding_count = bindings.size / sizeof(struct binding);
-    view->bindings = (struct binding *)(void *)buf_take(&bindings, NULL);
     view->filter = mem_strdup("");
     if (type->init != NULL) type->init(view, app);
     return view;
@@ -54,7 +32,6 @@ void view_free(struct view *view)
 {
     if (view == NULL) return;
     if (view->type->deinit != NULL) view->type->deinit(view);
-    free(view->bindings);
     free(view->filter);
     free(view);
 }
@@ -147,7 +124,7 @@ static const char *answer_name(enum model_answer answer)
 
 /* Writes the verdict. `words` sets the length, from 0 to 2. */
 static void say_verdict(const struct model_verdict *verdict, const struct glyphs *glyphs, int words,
-                        struct buf *out)
+                        bool is_report, struct buf *out)
 {
     const char *const signs[] = {glyphs->unknown, glyphs->good, glyphs->warning, glyphs->bad};
     buf_printf(out, "%s %s", signs[verdict->health], model_health_name(verdict->health));
@@ -155,9 +132,17 @@ static void say_verdict(const struct model_verdict *verdict, const struct glyphs
         if (words > 0) buf_printf(out, "  %s", verdict->why);
         return;
     }
-    if (words > 0)
+    /* "HEALTHY" says already that writes and reads work. */
+    bool is_well = verdict->health == MODEL_HEALTHY && !is_report;
+    if (words > 0 && !is_well)
         buf_printf(out, "  write %s  read %s", answer_name(verdict->writes), answer_name(verdict->reads));
-    if (words > 1 && verdict->spare >= 0) buf_printf(out, "  %d may fail", verdict->spare);
+    if (words <= !is_well || verdict->spare < 0) return;
+    if (is_report)
+        buf_printf(out, "  %d may fail", verdict->spare);
+    else if (verdict->spare == 0)
+        buf_append_string(out, "  tolerates no failure");
+    else
+        buf_printf(out, "  tolerates %d failure%s", verdict->spare, verdict->spare == 1 ? "" : "s");
 }
 
 static bool is_blank(const struct canvas *canvas, int x)
@@ -174,32 +159,7 @@ static int title_end(const struct canvas *canvas)
     return x;
 }
 
-/* Where the title is broken so that it ends before this column: between its parts if possible, else between words. */
-static int title_break(const struct canvas *canvas, int limit)
-{
-    for (int blanks = 2; blanks > 0; blanks--)
-        for (int x = limit; x > limit / 3; x--)
-            if (is_blank(canvas, x) && is_blank(canvas, x + blanks - 1) &&
-                canvas_cell(canvas, x, 0)->width == 1)
-                return x;
-    return canvas_cell(canvas, limit, 0)->width == 0 ? limit - 1 : limit;
-}
-
-/* Moves what the title has from `limit` on into the rule below it. Returns false if there is no room. */
-static bool continue_title(struct canvas *canvas, int limit)
-{
-    int end = title_end(canvas), from = title_break(canvas, limit), to = canvas->width;
-    while (canvas->height > 1 && to > 1 && canvas_cell(canvas, to - 1, 1)->style == STYLE_BORDER) to--;
-    while (is_blank(canvas, from) && canvas_cell(canvas, from, 0)->width == 1) from++;
-    if (to + end - from + 2 > canvas->width) return false;
-    canvas_fill(canvas, to, 1, end - from + 2, STYLE_NORMAL, " ");
-    memcpy(canvas_cell(canvas, to + 1, 1), canvas_cell(canvas, from, 0),
-           (size_t)(end - from) * sizeof(struct canvas_cell));
-    canvas_fill(canvas, from, 0, end - from, STYLE_NORMAL, " ");
-    return true;
-}
-
-void view_draw_verdict(struct canvas *canvas, const struct model *model)
+void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is_report)
 {
     static const enum style styles[] = {STYLE_DIM, STYLE_GOOD, STYLE_WARNING, STYLE_BAD};
     int title = title_end(canvas), width = 0;
@@ -207,12 +167,12 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model)
     struct buf text = {0};
     for (int words = 2; words >= 0; words--) {
         buf_clear(&text);
-        say_verdict(&model->verdict, canvas->glyphs, words, &text);
+        say_verdict(&model->verdict, canvas->glyphs, words, is_report, &text);
         width = canvas_text_width(canvas, buf_bytes(&text)) + 1;
         if (least + GAP + width <= canvas->width) break;
     }
     int x = width < canvas->width ? canvas->width - width : 0;
-    if (title + GAP > x && x > GAP && !continue_title(canvas, x - GAP)) {
+    if (title + GAP > x && x > GAP) {
         canvas_fill(canvas, x - GAP, 0, GAP, STYLE_NORMAL, " ");
         canvas_text(canvas, x - GAP - 1, 0, STYLE_DIM, canvas->glyphs->ellipsis);
     }
@@ -233,6 +193,12 @@ void view_draw_stored(struct canvas *canvas, const char *title)
 struct unit_text view_since(const struct model *model, int64_t wall)
 {
     return model_is_from_start(model, wall) ? (struct unit_text){"at start"} : units_clock(wall);
+}
+
+void view_draw_cursor(struct canvas *canvas, int x, int y, int width)
+{
+    canvas_text(canvas, x, y, STYLE_ACCENT, canvas->glyphs->cursor);
+    canvas_band(canvas, x + 1, y, width - 1, GROUND_SELECTED);
 }
 
 void view_draw_rule(struct canvas *canvas, int y)

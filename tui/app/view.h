@@ -1,7 +1,7 @@
 /* view: one full-screen page of the dashboard.
  *
  * A view draws the model and its own state. It never does I/O and never waits. The table of its key bindings
- * is used for dispatch, for the bottom line and for the help page. Prompts, questions and requests are made
+ * is used for dispatch, for the bottom line, the : menu and the help page. Prompts, questions and requests are made
  * through the app (app.h).
  *
  * A view is one `const struct view_type` at the end of its file in tui/views/, and one row in views.def. Most
@@ -25,15 +25,16 @@ struct table_column;
 struct view;
 
 enum binding_flag {
-    BINDING_BOTTOM = 1,  /* listed in the bottom line */
-    BINDING_CHANGES = 2, /* changes data, so --read-only disables it */
-    BINDING_VIEW = 4,    /* has no `run`: it leads to the view that its label names */
+    BINDING_BOTTOM = 1,   /* listed in the bottom line */
+    BINDING_CHANGES = 2,  /* changes data, so --read-only disables it */
+    BINDING_ANYWHERE = 4, /* needs no selected row, so the : menu runs it from other views, too */
+    BINDING_EDITS = 8,    /* is offered by app_offer_edits */
 };
 
 enum { BINDING_KEYS_MAX = 4 };
 
 struct binding {
-    uint32_t keys[BINDING_KEYS_MAX]; /* unused ones are INPUT_NONE */
+    uint32_t keys[BINDING_KEYS_MAX]; /* unused ones are INPUT_NONE; without any, only menus have it */
     const char *shown;               /* the keys as text: "F1 ?" */
     const char *label;               /* for the bottom line: "help" */
     const char *help;                /* a sentence for the help page; NULL: another binding explains it */
@@ -41,10 +42,22 @@ struct binding {
     void (*run)(struct view *view, struct app *app);
 };
 
-/* In a table of bindings, this row stands for the keys of all views that have one. */
-#define VIEW_SIBLINGS                                                                                        \
+/* Rows for the bindings of a list. They give the same keys to what all lists do; / filters (VIEW_FILTER). */
+#define LIST_ADD(help, flags, run)                                                                           \
     {                                                                                                        \
-        .flags = BINDING_VIEW                                                                                \
+        {'a'}, "a", "add", help, BINDING_BOTTOM | BINDING_ANYWHERE | (flags), run                            \
+    }
+#define LIST_EDIT(help, flags, run)                                                                          \
+    {                                                                                                        \
+        {'e'}, "e", "edit", help, BINDING_BOTTOM | (flags), run                                              \
+    }
+#define LIST_DELETE(label, help, flags, run)                                                                 \
+    {                                                                                                        \
+        {'x', INPUT_DELETE}, "x Del", label, help, BINDING_BOTTOM | (flags), run                             \
+    }
+#define LIST_COPY(help, run)                                                                                 \
+    {                                                                                                        \
+        {'y'}, "y", "copy", help, BINDING_BOTTOM, run                                                        \
     }
 
 struct view_type {
@@ -54,6 +67,10 @@ struct view_type {
     /* The keys that lead here from other views, as in a binding; or none. */
     uint32_t keys[BINDING_KEYS_MAX];
     const char *shown, *help;
+    const char
+        *tab; /* its word in a narrow bar, which begins with one of its keys; NULL: it is not in the bar */
+    const struct view_type
+        *parent; /* whose word is marked in the bar instead; NULL: that of the view before */
     size_t size; /* of its state, which begins with a struct view and starts as zeros */
     const struct binding *bindings;
     size_t binding_count;
@@ -128,8 +145,6 @@ extern const struct view_type *const view_types[VIEW_COUNT];
 /* The beginning of every view's state. */
 struct view {
     const struct view_type *type;
-    struct binding *bindings; /* those of the type, with VIEW_SIBLINGS written out */
-    size_t binding_count;
     char *filter; /* "": none */
 };
 
@@ -183,6 +198,10 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
 
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
+/* Colours the lines that begin with + and -, until the next start. */
+void view_pager_mark_changes(struct view *view);
+/* Valid until the text changes. */
+struct bytes view_pager_text(const struct view *view);
 /* Whether the command waits for the answer to a question. */
 void view_pager_set_asking(struct view *view, bool is_asking);
 void view_pager_append(struct view *view, struct bytes text);
@@ -194,16 +213,17 @@ void view_triage_print(const struct model *model, struct canvas *canvas, int wid
 void view_overview_print(const struct model *model, struct canvas *canvas, int width,
                          const struct glyphs *glyphs);
 
-/* Draws, at the end of the top line of every view, whether the cluster can be written and read and how many
- * more members may fail. A long title goes on in the rule below it; only on a narrow screen the verdict is shorter. The app
- * calls this. */
-void view_draw_verdict(struct canvas *canvas, const struct model *model);
-enum { VIEW_VERDICT_WIDTH = 45 }; /* in its longest form, with the blanks before it */
+/* Draws the cluster's health at the end of the top line: how many failures it tolerates and, if something is wrong,
+ * whether it can be written and read. The app calls this. A report has the words that scripts
+ * know. */
+void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is_report);
+enum { VIEW_VERDICT_WIDTH = 33 }; /* while all is well, with the blanks before it */
 /* For stored data, their title stands in that place. */
 void view_draw_stored(struct canvas *canvas, const char *title);
 /* When a finding began: the time, or "at start" if the program has seen nothing else. */
 struct unit_text view_since(const struct model *model, int64_t wall);
-/* The line below a view's header. */
+/* Marks a row that has been drawn as the selected one. The cursor takes column x. */
+void view_draw_cursor(struct canvas *canvas, int x, int y, int width);
 void view_draw_rule(struct canvas *canvas, int y);
 const char *view_severity_glyph(const struct glyphs *glyphs, enum model_severity severity);
 enum style view_severity_style(enum model_severity severity);

@@ -1,6 +1,9 @@
 #include "tui/data/deletion.h"
 
+#include "base/text.h"
+
 #include <assert.h>
+#include <inttypes.h>
 
 void deletion_clear(struct deletion *deletion)
 {
@@ -40,4 +43,26 @@ enum deletion_news deletion_answer(struct deletion *deletion, const struct key_a
     deletion->ranges[answer->id - deletion->first_id].revision = answer->revision;
     deletion->keys += answer->count;
     return ++deletion->answered == deletion->count ? DELETION_COUNTED : DELETION_NO_NEWS;
+}
+
+static void write_range(const struct deletion_range *range, const char *separator, struct buf *out)
+{
+    text_go_quote(out, buf_bytes(&range->key));
+    if (range->end.size == 0) return;
+    buf_append_string(out, separator);
+    text_go_quote(out, buf_bytes(&range->end));
+}
+
+void deletion_write(const struct deletion *deletion, struct buf *out)
+{
+    for (size_t i = 0; i < deletion->count; i++) {
+        buf_append_string(out, "create(");
+        write_range(&deletion->ranges[i], ", ", out);
+        buf_printf(out, ") < \"%" PRId64 "\"\n", deletion->ranges[i].revision + 1);
+    }
+    for (size_t i = 0; i < deletion->count; i++) {
+        buf_append_string(out, deletion->ranges[i].end.size > 0 ? "\ndel --range -- " : "\ndel -- ");
+        write_range(&deletion->ranges[i], " ", out);
+    }
+    buf_append_string(out, "\n\n\n");
 }

@@ -27,5 +27,7 @@ void deletion_clear(struct deletion *deletion);
 void deletion_add(struct deletion *deletion, struct bytes key, bool is_prefix);
 bool deletion_next(struct deletion *deletion, struct key_request *request);
 enum deletion_news deletion_answer(struct deletion *deletion, const struct key_answer *answer);
+/* Writes the transaction, as `txn` reads it. It deletes nothing if a key has been created since it was counted. */
+void deletion_write(const struct deletion *deletion, struct buf *out);
 
 #endif

@@ -310,7 +310,7 @@ bool keyspace_set_visible(struct keyspace *keyspace, size_t first, size_t count,
 
 static void reload_node(struct keyspace *keyspace, struct key_node *node)
 {
-    if (node->count_id == 0) node->count = -1;
+    node->count_is_old = true;
     node->count_failed = false;
     if (!node->is_directory) return;
     free(node->failure);
@@ -378,7 +378,8 @@ static struct key_node *find_listing(struct key_node *node)
 
 static bool wants_count(const struct key_node *node)
 {
-    return node->is_directory && node->count < 0 && node->count_id == 0 && !node->count_failed;
+    return node->is_directory && (node->count < 0 || node->count_is_old) && node->count_id == 0 &&
+           !node->count_failed;
 }
 
 static struct key_node *find_count(struct keyspace *keyspace)
@@ -415,6 +416,7 @@ bool keyspace_next(struct keyspace *keyspace, struct key_request *request)
         request->limit = node == keyspace->found ? KEYSPACE_SEARCH_FETCH : KEYSPACE_FETCH;
     } else {
         node->count_id = request->id;
+        node->count_is_old = false;
         request->kind = KEY_REQUEST_COUNT;
         request->key = first_key(key_node_path(node));
     }

@@ -25,9 +25,9 @@ struct key_node {
     size_t path_size;
     size_t name_at; /* offset of the node's own name in the path */
     bool is_directory, is_open, is_marked;
-    int64_t count;              /* number of keys inside; -1: unknown */
-    uint64_t count_id, list_id; /* requests under way, 0: none */
-    bool count_failed;
+    int64_t count;                   /* number of keys inside; -1: unknown */
+    uint64_t count_id, list_id;      /* requests under way, 0: none */
+    bool count_failed, count_is_old; /* an old count is shown until the new one is there */
     struct key_node **children;
     size_t child_count, child_capacity;
     size_t wanted;     /* number of children to load */

@@ -36,11 +36,11 @@ struct film {
 
 static void append_look(struct buf *out, const struct canvas_cell *cell)
 {
-    struct screen_look look = screen_look(cell->style);
+    struct theme_look look = theme_look(screen_theme(), 256, cell->style, cell->ground);
     buf_append_string(out, "\033[0");
-    if (look.bold || cell->bold) buf_append_string(out, ";1");
-    if (look.underlined) buf_append_string(out, ";4");
-    if (look.reversed) buf_append_string(out, ";7");
+    if ((look.attributes & THEME_BOLD) != 0 || cell->bold) buf_append_string(out, ";1");
+    if ((look.attributes & THEME_UNDERLINE) != 0) buf_append_string(out, ";4");
+    if ((look.attributes & THEME_REVERSE) != 0) buf_append_string(out, ";7");
     if (look.foreground >= 0) buf_printf(out, ";38;5;%d", look.foreground);
     if (look.background >= 0) buf_printf(out, ";48;5;%d", look.background);
     buf_append_byte(out, 'm');

@@ -247,7 +247,7 @@ static struct error *run(const struct lab_options *options, struct session *sess
                          struct controller *controller, int *status)
 {
     struct program program = {.session = session, .controller = controller};
-    const struct terminal_handler handler = {&program, on_input, on_draw, on_end};
+    const struct terminal_handler handler = {&program, on_input, on_draw, on_end, NULL};
     TRY(screen_open(options->colour));
     screen_mark_pastes();
     program.loop = loop_new();

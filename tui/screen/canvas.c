@@ -262,6 +262,13 @@ void canvas_restyle(struct canvas *canvas, int x, int y, int columns, enum style
         canvas_cell(canvas, i, y)->style = (uint8_t)style;
 }
 
+void canvas_band(struct canvas *canvas, int x, int y, int columns, enum ground ground)
+{
+    if (y < 0 || y >= canvas->height) return;
+    for (int i = x < 0 ? 0 : x; i < x + columns && i < canvas->width; i++)
+        canvas_cell(canvas, i, y)->ground = (uint8_t)ground;
+}
+
 /* ---- What changed ---- */
 
 void canvas_live(struct canvas *canvas, int x, int y, int columns)

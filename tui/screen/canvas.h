@@ -26,18 +26,23 @@ enum style {
     STYLE_KEY, /* keys in the bottom line */
     STYLE_KEY_LABEL,
     STYLE_SELECTED,
+    STYLE_CURRENT, /* the present view in the bar */
     /* Log entries by term, six colours in rotation: committed, and not yet committed. */
     STYLE_TERM,
     STYLE_TERM_OPEN = STYLE_TERM + STYLE_TERMS,
-    STYLE_COUNT = STYLE_TERM_OPEN + STYLE_TERMS,
+    STYLE_AREA = STYLE_TERM_OPEN + STYLE_TERMS, /* the same colours, softer, for filled graphs */
+    STYLE_COUNT = STYLE_AREA + STYLE_TERMS,
 };
+
+/* What lies behind a cell. On a band, styles keep their meaning. */
+enum ground { GROUND_PLAIN, GROUND_BAR, GROUND_SELECTED, GROUND_COUNT };
 
 enum { CANVAS_CELL_CHARACTERS = 4, CANVAS_SIZE_MAX = 1000, CANVAS_LIVE_MAX = 1024 };
 
 struct canvas_cell {
     /* the base character and its combining characters; 0: none */
     uint32_t characters[CANVAS_CELL_CHARACTERS];
-    uint8_t style;
+    uint8_t style, ground;
     uint8_t width; /* 1 or 2; 0: the right half of a wide character */
     bool bold;
 };
@@ -71,6 +76,8 @@ void canvas_right(struct canvas *canvas, int x, int y, int columns, enum style s
 void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style style, struct bytes text);
 void canvas_fill(struct canvas *canvas, int x, int y, int columns, enum style style, const char *glyph);
 void canvas_restyle(struct canvas *canvas, int x, int y, int columns, enum style style);
+/* Lays a band behind what has been drawn. */
+void canvas_band(struct canvas *canvas, int x, int y, int columns, enum ground ground);
 /* Marks cells that hold a value: they are bold in a frame in which the value has changed. */
 void canvas_live(struct canvas *canvas, int x, int y, int columns);
 void canvas_mark_changes(struct canvas *canvas, const struct canvas *before);

@@ -3,151 +3,116 @@
 #include <math.h>
 #include <stdio.h>
 
-enum {
-    SCALE_WIDTH = 6, /* a number with its unit, and the axis */
-    SPAN_LEAST = 15,
-    TICK_DISTANCE = 11,
-    NAME_SHOWN = 12,
-};
+enum { VALUE_WIDTH = 5, TICK_DISTANCE = 11, NAME_SHOWN = 12 };
 
-/* The place of the lines, and how values map to it. */
+/* The place of the graphs, and how values map to it. */
 struct plot {
     const struct chart *chart;
     struct canvas *canvas;
     struct panel area;
-    size_t span; /* values over the whole width */
-    double top;  /* the value of the first row */
+    size_t step; /* values in a column */
+    size_t
+        ahead; /* so many the last column still lacks; a value stays in its column, and the graph keeps its shape */
+    double top; /* the value that fills a lane */
+};
+
+/* Series that share a graph. */
+struct lane {
+    const struct chart_series *series;
+    size_t count;
+    struct panel rows;
 };
 
 /* The age of the newest value in a column, which may be one beyond the first. */
 static size_t age_at(const struct plot *plot, int column)
 {
-    return (size_t)(plot->area.width - 1 - column) * plot->span / (size_t)plot->area.width;
+    size_t age = (size_t)(plot->area.width - 1 - column) * plot->step;
+    return age == 0 ? 0 : age - plot->ahead;
 }
 
-static double value_at(const struct plot *plot, const struct ring *ring, int column)
+static double largest(const struct lane *lane, size_t from_age, size_t to_age)
 {
-    size_t age = age_at(plot, column);
-    double most = ring_at(ring, age);
-    while (++age < age_at(plot, column - 1)) most = fmax(most, ring_at(ring, age));
+    double most = NAN;
+    for (size_t i = 0; i < lane->count; i++)
+        for (size_t age = from_age; age < to_age; age++)
+            most = fmax(most, ring_at(lane->series[i].ring, age));
     return most;
 }
 
-/* How many seconds before the newest value a column is. It need not fall on a value. */
+/* How many seconds before the newest value a column is. */
 static double seconds_at(const struct plot *plot, int column)
 {
     const struct ring *times = plot->chart->times;
-    double age = (double)(plot->area.width - 1 - column) * (double)plot->span / plot->area.width;
-    if (times->count == 0) return age * plot->chart->interval;
-    size_t known = (size_t)age < times->count ? (size_t)age : times->count - 1;
-    double step =
-        known + 1 < times->count ? ring_at(times, known) - ring_at(times, known + 1) : plot->chart->interval;
-    return ring_at(times, 0) - ring_at(times, known) + (age - (double)known) * step;
+    size_t age = age_at(plot, column);
+    if (times->count == 0) return (double)age * plot->chart->interval;
+    size_t known = age < times->count ? age : times->count - 1;
+    return ring_at(times, 0) - ring_at(times, known) + (double)(age - known) * plot->chart->interval;
 }
 
-/* The next round number. A scale with such steps stays the same for a while. From 10 on, its numbers are shown
- * without a fraction, so a long one has no steps of 1.5. */
-static double round_up(double value, double steps)
+/* The next round number, so that the scale stays the same for a while. */
+static double round_up(double value)
 {
-    static const double factors[] = {1, 1.5, 2, 3, 4, 5, 10};
+    static const double factors[] = {1, 2, 3, 4, 6, 8, 10};
     double step = pow(10, floor(log10(value)));
     size_t i = 0;
     while (i + 1 < sizeof(factors) / sizeof(factors[0]) && factors[i] * step < value * 0.999) i++;
-    return factors[i + (i == 1 && steps * factors[i] >= 10)] * step;
+    return factors[i] * step;
 }
 
-/* The rows from one number of the scale to the next. */
-static int scale_step(const struct plot *plot)
-{
-    return plot->area.height > 12 ? 3 : 2;
-}
+/* ---- Lanes ---- */
 
-static int row_of(const struct plot *plot, double value)
-{
-    int rows = plot->area.height - 1;
-    return plot->area.y + rows - (int)lround(fmin(fmax(value / plot->top, 0), 1) * rows);
-}
-
-/* ---- Values ---- */
-
-static void draw_line(const struct plot *plot, const struct chart_series *series)
-{
-    struct canvas *canvas = plot->canvas;
-    const struct glyphs *glyphs = canvas->glyphs;
-    int before = -1;
-    for (int column = 0; column < plot->area.width; column++) {
-        double value = value_at(plot, series->ring, column);
-        int x = plot->area.x + column, y = isnan(value) ? -1 : row_of(plot, value);
-        if (y >= 0 && (before < 0 || before == y)) {
-            canvas_text(canvas, x, y, series->style, glyphs->horizontal);
-        } else if (y >= 0) {
-            bool rises = y < before;
-            canvas_text(canvas, x, before, series->style,
-                        glyphs->corners[rises ? GLYPHS_BOTTOM_RIGHT : GLYPHS_TOP_RIGHT]);
-            canvas_text(canvas, x, y, series->style,
-                        glyphs->corners[rises ? GLYPHS_TOP_LEFT : GLYPHS_BOTTOM_LEFT]);
-            for (int row = (rises ? y : before) + 1; row < (rises ? before : y); row++)
-                canvas_text(canvas, x, row, series->style, glyphs->vertical);
-        }
-        before = y;
-    }
-}
-
-/* Zero is in the middle of the last row, as it is for lines. */
-static void draw_area(const struct plot *plot, const struct chart_series *series)
+/* The top of a lane stays free, so that it does not touch the next. Zero is a thin line; unknown is a dot. */
+static void draw_graph(const struct plot *plot, const struct lane *lane, enum style style)
 {
     const struct glyphs *glyphs = plot->canvas->glyphs;
+    int levels = lane->rows.height * GLYPHS_LEVELS - (lane->rows.height > 1 ? 3 : 1);
     for (int column = 0; column < plot->area.width; column++) {
-        double value = value_at(plot, series->ring, column);
-        if (isnan(value)) continue;
-        double rows = fmin(value / plot->top, 1) * (plot->area.height - 1) + 0.5;
-        int left = value > 0 ? (int)lround(rows * GLYPHS_LEVELS) : 1;
-        for (int y = plot->area.y + plot->area.height - 1; left > 0; y--, left -= GLYPHS_LEVELS)
-            canvas_text(plot->canvas, plot->area.x + column, y, series->style,
+        double value = largest(lane, age_at(plot, column), age_at(plot, column - 1));
+        int x = plot->area.x + column, y = lane->rows.y + lane->rows.height - 1;
+        if (isnan(value)) {
+            canvas_text(plot->canvas, x, y, STYLE_BORDER, glyphs->no_value);
+            continue;
+        }
+        int left = 1 + (int)lround(fmin(fmax(value / plot->top, 0), 1) * (levels - 1));
+        for (; left > 0; y--, left -= GLYPHS_LEVELS)
+            canvas_text(plot->canvas, x, y, style,
                         glyphs->levels[(left > GLYPHS_LEVELS ? GLYPHS_LEVELS : left) - 1]);
     }
 }
 
-/* A line that stands out above the others gets its name, which colours alone would not tell. */
-static void name_outlier(const struct plot *plot)
+static const char *name_of(const struct lane *lane)
 {
-    const struct chart *chart = plot->chart;
-    int last = plot->area.width - 1, highest = CANVAS_SIZE_MAX, next = CANVAS_SIZE_MAX;
-    const struct chart_series *outlier = NULL;
-    for (size_t i = 0; i < chart->series_count; i++) {
-        double value = value_at(plot, chart->series[i].ring, last);
-        int y = isnan(value) ? CANVAS_SIZE_MAX : row_of(plot, value);
-        if (y < highest) outlier = &chart->series[i];
-        next = y < highest ? highest : y < next ? y : next;
-        if (y < highest) highest = y;
-    }
-    if (outlier == NULL || outlier->is_area || next == CANVAS_SIZE_MAX ||
-        (next - highest) * 2 < plot->area.height)
-        return;
-    char name[NAME_SHOWN + 2];
-    snprintf(name, sizeof(name), " %s", outlier->name);
-    canvas_right(plot->canvas, plot->area.x, highest, plot->area.width, outlier->style, name);
+    return lane->count == 1 ? lane->series->name : "max";
+}
+
+static void draw_lane(const struct plot *plot, const struct lane *lane)
+{
+    struct canvas *canvas = plot->canvas;
+    int colour = lane->series->colour;
+    int y = lane->rows.y + lane->rows.height - 1, value_x = plot->area.x + plot->area.width + 1;
+    double value = largest(lane, 0, 1);
+    canvas_middle(canvas, lane->rows.x, y, plot->area.x - lane->rows.x - 1,
+                  (enum style)(STYLE_TERM_OPEN + colour), bytes_from_string(name_of(lane)));
+    draw_graph(plot, lane, (enum style)(STYLE_AREA + colour));
+    canvas_right(canvas, value_x, y, VALUE_WIDTH, isnan(value) ? STYLE_DIM : STYLE_NORMAL,
+                 isnan(value) ? canvas->glyphs->none : plot->chart->format(value).text);
 }
 
 /* ---- Axes ---- */
 
-static void draw_scale(const struct plot *plot)
+/* At the right of the top edge, unless the title reaches so far. */
+static void draw_scale(const struct plot *plot, struct panel panel, int title_end)
 {
-    const struct glyphs *glyphs = plot->canvas->glyphs;
-    int rows = plot->area.height - 1, every = scale_step(plot), x = plot->area.x - 1;
-    for (int row = 0; row <= rows; row++) {
-        int y = plot->area.y + rows - row;
-        canvas_text(plot->canvas, x, y, STYLE_BORDER, row % every == 0 ? glyphs->scale : glyphs->vertical);
-        if (row % every == 0)
-            canvas_right(plot->canvas, x - SCALE_WIDTH + 1, y, SCALE_WIDTH - 1, STYLE_DIM,
-                         row == 0 ? "0" : plot->chart->format(plot->top * row / rows).text);
-    }
+    char text[64];
+    snprintf(text, sizeof(text), " 0%s%s ", plot->canvas->glyphs->none, plot->chart->format(plot->top).text);
+    int x = panel.x + panel.width - 1 - canvas_text_width(plot->canvas, bytes_from_string(text));
+    if (x >= title_end - 1) canvas_text(plot->canvas, x, panel.y, STYLE_DIM, text);
 }
 
 static bool is_free(const struct plot *plot, int x, int width)
 {
     int y = plot->area.y + plot->area.height;
-    bool is_plain = x >= plot->area.x && x + width <= plot->area.x + plot->area.width + 1 &&
+    bool is_plain = x >= plot->area.x && x + width <= plot->area.x + plot->area.width + VALUE_WIDTH + 2 &&
                     x + width <= plot->canvas->width && y < plot->canvas->height;
     for (int i = 0; i < width && is_plain; i++)
         is_plain = canvas_cell(plot->canvas, x + i, y)->style == STYLE_BORDER;
@@ -171,11 +136,11 @@ static void draw_marks(const struct plot *plot)
             if (!(seconds <= seconds_at(plot, 0))) continue;
             int column = plot->area.width - 1;
             while (column > 0 && seconds_at(plot, column - 1) <= seconds) column--;
+            int x = plot->area.x + column, size = (int)strlen(mark->label);
             if (with_labels)
-                put_if_free(plot, plot->area.x + column + 1, mark->style, mark->label);
+                put_if_free(plot, is_free(plot, x + 1, size) ? x + 1 : x - size, mark->style, mark->label);
             else
-                canvas_text(plot->canvas, plot->area.x + column, plot->area.y + plot->area.height,
-                            mark->style, mark->glyph);
+                canvas_text(plot->canvas, x, plot->area.y + plot->area.height, mark->style, mark->glyph);
         }
 }
 
@@ -186,7 +151,7 @@ static void draw_times(const struct plot *plot)
     double least = seconds_at(plot, 0) * TICK_DISTANCE / plot->area.width;
     size_t step = 0;
     while (step + 1 < sizeof(steps) / sizeof(steps[0]) && steps[step] < least) step++;
-    put_if_free(plot, plot->area.x + plot->area.width - 4, STYLE_DIM, " now ");
+    put_if_free(plot, plot->area.x + plot->area.width + VALUE_WIDTH - 3, STYLE_DIM, " now ");
     double next = steps[step];
     for (int column = plot->area.width - 1; column >= 0; column--) {
         double seconds = seconds_at(plot, column);
@@ -203,53 +168,46 @@ static void draw_times(const struct plot *plot)
     }
 }
 
-/* The names with their newest values if all fit, else the names alone, else none. */
-static void draw_legend(struct canvas *canvas, struct panel panel, int x, const struct chart *chart)
+/* The columns before the graphs. */
+static int names_width(const struct canvas *canvas, const struct lane *all, size_t lanes, int width)
 {
-    for (int with_values = 1; with_values >= 0; with_values--)
-        for (int draws = 0, at = x; draws <= 1 && at < panel.x + panel.width; draws++) {
-            at = x + 1;
-            for (size_t i = 0; i < chart->series_count; i++) {
-                const struct chart_series *series = &chart->series[i];
-                double value = ring_at(series->ring, 0);
-                char text[128];
-                snprintf(text, sizeof(text), with_values ? " %s %5s " : " %s ", series->name,
-                         isnan(value) ? canvas->glyphs->none : chart->format(value).text);
-                at += draws ? canvas_text(canvas, at, panel.y, series->style, text)
-                            : canvas_text_width(canvas, bytes_from_string(text));
-            }
-            if (draws) return;
-        }
+    int most = lanes < all->count ? (int)strlen(name_of(all)) : 0,
+        limit = width / 4 < NAME_SHOWN ? width / 4 : NAME_SHOWN;
+    for (size_t i = 0; lanes == all->count && i < lanes; i++) {
+        int own = canvas_text_width(canvas, bytes_from_string(all->series[i].name));
+        if (own > most) most = own;
+    }
+    return most == 0 ? 0 : 1 + (most < limit ? most : limit);
 }
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart)
 {
-    draw_legend(canvas, panel, panel_draw(canvas, panel, STYLE_TITLE, chart->title), chart);
-    if (panel.width < CHART_WIDTH_LEAST || panel.height < CHART_HEIGHT_LEAST) return;
-    struct plot plot = {chart, canvas, panel_inside(panel), SPAN_LEAST, NAN};
-    plot.area.x += SCALE_WIDTH - 1;
-    plot.area.width -= SCALE_WIDTH - 1;
-    while (plot.span < chart->times->count)
-        plot.span += plot.span < 4 * SPAN_LEAST ? SPAN_LEAST : 2 * SPAN_LEAST;
-    for (size_t i = 0; i < chart->series_count; i++)
-        plot.top = fmax(plot.top, ring_max(chart->series[i].ring, plot.span));
-    if (isnan(plot.top)) {
-        int x = plot.area.x + (plot.area.width - (int)strlen(chart->if_empty)) / 2;
-        canvas_put(canvas, x < plot.area.x ? plot.area.x : x, plot.area.y + (plot.area.height - 1) / 2,
-                   plot.area.width, STYLE_DIM, bytes_from_string(chart->if_empty));
+    int title_end = panel_draw(canvas, panel, STYLE_TITLE, chart->title);
+    struct panel rest = panel_inside(panel);
+    if (panel.width < CHART_WIDTH_LEAST || rest.height == 0) return;
+    const struct lane all = {chart->series, chart->series_count, rest};
+    double peak = largest(&all, 0, RING_SIZE);
+    if (isnan(peak)) {
+        canvas_left(canvas, rest.x, rest.y + (rest.height - 1) / 2, rest.width, STYLE_DIM, chart->if_empty);
+        return;
     }
-    double steps = (double)(plot.area.height - 1) / scale_step(&plot);
-    double step = fmin(fmax(plot.top, chart->floor), 1e18) / steps;
-    double unit = chart->format == units_bytes ? pow(1024, floor(log2(step) / 10)) : 1;
-    plot.top = steps * unit * round_up(step / unit, steps);
-    draw_scale(&plot);
+    size_t lanes = all.count <= (size_t)rest.height ? all.count : 1;
+    int names = names_width(canvas, &all, lanes, rest.width);
+    struct plot plot = {
+        chart, canvas, {rest.x + names, rest.y, rest.width - names - VALUE_WIDTH - 1, rest.height},
+        1,     0,      NAN};
+    /* The step divides the size of the ring, whose next place then tells how full the last column is. */
+    while (RING_SIZE % plot.step != 0 || plot.step * (size_t)(plot.area.width - 1) + 1 < chart->times->count)
+        plot.step++;
+    plot.ahead = (RING_SIZE - chart->times->next) % plot.step;
+    peak = fmin(fmax(peak, chart->floor), 1e18);
+    double unit = chart->format == units_bytes ? pow(1024, floor(log2(peak) / 10)) : 1;
+    plot.top = unit * round_up(peak / unit);
+    draw_scale(&plot, panel, title_end);
     draw_marks(&plot);
     draw_times(&plot);
-    for (size_t i = 0; i < chart->series_count; i++)
-        if (chart->series[i].is_area) draw_area(&plot, &chart->series[i]);
-    for (size_t i = 1; i <= chart->series_count; i++) {
-        const struct chart_series *series = &chart->series[(chart->in_front + i) % chart->series_count];
-        if (!series->is_area) draw_line(&plot, series);
-    }
-    name_outlier(&plot);
+    int rows = rest.height / (int)lanes;
+    panel_take_rows(&rest, rest.height % (int)lanes);
+    for (size_t i = 0; i < lanes; i++)
+        draw_lane(&plot, &(struct lane){&all.series[i], all.count / lanes, panel_take_rows(&rest, rows)});
 }

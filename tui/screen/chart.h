@@ -1,8 +1,10 @@
-/* chart: draws the history of some numbers as lines in a panel, with a scale from zero at the left, a legend in
- * the top edge, and a time axis in the bottom edge, on which events are marked.
+/* chart: draws the history of some numbers in a panel. Each has a lane of its own, with its name, its filled graph
+ * and its newest value, so that none can hide another. All lanes have the same scale, which stands in the top edge.
+ * The bottom edge is the time axis, on which events are marked. Lanes that do not fit become one, with the largest
+ * of their values.
  *
- * It shows all that the rings hold, so the axis grows in steps during the first minutes. Where a column stands
- * for several values it has the largest, so that no peak is lost. */
+ * It shows all that the rings hold. Where a column stands for several values it has the largest, so that no peak is
+ * lost. */
 #ifndef TUI_SCREEN_CHART_H
 #define TUI_SCREEN_CHART_H
 
@@ -13,10 +15,9 @@
 enum { CHART_HEIGHT_LEAST = 5, CHART_WIDTH_LEAST = 30 };
 
 struct chart_series {
-    const char *name;
+    const char *name; /* may be "" */
     const struct ring *ring;
-    enum style style;
-    bool is_area; /* filled, and drawn behind the lines */
+    int colour; /* below STYLE_TERMS */
 };
 
 struct chart_mark {
@@ -33,7 +34,7 @@ struct chart {
     const struct ring *times; /* of the values, in seconds since 1970 */
     double interval;          /* seconds between them, for the time before the first */
     const struct chart_series *series;
-    size_t series_count, in_front;  /* in_front: the series that is drawn last */
+    size_t series_count;
     const struct chart_mark *marks; /* of two in one column, the later one in this list is shown */
     size_t mark_count;
 };

@@ -13,7 +13,8 @@ struct glyphs {
     const char *mark, *rising, *tick, *shade, *track;
     const char *leader, *cursor, *opened, *closed;
     const char *horizontal, *vertical, *ellipsis, *arrow, *none;
-    const char *dashed, *dashed_vertical, *scale;
+    const char *dashed, *dashed_vertical;
+    const char *no_value; /* in a chart */
     const char *corners[GLYPHS_CORNERS];
     const char *levels[GLYPHS_LEVELS];      /* for sparklines, lowest first */
     const char *gap;                        /* for sparklines: unknown value */

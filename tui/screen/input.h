@@ -27,7 +27,8 @@ enum input_key {
     INPUT_WHEEL_UP, /* at x, y */
     INPUT_WHEEL_DOWN,
     INPUT_CLICK,
-    INPUT_PASTE, /* only after screen_mark_pastes */
+    INPUT_PASTE,  /* only after screen_mark_pastes */
+    INPUT_REDRAW, /* no key: the colours have changed */
 };
 
 #define INPUT_CONTROL(letter) ((uint32_t)((letter)&0x1f))

@@ -11,7 +11,7 @@ void prompt_start(struct prompt *prompt, const char *label, struct bytes initial
     buf_clear(&prompt->text);
     buf_append_bytes(&prompt->text, initial);
     prompt->cursor = initial.size;
-    prompt->is_hidden = false;
+    prompt->is_hidden = prompt->is_suggested = prompt->is_field = false;
     prompt->history = NULL;
     prompt->history_at = 0;
     prompt->complete = NULL;
@@ -65,6 +65,8 @@ bool prompt_insert(struct prompt *prompt, struct bytes text)
 {
     if (prompt->text.size + text.size > PROMPT_SIZE_MAX) return false;
     if (text.size == 0) return true;
+    if (prompt->is_suggested) erase(prompt, 0, prompt->text.size);
+    prompt->is_suggested = false;
     buf_reserve(&prompt->text, text.size);
     uint8_t *at = prompt->text.data + prompt->cursor;
     memmove(at + text.size, at, prompt->text.size - prompt->cursor);
@@ -164,6 +166,7 @@ static bool change(struct prompt *prompt, uint32_t key)
 
 enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key)
 {
+    if (key < ' ' || key == 0x7f || key >= INPUT_UP) prompt->is_suggested = false;
     if (key == INPUT_TAB && prompt->complete != NULL) {
         complete(prompt);
         return PROMPT_CHANGED;
@@ -171,7 +174,7 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key)
     buf_clear(&prompt->choices);
     if (key == INPUT_ENTER) return PROMPT_DONE;
     if (key == INPUT_ESCAPE || key == INPUT_CONTROL('C') || key == INPUT_CONTROL('G')) return PROMPT_LEFT;
-    if (key == INPUT_BACKSPACE && prompt->text.size == 0) return PROMPT_LEFT;
+    if (key == INPUT_BACKSPACE && prompt->text.size == 0 && !prompt->is_field) return PROMPT_LEFT;
     if (prompt->history != NULL && key == INPUT_UP && prompt->history_at > 0)
         show_history(prompt, prompt->history_at - 1);
     else if (prompt->history != NULL && key == INPUT_DOWN && prompt->history_at < prompt->history->count)
@@ -194,9 +197,10 @@ static size_t row_size(const struct canvas *canvas, struct bytes text)
     return blank == NULL ? fits : (size_t)(blank + 1 - text.data);
 }
 
-static void draw_above(struct canvas *canvas, int y, enum style style, struct bytes text)
+int prompt_draw_above(struct canvas *canvas, int y, enum style style, struct bytes text)
 {
     for (size_t at = 0; at < text.size; y--) at += row_size(canvas, bytes_of(text.data + at, text.size - at));
+    int first = y;
     for (; text.size > 0; y++) {
         size_t size = row_size(canvas, text);
         if (y >= 0) {
@@ -205,10 +209,12 @@ static void draw_above(struct canvas *canvas, int y, enum style style, struct by
         }
         text = bytes_of(text.data + size, text.size - size);
     }
+    return first;
 }
 
-int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char *label, int room)
+int prompt_draw_label(struct canvas *canvas, int *y, enum style style, const char *label, int room)
 {
+    int row = *y;
     if (canvas_text_width(canvas, bytes_from_string(label)) + room > canvas->width) {
         const char *mark = strrchr(label, '?');
         size_t size = mark == NULL ? strlen(label) : (size_t)(mark + 1 - label);
@@ -218,24 +224,24 @@ int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char
                 canvas_text_width(canvas, bytes_from_string(label + at)) + room <= canvas->width)
                 size = at;
         }
-        draw_above(canvas, y, style, bytes_of(label, size));
+        *y = prompt_draw_above(canvas, row, style, bytes_of(label, size));
         label += size + strspn(label + size, " ");
     }
-    return canvas_put(canvas, 0, y, canvas->width - room, style, bytes_from_string(label));
+    return canvas_put(canvas, 0, row, canvas->width - room, style, bytes_from_string(label));
 }
 
-void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
+int prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
 {
-    canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
-    if (prompt->choices.size > 0 && y > 0) {
-        canvas_fill(canvas, 0, y - 1, canvas->width, STYLE_NORMAL, " ");
-        canvas_put(canvas, 1, y - 1, canvas->width - 1, STYLE_DIM, buf_bytes(&prompt->choices));
-    }
     enum { INPUT_ROOM = 10 };
-    int x = prompt_draw_label(canvas, y, STYLE_KEY, prompt->label, INPUT_ROOM);
+    canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
+    int first = y, x = prompt_draw_label(canvas, &first, STYLE_KEY, prompt->label, INPUT_ROOM);
+    if (prompt->choices.size > 0) {
+        canvas_fill(canvas, 0, --first, canvas->width, STYLE_NORMAL, " ");
+        canvas_put(canvas, 1, first, canvas->width - 1, STYLE_DIM, buf_bytes(&prompt->choices));
+    }
     canvas->cursor_x = x < canvas->width ? x : canvas->width - 1;
     canvas->cursor_y = y;
-    if (prompt->is_hidden) return;
+    if (prompt->is_hidden) return first;
     /* Scrolls so that the cursor stays visible. */
     size_t from = 0;
     int room = canvas->width - x - 1;
@@ -243,9 +249,10 @@ void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
            canvas_text_width(canvas, bytes_of(prompt->text.data + from, prompt->cursor - from)) > room)
         from = behind(prompt, from);
     struct bytes ahead = bytes_of(prompt->text.data + from, prompt->cursor - from);
-    canvas_put(canvas, x, y, room + 1, STYLE_NORMAL,
+    canvas_put(canvas, x, y, room + 1, prompt->is_suggested ? STYLE_SELECTED : STYLE_NORMAL,
                bytes_of(prompt->text.data + from, prompt->text.size - from));
     canvas->cursor_x = x + canvas_text_width(canvas, ahead);
+    return first;
 }
 
 void prompt_history_add(struct prompt_history *history, const char *line)

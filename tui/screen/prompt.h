@@ -17,8 +17,11 @@ enum prompt_outcome { PROMPT_GOES_ON, PROMPT_CHANGED, PROMPT_DONE, PROMPT_LEFT }
 
 struct prompt {
     const char *label; /* borrowed */
+    bool
+        is_field; /* Backspace in the empty line does not leave it, so that what is typed next presses no keys */
     struct buf text;
     size_t cursor;                  /* in bytes */
+    bool is_suggested;              /* the text is a suggestion: typing replaces it, any other key keeps it */
     bool is_hidden;                 /* a password: nothing of it is shown */
     struct prompt_history *history; /* borrowed, or NULL */
     size_t history_at;              /* history->count: the line that is being written */
@@ -35,10 +38,14 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key);
 bool prompt_insert(struct prompt *prompt, struct bytes text);
 /* Finds the only line of pasted text, without the line ends around it. Returns false if there are several. */
 bool prompt_pasted_line(const char *pasted, struct bytes *line);
-/* Draws a label in row y and returns the column after it. If fewer than `room` columns would remain, the
- * label stands in the rows above, except for the last sentences that fit, or what follows its last question mark. */
-int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char *label, int room);
-void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y);
+/* Draws a label in row *y and returns the column after it. If fewer than `room` columns would remain, the
+ * label stands in the rows above, except for the last sentences that fit, or what follows its last question mark.
+ * *y becomes the first row. */
+int prompt_draw_label(struct canvas *canvas, int *y, enum style style, const char *label, int room);
+/* Returns the first row that it has used: choices and a long label stand above row y. */
+int prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y);
+/* Draws a text in as many rows as it needs, of which the last is y - 1. Returns the first. */
+int prompt_draw_above(struct canvas *canvas, int y, enum style style, struct bytes text);
 
 /* Drops the oldest line if the history is full. Does not store the last line twice. */
 void prompt_history_add(struct prompt_history *history, const char *line);

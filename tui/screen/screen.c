@@ -17,41 +17,78 @@
 enum { ESCAPE_DELAY_MILLISECONDS = 25 };
 
 /* Codes that curses does not use. */
-enum { PASTE_BEGINS = KEY_MAX + 1000, PASTE_ENDS };
+enum { PASTE_BEGINS = KEY_MAX + 1000, PASTE_ENDS, REPORT_BEGINS, REPORT_ENDS };
 
 #define MOUSE_EVENTS (BUTTON1_PRESSED | BUTTON4_PRESSED | BUTTON5_PRESSED)
 
-static const struct theme *theme = &themes[0];
+static const struct theme *chosen_theme = &themes[0];
+static enum theme_background background;
 static SCREEN *screen;
 static bool is_open, has_colour, has_own_colours, shows_colour;
 static struct sigaction stop_action; /* curses' own handler, while the terminal is lent */
 static char held[8];                 /* an ESC and what followed it, while that may become a key */
 static bool marks_pastes, is_in_paste;
 static struct buf pasted;
+static bool is_in_report;
+static char report[32]; /* the terminal's background, as far as it has come */
+
+const struct theme *screen_theme(void)
+{
+    return theme_for(chosen_theme, background);
+}
+
+static struct theme_look look_of(int style, int ground)
+{
+    return theme_look(screen_theme(), shows_colour ? COLORS : 0, (enum style)style, (enum ground)ground);
+}
+
+/* Terminals with few colours also have few pairs. There, bands need none. */
+static int pair_of(int style, int ground)
+{
+    if (!shows_colour || (COLORS < 256 && ground == GROUND_SELECTED)) return 0;
+    return 1 + style + (COLORS < 256 ? 0 : ground * STYLE_COUNT);
+}
+
+static int colour_of(int colour, int otherwise)
+{
+    if (colour < 0) return has_own_colours ? -1 : otherwise;
+    /* A terminal with direct colours takes a number as red, green and blue. */
+    return COLORS > 256 && colour >= 16 ? (int)theme_rgb(colour) : colour;
+}
 
 static void use_theme(void)
 {
-    shows_colour = has_colour && theme->has_colour;
-    for (short style = 0; shows_colour && style < STYLE_COUNT; style++) {
-        const struct theme_row *row = &theme->rows[style];
-        int foreground = COLORS >= 256 ? row->foreground256 : row->foreground8;
-        /* A terminal with direct colours takes a number as red, green and blue. */
-        if (COLORS > 256 && foreground >= 16) foreground = (int)theme_rgb(foreground);
-        if (!has_own_colours && foreground < 0) foreground = COLOR_WHITE;
-        init_extended_pair(style + 1, foreground, has_own_colours ? -1 : COLOR_BLACK);
-    }
+    shows_colour = has_colour && screen_theme()->has_colour;
+    for (int ground = 0; shows_colour && ground < (COLORS < 256 ? 1 : GROUND_COUNT); ground++)
+        for (int style = 0; style < STYLE_COUNT; style++) {
+            struct theme_look look = look_of(style, ground);
+            init_extended_pair(pair_of(style, ground), colour_of(look.foreground, COLOR_WHITE),
+                               colour_of(look.background, COLOR_BLACK));
+        }
+}
+
+/* Older terminals, which have few colours, might print the question. */
+static void ask_for_background(void)
+{
+    background = has_own_colours ? theme_background_of_variable(getenv("COLORFGBG")) : THEME_DARK;
+    if (!has_own_colours || COLORS < 256) return;
+    define_key("\033]11;", REPORT_BEGINS);
+    define_key("\033\\", REPORT_ENDS);
+    fputs("\033]11;?\033\\", stdout);
+    fflush(stdout);
 }
 
 static void start_colours(bool wanted)
 {
     has_colour = wanted && has_colors() && start_color() == OK && COLORS >= 8;
     has_own_colours = has_colour && use_default_colors() == OK;
+    ask_for_background();
     use_theme();
 }
 
 void screen_set_theme(const struct theme *chosen)
 {
-    theme = chosen;
+    chosen_theme = chosen;
     if (!is_open) return;
     use_theme();
     screen_redraw();
@@ -200,7 +237,7 @@ void screen_redraw(void)
 
 static attr_t attributes_of(const struct canvas_cell *cell)
 {
-    unsigned wanted = theme->rows[cell->style].attributes;
+    unsigned wanted = look_of(cell->style, cell->ground).attributes;
     return ((wanted & THEME_BOLD) != 0 || cell->bold ? A_BOLD : A_NORMAL) |
            ((wanted & THEME_UNDERLINE) != 0 ? A_UNDERLINE : A_NORMAL) |
            ((wanted & THEME_REVERSE) != 0 ? A_REVERSE : A_NORMAL);
@@ -209,7 +246,7 @@ static attr_t attributes_of(const struct canvas_cell *cell)
 static bool is_plain_blank(const struct canvas_cell *cell)
 {
     return cell->characters[0] == ' ' && cell->characters[1] == 0 && cell->style == STYLE_NORMAL &&
-           !cell->bold;
+           cell->ground == GROUND_PLAIN && !cell->bold;
 }
 
 void screen_show(const struct canvas *canvas)
@@ -230,7 +267,7 @@ void screen_show(const struct canvas *canvas)
             }
             text[count] = 0;
             cchar_t shown;
-            short pair = shows_colour ? (short)(cell->style + 1) : 0;
+            short pair = (short)pair_of(cell->style, cell->ground);
             if (setcchar(&shown, text, attributes_of(cell), pair, NULL) == OK) mvadd_wch(y, x, &shown);
         }
     }
@@ -238,18 +275,6 @@ void screen_show(const struct canvas *canvas)
     curs_set(with_cursor ? 1 : 0);
     if (with_cursor) move(canvas->cursor_y, canvas->cursor_x);
     refresh();
-}
-
-struct screen_look screen_look(enum style style)
-{
-    const struct theme_row *row = &theme->rows[style];
-    return (struct screen_look){
-        .foreground = row->foreground256,
-        .background = -1, /* always the terminal's own background */
-        .bold = (row->attributes & THEME_BOLD) != 0,
-        .underlined = (row->attributes & THEME_UNDERLINE) != 0,
-        .reversed = (row->attributes & THEME_REVERSE) != 0,
-    };
 }
 
 /* ---- Input ---- */
@@ -312,6 +337,28 @@ static int hold(wint_t code)
     return key;
 }
 
+/* Returns whether the character or key belongs to the terminal's report. Anything else ends one. */
+static bool take_report(int kind, wint_t code, struct input *input)
+{
+    bool is_key = kind == KEY_CODE_YES, was_in_report = is_in_report;
+    size_t size = strlen(report);
+    *input = (struct input){.key = INPUT_NONE};
+    is_in_report = is_key && code == REPORT_BEGINS;
+    if (is_in_report) memset(report, 0, sizeof(report));
+    if (is_in_report || !was_in_report) return is_in_report;
+    if (code == (is_key ? REPORT_ENDS : '\a')) {
+        enum theme_background told = theme_background_of_report(report);
+        if (told != THEME_UNKNOWN) background = told;
+        screen_set_theme(chosen_theme);
+        input->key = INPUT_REDRAW;
+        return true;
+    }
+    is_in_report = !is_key && code > 0 && code < 0x7f && size + 1 < sizeof(report) &&
+                   strchr("rgb:/0123456789abcdefABCDEF", (int)code) != NULL;
+    if (is_in_report) report[size] = (char)code;
+    return is_in_report;
+}
+
 static bool read_key(struct input *input)
 {
     wint_t code;
@@ -332,6 +379,7 @@ static bool read_key(struct input *input)
         screen_release_escape(input);
         return true;
     }
+    if (take_report(kind, code, input)) return true;
     *input = (struct input){.key = (uint32_t)code};
     if (kind == KEY_CODE_YES && special_key(code) == INPUT_PASTE) is_in_paste = code == PASTE_BEGINS;
     if (kind == KEY_CODE_YES && code == KEY_MOUSE)

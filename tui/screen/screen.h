@@ -7,7 +7,8 @@
 #include "tui/screen/input.h"
 #include "tui/screen/theme.h"
 
-/* Takes control of the terminal. Uses no colours if `colour` is false or the terminal has none. */
+/* Takes control of the terminal. Uses no colours if `colour` is false or the terminal has none. It asks for the
+ * background, but does not wait: the answer comes among the keys, and screen_read turns it into INPUT_REDRAW. */
 struct error *screen_open(bool colour) __attribute__((warn_unused_result));
 /* May be called before screen_open. The default is the first theme. */
 void screen_set_theme(const struct theme *chosen);
@@ -23,12 +24,8 @@ void screen_size(int *width, int *height);
 void screen_resized(void);
 void screen_redraw(void);
 void screen_show(const struct canvas *canvas);
-/* The look of a style with 256 colours, for pictures. -1: the terminal's default colour. */
-struct screen_look {
-    int foreground, background;
-    bool bold, underlined, reversed;
-};
-struct screen_look screen_look(enum style style);
+/* The theme as it suits the background, for pictures. */
+const struct theme *screen_theme(void);
 /* Until the screen is closed, a paste is one input and not its keys, if the terminal can mark it. */
 void screen_mark_pastes(void);
 /* The next key or mouse event. False: there is none. */

@@ -48,7 +48,7 @@ static void read_keys(struct terminal *terminal)
         if (input.key == INPUT_NONE) continue;
         if (input.key == INPUT_CONTROL('Z'))
             suspend();
-        else
+        else if (input.key != INPUT_REDRAW)
             terminal->handler.on_input(terminal->handler.context, &input);
         any = true;
     }
@@ -106,6 +106,7 @@ static void on_job_end(struct foreground_job *job, int status)
         return;
     }
     listen_to_keys(terminal);
+    if (terminal->handler.on_job_end != NULL) terminal->handler.on_job_end(terminal->handler.context, status);
     if (terminal->waits || status != 0) {
         terminal->lent = TERMINAL_SHOWS_OUTPUT;
         if (status != 0) printf("\n(exit status %d)", status);

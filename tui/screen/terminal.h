@@ -18,6 +18,7 @@ struct terminal_handler {
      * given back */
     void (*draw)(void *context);
     void (*end)(void *context, int status); /* the terminal was closed (0), or signal n arrived (128 + n) */
+    void (*on_job_end)(void *context, int status); /* of terminal_lend; may be NULL */
 };
 
 enum terminal_lent { TERMINAL_OURS, TERMINAL_LENT, TERMINAL_SHOWS_OUTPUT };

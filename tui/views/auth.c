@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "triage/units.h"
+#include "tui/app/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 
@@ -20,6 +21,7 @@ struct entry {
     char *name;
     bool asked;
     struct buf text;
+    struct buf first; /* role or permission, as it is typed to revoke it */
 };
 
 struct auth {
@@ -32,6 +34,10 @@ struct auth {
     uint64_t next_id;
     size_t ticks;
     struct panel pane;
+    /* The user or role that a prompt is about, or that is selected once it is listed. */
+    char *subject;
+    enum list subject_list;
+    bool awaits_subject;
 };
 
 static struct auth *auth_of(struct view *view)
@@ -44,6 +50,7 @@ static void forget_list(struct auth *auth, enum list list)
     for (size_t i = 0; i < auth->counts[list]; i++) {
         free(auth->entries[list][i].name);
         buf_deinit(&auth->entries[list][i].text);
+        buf_deinit(&auth->entries[list][i].first);
     }
     auth->counts[list] = 0;
 }
@@ -112,12 +119,13 @@ static void take_names(struct auth *auth, enum list list, char *const *names, si
         auth->entries[list][auth->counts[list]++] = (struct entry){.name = mem_strdup(names[i])};
 }
 
-static struct buf *text_of(struct auth *auth, enum list list, struct bytes name)
+static struct entry *emptied(struct auth *auth, enum list list, struct bytes name)
 {
     for (size_t i = 0; i < auth->counts[list]; i++) {
         if (!bytes_equal(name, bytes_from_string(auth->entries[list][i].name))) continue;
         buf_clear(&auth->entries[list][i].text);
-        return &auth->entries[list][i].text;
+        buf_clear(&auth->entries[list][i].first);
+        return &auth->entries[list][i];
     }
     return NULL;
 }
@@ -144,29 +152,38 @@ static void say_permission(struct buf *out, const Authpb__Permission *permission
     buf_append_byte(out, '\n');
 }
 
-static void take_user(struct buf *out, const Etcdserverpb__AuthUserGetResponse *user)
+static void take_user(struct entry *entry, const Etcdserverpb__AuthUserGetResponse *user)
 {
-    for (size_t i = 0; i < user->n_roles; i++) buf_printf(out, "%s\n", user->roles[i]);
-    if (user->n_roles == 0) buf_append_string(out, "no role: may do nothing\n");
+    for (size_t i = 0; i < user->n_roles; i++) buf_printf(&entry->text, "%s\n", user->roles[i]);
+    if (user->n_roles == 0) buf_append_string(&entry->text, "no role: may do nothing\n");
+    if (user->n_roles > 0) buf_append_string(&entry->first, user->roles[0]);
 }
 
-static void take_role(struct buf *out, const Etcdserverpb__AuthRoleGetResponse *role)
+static void take_role(struct entry *entry, const Etcdserverpb__AuthRoleGetResponse *role)
 {
-    for (size_t i = 0; i < role->n_perm; i++) say_permission(out, role->perm[i]);
-    if (role->n_perm == 0) buf_append_string(out, "nothing\n");
+    for (size_t i = 0; i < role->n_perm; i++) say_permission(&entry->text, role->perm[i]);
+    if (role->n_perm == 0) {
+        buf_append_string(&entry->text, "nothing\n");
+        return;
+    }
+    struct bytes key = message_bytes(role->perm[0]->key);
+    if (role->perm[0]->range_end.len == 0)
+        text_go_quote(&entry->first, key);
+    else if (key_is_prefix_range(key, message_bytes(role->perm[0]->range_end)))
+        buf_printf(&entry->first, "%.*s*", (int)key.size, (const char *)key.data);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
     struct auth *auth = auth_of(view);
     const void *message = answer->message;
-    struct buf *text = NULL;
+    struct entry *entry = NULL;
     if (answer->kind == KEY_REQUEST_AUTH)
         snprintf(auth->why, sizeof(auth->why), "%s", answer->error == NULL ? "" : answer->error);
-    if (answer->kind == KEY_REQUEST_USER) text = text_of(auth, LIST_USERS, answer->name);
-    if (answer->kind == KEY_REQUEST_ROLE) text = text_of(auth, LIST_ROLES, answer->name);
+    if (answer->kind == KEY_REQUEST_USER) entry = emptied(auth, LIST_USERS, answer->name);
+    if (answer->kind == KEY_REQUEST_ROLE) entry = emptied(auth, LIST_ROLES, answer->name);
     if (answer->error != NULL) {
-        if (text != NULL) buf_printf(text, "? %s\n", answer->error);
+        if (entry != NULL) buf_printf(&entry->text, "? %s\n", answer->error);
         if (auth->why[0] == 0) snprintf(auth->why, sizeof(auth->why), "%s", answer->error);
         return;
     }
@@ -180,10 +197,10 @@ static void answer(struct view *view, const struct key_answer *answer)
     } else if (answer->kind == KEY_REQUEST_ROLES) {
         const Etcdserverpb__AuthRoleListResponse *roles = message;
         take_names(auth, LIST_ROLES, roles->roles, roles->n_roles);
-    } else if (text != NULL && answer->kind == KEY_REQUEST_USER) {
-        take_user(text, message);
-    } else if (text != NULL) {
-        take_role(text, message);
+    } else if (entry != NULL && answer->kind == KEY_REQUEST_USER) {
+        take_user(entry, message);
+    } else if (entry != NULL) {
+        take_role(entry, message);
     }
 }
 
@@ -207,14 +224,17 @@ static void write_entry(struct page *page, const struct entry *entry)
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     static const char *const titles[LISTS] = {"users", "roles"};
+    static const char *const if_empty[LISTS] = {"none yet: a adds one", "none yet: A adds one"};
     const struct auth *auth = (const struct auth *)sheet;
     (void)model;
     if (auth->why[0] != 0) page_note(page, STYLE_WARNING, "users and roles cannot be read: %s", auth->why);
     for (size_t list = 0; list < LISTS; list++) {
+        size_t before = page->row_count;
         page_heading(page, titles[list]);
         for (size_t i = 0; i < auth->counts[list]; i++)
             if (sheet_passes(sheet, auth->entries[list][i].name)) write_entry(page, &auth->entries[list][i]);
-        if (auth->counts[list] == 0) page_note(page, STYLE_DIM, auth->lists_known[list] ? "none" : "?");
+        if (page->row_count == before)
+            page_empty(page, sheet, auth->lists_known[list] ? if_empty[list] : "?");
         if (auth->totals[list] > NAMES_MAX)
             page_note(page, STYLE_DIM, "and %zu more", auth->totals[list] - NAMES_MAX);
     }
@@ -253,8 +273,19 @@ static bool has_role(const struct entry *user, const char *role)
     return has;
 }
 
+static void select_subject(struct auth *auth)
+{
+    for (size_t i = 0; i < auth->counts[auth->subject_list]; i++) {
+        if (strcmp(auth->entries[auth->subject_list][i].name, auth->subject) != 0) continue;
+        view_set_filter(&auth->sheet.view, "");
+        auth->sheet.selected = i + (auth->subject_list == LIST_ROLES ? auth->counts[LIST_USERS] : 0);
+        auth->awaits_subject = false;
+    }
+}
+
 static void layout(struct view *view, const struct model *model, int width, int height)
 {
+    if (auth_of(view)->awaits_subject) select_subject(auth_of(view));
     auth_of(view)->pane = panel_layout_sheet(view, model, width, height);
 }
 
@@ -294,13 +325,19 @@ static void draw(const struct view *view, const struct model *model, struct canv
 
 /* ---- keys ---- */
 
-static void run_on(struct app *app, const char *command, struct bytes name)
+static void run_on(struct app *app, const char *command, const char *name)
 {
-    struct buf line = {0};
-    buf_printf(&line, "%s -- ", command);
-    text_go_quote(&line, name);
-    if (name.size > 0) app_command(app, buf_string(&line));
-    buf_deinit(&line);
+    struct arena *arena = arena_new();
+    app_command(app, arena_printf(arena, "%s -- %s", command, field_word(arena, name)));
+    arena_free(arena);
+}
+
+static void set_subject(struct auth *auth, enum list list, const char *name, bool is_awaited)
+{
+    free(auth->subject);
+    auth->subject = mem_strdup(name);
+    auth->subject_list = list;
+    auth->awaits_subject = is_awaited;
 }
 
 /* Commands that remove something ask for confirmation themselves. */
@@ -308,66 +345,115 @@ static void run_delete(struct view *view, struct app *app)
 {
     enum list list;
     const struct entry *entry = selected_entry(auth_of(view), &list);
-    if (entry != NULL)
-        run_on(app, list == LIST_USERS ? "user delete" : "role delete", bytes_from_string(entry->name));
+    if (entry != NULL) run_on(app, list == LIST_USERS ? "user delete" : "role delete", entry->name);
+}
+
+static void run_copy(struct view *view, struct app *app)
+{
+    enum list list;
+    const struct entry *entry = selected_entry(auth_of(view), &list);
+    if (entry != NULL) app_copy(app, bytes_from_string(entry->name), "%s", entry->name);
 }
 
 /* The command asks for the password. */
-static void add_user(struct view *view, struct app *app, struct bytes name)
+static void add_user(struct view *view, struct app *app, const char *const *answers)
 {
-    (void)view;
-    run_on(app, "user add", name);
+    set_subject(auth_of(view), LIST_USERS, answers[0], true);
+    run_on(app, "user add", answers[0]);
 }
 
-static void add_role(struct view *view, struct app *app, struct bytes name)
+static void add_role(struct view *view, struct app *app, const char *const *answers)
 {
-    (void)view;
-    run_on(app, "role add", name);
+    set_subject(auth_of(view), LIST_ROLES, answers[0], true);
+    run_on(app, "role add", answers[0]);
 }
 
 static void run_add_user(struct view *view, struct app *app)
 {
     (void)view;
-    app_prompt(app, "name of the new user: ", BYTES_EMPTY, add_user);
+    app_prompt(app, &(struct app_field){.label = "name of the new user"}, 1, add_user);
 }
 
 static void run_add_role(struct view *view, struct app *app)
 {
     (void)view;
-    app_prompt(app, "name of the new role: ", BYTES_EMPTY, add_role);
+    app_prompt(app, &(struct app_field){.label = "name of the new role"}, 1, add_role);
 }
 
-/* Begins a command line about the selected row, on which Tab completes the rest. */
-static void begin_line(struct view *view, struct app *app, const char *const commands[LISTS],
-                       const char *rest)
+#define KEYS_HINT "A key, or a prefix that ends in / or *. For a range, use :role."
+
+/* Runs `user VERB-role`, or `role VERB-permission` for the keys that were typed. */
+static void change_rights(struct auth *auth, struct app *app, const char *verb, const char *typed,
+                          const char *permission)
+{
+    struct arena *arena = arena_new();
+    const char *subject = field_word(arena, auth->subject);
+    char last = typed[strlen(typed) - 1];
+    struct bytes key = auth->subject_list == LIST_ROLES ? field_bytes(arena, typed) : BYTES_EMPTY;
+    if (auth->subject_list == LIST_USERS)
+        app_command(app,
+                    arena_printf(arena, "user %s-role -- %s %s", verb, subject, field_word(arena, typed)));
+    else
+        app_command(app, arena_printf(arena, "role %s-permission%s -- %s %s %s", verb,
+                                      last == '/' || last == '*' ? " --prefix" : "", subject, permission,
+                                      field_quoted(arena, bytes_of(key.data, key.size - (last == '*')))));
+    arena_free(arena);
+}
+
+static void grant(struct view *view, struct app *app, const char *const *answers)
+{
+    change_rights(auth_of(view), app, "grant", answers[0], answers[1]);
+}
+
+static void take_away(struct view *view, struct app *app, const char *const *answers)
+{
+    change_rights(auth_of(view), app, "revoke", answers[0], "");
+}
+
+static const char *check_permission(struct bytes answer)
+{
+    bool is_known = bytes_equal(answer, BYTES_LITERAL("read")) ||
+                    bytes_equal(answer, BYTES_LITERAL("write")) ||
+                    bytes_equal(answer, BYTES_LITERAL("readwrite"));
+    return is_known ? NULL : "type read, write or readwrite";
+}
+
+static void ask_for_rights(struct auth *auth, struct app *app, bool grants)
 {
     enum list list;
-    const struct entry *entry = selected_entry(auth_of(view), &list);
+    const struct entry *entry = selected_entry(auth, &list);
     if (entry == NULL) return;
-    struct buf line = {0};
-    buf_printf(&line, "%s ", commands[list]);
-    app_append_word(&line, bytes_from_string(entry->name));
-    buf_printf(&line, " %s", list == LIST_ROLES ? rest : "");
-    app_begin_command(app, buf_bytes(&line));
-    buf_deinit(&line);
+    char label[MODEL_TEXT];
+    snprintf(label, sizeof(label), "%s to %s %.64s", list == LIST_USERS ? "role" : "keys",
+             grants ? "grant to" : "revoke from", entry->name);
+    struct app_field fields[] = {
+        {.label = label, .hint = KEYS_HINT, .takes = WORD_KEY, .check = field_check_bytes},
+        {.label = "read, write or readwrite",
+         .text = BYTES_LITERAL("read"),
+         .takes = WORD_PERMISSION,
+         .check = check_permission}};
+    if (list == LIST_USERS)
+        fields[0] = (struct app_field){.label = label, .hint = "Tab lists the roles.", .takes = WORD_ROLE};
+    if (!grants) fields[0].text = buf_bytes(&entry->first);
+    set_subject(auth, list, entry->name, false);
+    app_prompt(app, fields, grants && list == LIST_ROLES ? 2 : 1, grants ? grant : take_away);
 }
 
 static void run_grant(struct view *view, struct app *app)
 {
-    begin_line(view, app, (const char *const[]){"user grant-role", "role grant-permission"},
-               "--prefix read ");
+    ask_for_rights(auth_of(view), app, true);
 }
 
 static void run_revoke(struct view *view, struct app *app)
 {
-    begin_line(view, app, (const char *const[]){"user revoke-role", "role revoke-permission"}, "--prefix ");
+    ask_for_rights(auth_of(view), app, false);
 }
 
 static void run_password(struct view *view, struct app *app)
 {
     enum list list;
     const struct entry *entry = selected_entry(auth_of(view), &list);
-    if (entry != NULL && list == LIST_USERS) run_on(app, "user passwd", bytes_from_string(entry->name));
+    if (entry != NULL && list == LIST_USERS) run_on(app, "user passwd", entry->name);
 }
 
 static void enable(struct view *view, struct app *app)
@@ -378,7 +464,9 @@ static void enable(struct view *view, struct app *app)
 
 static void run_toggle(struct view *view, struct app *app)
 {
-    if (auth_of(view)->enabled)
+    if (!auth_of(view)->known)
+        app_message(app, MODEL_NOTE, "the top line tells whether authentication is enabled; E changes that");
+    else if (auth_of(view)->enabled)
         app_command(app, "auth disable");
     else
         app_ask(app, enable, "enable authentication? Who has no user and password is locked out then.");
@@ -392,49 +480,58 @@ static const char *hint(const struct view *view, const struct model *model, cons
     enum list list;
     bool has_row = selected_entry(auth, &list) != NULL;
     if (binding->run == run_password) return has_row && list == LIST_USERS ? binding->label : NULL;
-    bool needs_row = binding->run == run_delete || binding->run == run_grant || binding->run == run_revoke;
+    bool needs_row = binding->flags != 0 && (binding->flags & BINDING_ANYWHERE) == 0;
     return needs_row && !has_row ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
-    {{'a'},
-     "a",
-     "add",
-     "add a user; asks for name and password",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_add_user},
-    {{'A'}, "A", "add role", "add a role", BINDING_BOTTOM | BINDING_CHANGES, run_add_role},
-    {{'x', INPUT_DELETE},
-     "x Del",
-     "delete",
-     "delete the selected user or role",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_delete},
-    {{'E'}, "E", "enable", "enable or disable authentication", BINDING_BOTTOM | BINDING_CHANGES, run_toggle},
+    LIST_ADD("create a new user; asks for name and password", BINDING_CHANGES, run_add_user),
+    LIST_EDIT("grant or revoke a role or a permission, or change a password", BINDING_CHANGES,
+              app_offer_edits),
+    LIST_DELETE("delete", "delete the selected user or role", BINDING_CHANGES, run_delete),
+    LIST_COPY("copy its name", run_copy),
+    {{'A'},
+     "A",
+     "add role",
+     "create a new role",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ANYWHERE,
+     run_add_role},
+    {{'E'},
+     "E",
+     "enable",
+     "enable or disable authentication",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ANYWHERE,
+     run_toggle},
     {{'+'},
      "+",
      "grant",
      "give the user a role, or the role a permission",
-     BINDING_BOTTOM | BINDING_CHANGES,
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
      run_grant},
     {{'-'},
      "-",
      "revoke",
      "take a role from the user, or a permission from the role",
-     BINDING_BOTTOM | BINDING_CHANGES,
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
      run_revoke},
-    {{'P'}, "P", "password", "change the user's password", BINDING_BOTTOM | BINDING_CHANGES, run_password},
-    VIEW_SIBLINGS,
+    {{'P'},
+     "P",
+     "password",
+     "change the user's password",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
+     run_password},
     SHEET_BINDINGS,
 };
 
 static void deinit(struct view *view)
 {
     for (size_t list = 0; list < LISTS; list++) forget_list(auth_of(view), (enum list)list);
+    free(auth_of(view)->subject);
 }
 
 const struct view_type view_auth = {
     .name = "users",
+    .tab = "users",
     .alias = "roles",
     .keys = {'u'},
     .shown = "u",

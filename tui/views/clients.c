@@ -354,17 +354,19 @@ static void make_slow_rows(struct clients *own, void **responses, size_t count)
     }
 }
 
+/* Any client can call itself etcdtop, so a filter finds those that are left out. */
 static void make_client_rows(struct clients *own)
 {
     struct row *rows = new_rows(own, own->sum->n_clients);
-    const struct weighed *ranked = panel_rank_clients(own->arena, own->sum);
-    for (size_t i = 0; i < own->row_count; i++) {
-        const Cetcdpb__Client *client = ranked[i].item;
-        rows[i] = (struct row){.name = client->id,
-                               .id = client->id,
-                               .target = client->connection_count > 0 ? client->id : NULL,
-                               .load = client->load,
-                               .client = client};
+    own->row_count = 0;
+    for (size_t i = 0; i < own->sum->n_clients; i++) {
+        const Cetcdpb__Client *client = own->sum->clients[i];
+        if (own->sheet.view.filter[0] == 0 && panel_only_polls(client, own->sum)) continue;
+        rows[own->row_count++] = (struct row){.name = client->id,
+                                              .id = client->id,
+                                              .target = client->connection_count > 0 ? client->id : NULL,
+                                              .load = client->load,
+                                              .client = client};
     }
 }
 
@@ -445,6 +447,10 @@ static void write_gaps(const struct clients *own, struct page *page, const struc
 static void write_approximations(const struct clients *own, struct page *page)
 {
     const Cetcdpb__ClientListResponse *sum = own->sum;
+    bool hides = false;
+    for (size_t i = 0; i < sum->n_clients; i++) hides |= panel_only_polls(sum->clients[i], sum);
+    if (own->sheet.view.type == &view_clients && own->sheet.view.filter[0] == 0 && hides)
+        page_note(page, STYLE_DIM, "the polling of dashboards like this one is left out; a filter finds it");
     if (own->sheet.view.type == &view_clients && sum->clients_left_out > 0)
         page_note(page, STYLE_DIM, "%s lighter ones are left out",
                   units_count((double)sum->clients_left_out).text);
@@ -482,12 +488,11 @@ static void write_list(const struct sheet *sheet, struct page *page, const struc
         draw_row(&cells, page, &table, &own->rows[i], page_row(page, NULL));
         if (own->rows[i].slow != NULL && i == sheet->selected) write_slow_details(page, own->rows[i].slow);
     }
+    if (page->at == 0)
+        page_empty(page, sheet,
+                   sheet->view.type == &view_slow_log ? "no request has been slow"
+                                                      : "nobody else has made a request");
     if (own->sum != NULL) write_approximations(own, page);
-    if (page->at > 0) return;
-    page_note(page, STYLE_DIM,
-              *sheet->view.filter != '\0'          ? "nothing contains this"
-              : sheet->view.type == &view_slow_log ? "no request has been slow"
-                                                   : "nobody else has made a request");
 }
 
 static void write_rest(struct page *page, uint64_t all, size_t shown)
@@ -576,6 +581,19 @@ static void draw(const struct view *view, const struct model *model, struct canv
         panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
+static void write_total(const struct clients *own, struct buf *out)
+{
+    struct load load = load_of_message(own->sum->load);
+    for (size_t i = 0; i < own->sum->n_clients; i++) {
+        struct cost polling = load_of_message(own->sum->clients[i]->load).per_minute;
+        for (size_t k = 0; k < COST_MEASURES && panel_only_polls(own->sum->clients[i], own->sum); k++)
+            load.per_minute.of[k] -=
+                polling.of[k] < load.per_minute.of[k] ? polling.of[k] : load.per_minute.of[k];
+    }
+    buf_printf(out, "%s calls/s, %s/s out", units_whole((double)load.per_minute.of[COST_CALLS] / 60).text,
+               units_bytes(round((double)load.per_minute.of[COST_BYTES_OUT] / 60)).text);
+}
+
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     const struct clients *own = (const struct clients *)sheet;
@@ -585,8 +603,7 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
     else if (sheet->view.type == &view_slow_log)
         buf_append_string(out, "requests of the last 15 minutes");
     else if (own->sum != NULL && own->sum->n_clients > 0)
-        buf_printf(out, "%s calls/s, %s/s out", load_text(own->sum->load, MEASURE_CALLS).text,
-                   load_text(own->sum->load, MEASURE_OUT).text);
+        write_total(own, out);
 }
 
 /* ---- keys ---- */
@@ -621,6 +638,12 @@ static void run_kill(struct view *view, struct app *app)
     buf_deinit(&line);
 }
 
+static void run_copy(struct view *view, struct app *app)
+{
+    const char *target = target_of(clients_of(view));
+    if (target != NULL) app_copy(app, bytes_from_string(target), "%s", target);
+}
+
 static const struct view_type *next_list(const struct view *view)
 {
     return view->type == &view_clients    ? &view_requests
@@ -638,7 +661,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
     const struct clients *own = (const struct clients *)view;
     (void)model;
     if (binding->run == run_next) return next_list(view)->name;
-    if (binding->run == run_kill && target_of(own) == NULL) return NULL;
+    if ((binding->run == run_kill || binding->run == run_copy) && target_of(own) == NULL) return NULL;
     return binding->run == sheet_choose && selected_row(own) == NULL ? NULL : binding->label;
 }
 
@@ -648,22 +671,19 @@ static const char *hint(const struct view *view, const struct model *model, cons
             "show the client's requests, connections, watchers and leases", BINDING_BOTTOM, sheet_choose     \
     }
 #define BINDING_KILL                                                                                         \
-    {                                                                                                        \
-        {'x', INPUT_DELETE}, "x Del", "disconnect", "close its connections, after asking",                   \
-            BINDING_BOTTOM | BINDING_CHANGES, run_kill                                                       \
-    }
+    LIST_DELETE("disconnect", "close the client's connections, after asking", BINDING_CHANGES, run_kill)
+#define BINDING_COPY LIST_COPY("copy the client's id, or the connection's address", run_copy)
 #define BINDING_NEXT                                                                                         \
     {                                                                                                        \
         {INPUT_TAB}, "Tab", "next", "the next of: clients, requests, slow requests", BINDING_BOTTOM,         \
             run_next                                                                                         \
     }
 
-static const struct binding clients_bindings[] = {BINDING_OPEN,  BINDING_KILL, BINDING_NEXT,
-                                                  VIEW_SIBLINGS, SHEET_TABLE,  SHEET_BINDINGS};
-static const struct binding requests_bindings[] = {BINDING_NEXT, VIEW_SIBLINGS, SHEET_TABLE, SHEET_BINDINGS};
-static const struct binding slow_log_bindings[] = {BINDING_OPEN, BINDING_NEXT, VIEW_SIBLINGS, SHEET_TABLE,
-                                                   SHEET_BINDINGS};
-static const struct binding client_bindings[] = {BINDING_KILL, VIEW_SIBLINGS, SHEET_BINDINGS};
+static const struct binding clients_bindings[] = {BINDING_OPEN, BINDING_KILL, BINDING_COPY,
+                                                  BINDING_NEXT, SHEET_TABLE,  SHEET_BINDINGS};
+static const struct binding requests_bindings[] = {BINDING_NEXT, SHEET_TABLE, SHEET_BINDINGS};
+static const struct binding slow_log_bindings[] = {BINDING_OPEN, BINDING_NEXT, SHEET_TABLE, SHEET_BINDINGS};
+static const struct binding client_bindings[] = {BINDING_KILL, SHEET_BINDINGS};
 
 #define CLIENTS_FUNCTIONS                                                                                    \
     SHEET_FUNCTIONS, .size = sizeof(struct clients), .deinit = deinit, .enter = enter, .tick = tick,         \
@@ -672,6 +692,7 @@ static const struct binding client_bindings[] = {BINDING_KILL, VIEW_SIBLINGS, SH
 
 const struct view_type view_clients = {
     .name = "clients",
+    .tab = "Who",
     .alias = "who",
     .keys = {'W'},
     .shown = "W",
@@ -686,6 +707,8 @@ const struct view_type view_clients = {
 
 const struct view_type view_requests = {
     .name = "requests",
+    .parent = &view_clients,
+    .help = "the requests of all clients, by method and prefix",
     VIEW_BINDINGS(requests_bindings),
     CLIENTS_FUNCTIONS,
     SHEET_COLUMNS(kind_columns),
@@ -695,6 +718,8 @@ const struct view_type view_requests = {
 
 const struct view_type view_slow_log = {
     .name = "slow",
+    .parent = &view_clients,
+    .help = "the slowest recent requests",
     VIEW_BINDINGS(slow_log_bindings),
     CLIENTS_FUNCTIONS,
     SHEET_COLUMNS(slow_columns),
@@ -705,6 +730,7 @@ const struct view_type view_slow_log = {
 
 const struct view_type view_client = {
     .name = "client",
+    .parent = &view_clients,
     .is_unlisted = true,
     VIEW_BINDINGS(client_bindings),
     CLIENTS_FUNCTIONS,

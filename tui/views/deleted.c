@@ -102,7 +102,8 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
                   stream != NULL ? stream->why : "its watch was ended");
         return;
     }
-    if (page->row_count == 0) page_note(page, STYLE_DIM, "no deleted keys so far");
+    if (page->row_count == 0)
+        page_empty(page, sheet, "no key has been deleted here, as far as the history reaches");
     if (stream->deleted.has_dropped)
         page_note(page, STYLE_DIM, "older ones are left out: open a longer prefix");
     if (stream->deleted.compacted > 0)
@@ -156,6 +157,7 @@ static const struct binding bindings[] = {
 
 const struct view_type view_deleted = {
     .name = "deleted",
+    .parent = &view_keys,
     .is_unlisted = true,
     .size = sizeof(struct deleted),
     VIEW_BINDINGS(bindings),

@@ -1,6 +1,8 @@
 /* The keys as a tree, and the value of the selected key beside it. */
+#include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
+#include "tui/app/field.h"
 #include "tui/views/deleted.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/sizes.h"
@@ -9,21 +11,16 @@
 #include <stdio.h>
 
 enum {
-    BOTH_PANES_WIDTH = 60,       /* narrower terminals show one pane at a time */
-    SIZES_KEYS_MAX = 200 * 1000, /* more keys are summed up only when the user asks for it */
-    SIZES_REST = 20,             /* times as long as the sums took, before they are asked for again */
-    PATH_SHOWN = 120,
-    MARKED_MAX = DELETION_RANGES_MAX,
+    BOTH_PANES_WIDTH = 60,         /* narrower terminals show one pane at a time */
+    SIZES_KEYS_MAX = 200 * 1000,   /* more keys are summed up only when the user asks for it */
+    SIZES_REST = 20,               /* times as long as the sums took, before they are asked for again */
+    FOLLOWED_KEYS_MAX = 10 * 1000, /* a larger tree is listed again only when the user asks for it */
+    FOLLOW_SECONDS = 3,
     WANTED_ROUNDS_MAX = 30, /* pages */
 };
 
 /* Each source numbers its requests itself, so the ids are interleaved. */
 enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, SOURCES };
-
-static struct keys_view *keys_of(struct view *view)
-{
-    return (struct keys_view *)view;
-}
 
 static const struct key_row *selected_row(const struct keys_view *keys)
 {
@@ -314,7 +311,7 @@ static void run_fold(struct view *view, struct app *app)
     app_message(app, MODEL_NOTE, "managed fields are %s", *shows ? "shown" : "folded");
 }
 
-/* Closes the history first, then the value pane. */
+/* Closes the history first, then the value pane, then a prefix that is looked at alone. */
 static bool keys_back(struct view *view)
 {
     struct keys_view *keys = keys_of(view);
@@ -323,24 +320,30 @@ static bool keys_back(struct view *view)
         key_detail_want_history(&keys->detail, keys->with_history = false);
     else
         keys->focus_value = false;
-    return was_open;
+    if (was_open || keyspace_filter(keys->keyspace)[0] != 0 || keyspace_root(keys->keyspace)->path_size == 0)
+        return was_open;
+    set_root(keys, BYTES_EMPTY);
+    return true;
 }
 
 static void run_reload(struct view *view, struct app *app)
 {
-    (void)app;
     struct keys_view *keys = keys_of(view);
     struct kept_row kept = keep_row(keys);
+    keys->listed = app_model(app)->now;
+    keys->listed_revision = app_model(app)->revision;
     keyspace_reload(keys->keyspace);
     keys->wants_sizes = true;
     restore_row(keys, &kept);
     key_detail_refresh(&keys->detail);
 }
 
-static void take_prefix(struct view *view, struct app *app, struct bytes text)
+static void take_prefix(struct view *view, struct app *app, const char *const *answers)
 {
+    struct arena *arena = arena_new();
     (void)app;
-    set_root(keys_of(view), text);
+    set_root(keys_of(view), field_bytes(arena, answers[0]));
+    arena_free(arena);
 }
 
 static void run_open_prefix(struct view *view, struct app *app)
@@ -349,7 +352,17 @@ static void run_open_prefix(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys);
     struct bytes initial = key_node_path(keyspace_root(keys->keyspace));
     if (node != NULL && node->is_directory) initial = key_node_path(node);
-    app_prompt(app, "prefix: ", initial, take_prefix);
+    struct buf text = {0};
+    if (initial.size > 0) value_format_line(initial, &text);
+    app_prompt(app,
+               &(struct app_field){.label = "prefix",
+                                   .hint = "Empty: all keys.",
+                                   .text = buf_bytes(&text),
+                                   .may_be_empty = true,
+                                   .takes = WORD_KEY,
+                                   .check = field_check_bytes},
+               1, take_prefix);
+    buf_deinit(&text);
 }
 
 static void run_copy(struct view *view, struct app *app)
@@ -375,150 +388,6 @@ static void run_copy_key(struct view *view, struct app *app)
     app_copy(app, key_node_path(node), "the key");
 }
 
-/* ---- Keys: changing ---- */
-
-/* Writes a key for use in a question. */
-static const char *shown_key(const struct keys_view *keys, struct buf *out)
-{
-    struct bytes key = buf_bytes(&keys->change_key);
-    bool is_cut = key.size > PATH_SHOWN;
-    if (is_cut) key.size = PATH_SHOWN;
-    buf_append_bytes(out, key);
-    if (is_cut) buf_append_string(out, "...");
-    return buf_string(out);
-}
-
-static void change_confirmed(struct view *view, struct app *app)
-{
-    struct keys_view *keys = keys_of(view);
-    struct app_change change = {.key = buf_bytes(&keys->change_key),
-                                .value = buf_bytes(&keys->change_value),
-                                .expected_revision = keys->change_revision,
-                                .deletion = &keys->deletion};
-    change.kind = keys->change_kind;
-    app_change(app, &change);
-}
-
-static void prepare_change(struct keys_view *keys, int kind, struct bytes key)
-{
-    keys->change_kind = kind;
-    deletion_clear(&keys->deletion);
-    keys->change_revision = keys->detail.now.mod_revision;
-    buf_clear(&keys->change_key);
-    buf_append_bytes(&keys->change_key, key);
-    buf_clear(&keys->change_value);
-}
-
-static void take_edit(struct view *view, struct app *app, struct bytes text)
-{
-    struct keys_view *keys = keys_of(view);
-    buf_clear(&keys->change_value);
-    if (!value_parse_line(text, &keys->change_value)) {
-        app_message(app, MODEL_WARNING,
-                    "a value that begins with \" must be a whole quoted text; nothing was changed");
-        return;
-    }
-    if (bytes_equal(buf_bytes(&keys->change_value), buf_bytes(&keys->detail.now.value))) {
-        app_message(app, MODEL_NOTE, "the value is as before: nothing to do");
-        return;
-    }
-    struct buf key = {0};
-    app_ask(app, change_confirmed, "put %s (%zu bytes, now %zu)?", shown_key(keys, &key),
-            keys->change_value.size, keys->detail.now.value.size);
-    buf_deinit(&key);
-}
-
-static void run_edit(struct view *view, struct app *app)
-{
-    struct keys_view *keys = keys_of(view);
-    if (keys->detail.state != KEY_DETAIL_THERE) {
-        app_message(app, MODEL_NOTE, "select a key to edit its value");
-        return;
-    }
-    if (keys->lines.is_masked) {
-        app_message(app, MODEL_NOTE, "editing would show the Secret: V reveals it first");
-        return;
-    }
-    struct buf line = {0};
-    value_format_line(buf_bytes(&keys->detail.now.value), &line);
-    if (line.size > PROMPT_SIZE_MAX / 2) {
-        app_message(app, MODEL_WARNING, "the value is too large to be edited in a line");
-    } else {
-        prepare_change(keys, APP_PUT, buf_bytes(&keys->detail.key));
-        app_prompt(app, "value: ", buf_bytes(&line), take_edit);
-    }
-    buf_deinit(&line);
-}
-
-static void delete_marked(struct view *view, struct app *app)
-{
-    keyspace_unmark_all(keys_of(view)->keyspace);
-    change_confirmed(view, app);
-}
-
-static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
-{
-    int64_t number = keys->deletion.keys;
-    struct buf key = {0};
-    if (number == 0) {
-        app_message(app, MODEL_NOTE, "these keys are gone already");
-        run_reload(&keys->view, app);
-    } else if (keys->deletes_marked) {
-        app_ask_number(app, delete_marked, number, "delete the %zu marked, %s %s?", keys->deletion.count,
-                       units_grouped(number).text, number == 1 ? "key" : "keys");
-    } else {
-        app_ask_number(app, change_confirmed, number, "delete ALL %s keys with prefix %s?",
-                       units_grouped(number).text, shown_key(keys, &key));
-    }
-    buf_deinit(&key);
-}
-
-static void take_count(struct keys_view *keys, const struct key_answer *answer)
-{
-    enum deletion_news news = deletion_answer(&keys->deletion, answer);
-    if (news == DELETION_FAILED)
-        app_message(keys->app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
-    if (news == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
-        ask_to_delete_counted(keys, keys->app);
-}
-
-/* Counts the marked rows or, if there are none, the selected one. The question follows in take_count. */
-static void count_to_delete(struct keys_view *keys, struct app *app)
-{
-    const struct key_node *nodes[MARKED_MAX];
-    size_t count = keyspace_marked(keys->keyspace, nodes, MARKED_MAX);
-    if (count > MARKED_MAX) {
-        app_message(app, MODEL_WARNING, "%zu are marked; one transaction deletes %d at most", count,
-                    MARKED_MAX);
-        return;
-    }
-    keys->deletes_marked = count > 0;
-    if (count == 0) nodes[count++] = keys_selected_node(keys);
-    prepare_change(keys, APP_DELETE_COUNTED,
-                   keys->deletes_marked ? BYTES_LITERAL("the marked keys") : key_node_path(nodes[0]));
-    for (size_t i = 0; i < count; i++)
-        deletion_add(&keys->deletion, key_node_path(nodes[i]), nodes[i]->is_directory);
-    app_message(app, MODEL_NOTE, "counting the keys");
-}
-
-static void run_delete(struct view *view, struct app *app)
-{
-    struct keys_view *keys = keys_of(view);
-    const struct key_node *node = keys_selected_node(keys);
-    struct buf key = {0};
-    if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
-        count_to_delete(keys, app);
-    } else if (node == NULL) {
-        app_message(app, MODEL_NOTE, "select a key to delete it");
-    } else if (keys->detail.state == KEY_DETAIL_THERE) {
-        prepare_change(keys, APP_DELETE, key_node_path(node));
-        app_ask(app, change_confirmed, "delete %s?", shown_key(keys, &key));
-    } else {
-        app_message(app, MODEL_NOTE, "it is not known yet: try again in a moment");
-    }
-    buf_deinit(&key);
-}
-
 /* ---- Keys: several, and what is made of them ---- */
 
 static void run_mark(struct view *view, struct app *app)
@@ -535,9 +404,9 @@ static void run_transaction(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     struct view *form = app_view(app, &view_transaction);
-    const struct key_node *marked[MARKED_MAX];
-    size_t count = keyspace_marked(keys->keyspace, marked, MARKED_MAX);
-    if (count > MARKED_MAX) count = MARKED_MAX;
+    const struct key_node *marked[KEYS_MARKED_MAX];
+    size_t count = keyspace_marked(keys->keyspace, marked, KEYS_MARKED_MAX);
+    if (count > KEYS_MARKED_MAX) count = KEYS_MARKED_MAX;
     if (count == 0 && keys_selected_node(keys) != NULL) marked[count++] = keys_selected_node(keys);
     view_transaction_clear(form);
     for (size_t i = 0; i < count; i++)
@@ -571,9 +440,11 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     if (binding->run == run_reveal)
         return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
-    bool needs_key = binding->run == run_history || binding->run == run_edit;
+    bool needs_key = binding->run == run_history || binding->run == keys_edit;
     if (needs_key && (node == NULL || node->is_directory)) return NULL;
-    return node == NULL && (binding->flags & BINDING_CHANGES) != 0 ? NULL : binding->label;
+    bool needs_row = binding->run == keys_delete || binding->run == keys_rename ||
+                     binding->run == keys_duplicate || binding->run == run_copy || binding->run == run_mark;
+    return node == NULL && needs_row ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
@@ -589,19 +460,19 @@ static const struct binding bindings[] = {
      "show the key's earlier values instead of its value",
      BINDING_BOTTOM,
      run_history},
-    {{'e'},
-     "e",
-     "edit",
-     "edit the value in the bottom line; asks before it is put",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_edit},
-    {{'x', INPUT_DELETE},
-     "x Del",
-     "delete",
-     "delete the key, all keys of a prefix, or what is marked; asks first",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_delete},
-    {{'y'}, "y", "copy", "copy the value to the terminal's clipboard", BINDING_BOTTOM, run_copy},
+    LIST_ADD("create a new key with a value (put)", BINDING_CHANGES, keys_add),
+    LIST_EDIT("change the value in $EDITOR; shows the difference and asks", BINDING_CHANGES, keys_edit),
+    LIST_DELETE("delete", "delete the key, all keys of a prefix, or what is marked; asks first",
+                BINDING_CHANGES, keys_delete),
+    LIST_COPY("copy the value to the terminal's clipboard", run_copy),
+    {.label = "rename",
+     .help = "move the key or the prefix to another name",
+     .flags = BINDING_CHANGES,
+     .run = keys_rename},
+    {.label = "duplicate",
+     .help = "copy the key or the prefix to another name",
+     .flags = BINDING_CHANGES,
+     .run = keys_duplicate},
     {{'w'},
      "w",
      "watch",
@@ -626,9 +497,14 @@ static const struct binding bindings[] = {
      "o",
      "prefix",
      "look at the keys of one prefix alone (empty: all)",
-     BINDING_BOTTOM,
+     BINDING_BOTTOM | BINDING_ANYWHERE,
      run_open_prefix},
-    {{'X'}, "X", "deleted", "list the deleted keys, to bring one back", BINDING_BOTTOM, run_deleted},
+    {{'X'},
+     "X",
+     "deleted",
+     "list the deleted keys, to bring one back (restore)",
+     BINDING_BOTTOM | BINDING_ANYWHERE,
+     run_deleted},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "list and count again", 0, run_reload},
     {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, run_fold},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
@@ -641,7 +517,6 @@ static const struct binding bindings[] = {
     {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
     {{INPUT_HOME, 'g'}, "Home g", "first", "the first row", 0, view_first},
     {{INPUT_END, 'G'}, "End G", "last", "the last row that is loaded; more are then loaded", 0, view_last},
-    VIEW_SIBLINGS,
 };
 
 static void keys_click(struct view *view, struct app *app, int x, int y)
@@ -714,7 +589,7 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     struct key_answer own = *answer;
     own.id = answer->id / SOURCES;
     enum source source = answer->id % SOURCES;
-    if (source == FROM_DELETION) take_count(keys, &own);
+    if (source == FROM_DELETION) keys_take_count(keys, &own);
     if (source == FROM_DETAIL) key_detail_answer(&keys->detail, &own);
     if (source != FROM_TREE) return;
     struct kept_row kept = keep_row(keys);
@@ -724,8 +599,14 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
 
 static void keys_tick(struct view *view, struct app *app)
 {
-    key_detail_refresh(&keys_of(view)->detail);
     struct keys_view *keys = keys_of(view);
+    const struct model *model = app_model(app);
+    bool is_cheap = keyspace_root(keys->keyspace)->count <= FOLLOWED_KEYS_MAX &&
+                    keyspace_root(keys->keyspace)->count >= 0 && keyspace_filter(keys->keyspace)[0] == 0;
+    if (is_cheap && model->revision != keys->listed_revision &&
+        model->now - keys->listed >= FOLLOW_SECONDS * SECOND)
+        run_reload(view, app);
+    key_detail_refresh(&keys->detail);
     struct kept_row kept = keep_row(keys);
     if (app_model(app)->members_up > 0) keyspace_retry(keys->keyspace);
     restore_row(keys, &kept);
@@ -750,11 +631,11 @@ static void keys_deinit(struct view *view)
     buf_deinit(&keys->revealed);
     buf_deinit(&keys->wanted);
     buf_deinit(&keys->change_key);
-    buf_deinit(&keys->change_value);
 }
 
 const struct view_type view_keys = {
     .name = "keys",
+    .tab = "Keys",
     .keys = {'K', INPUT_F(2)},
     .shown = "K F2",
     .help = "browse the keys",

@@ -33,7 +33,6 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
     canvas_put(canvas, x + 2, 0, canvas->width - x - 14, filter[0] != 0 ? STYLE_WARNING : STYLE_NORMAL,
                buf_bytes(&text));
     buf_deinit(&text);
-    view_draw_rule(canvas, 1);
 }
 
 /* Different keys must look different, so binary names are written as Go literals. */
@@ -110,13 +109,13 @@ static void draw_tree(const struct keys_view *keys, const struct model *model, s
         draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), keys_sizes(keys), wait_text(model), canvas,
                  y, keys->tree_width);
         if (!is_selected) continue;
-        canvas_text(canvas, 0, y, STYLE_NORMAL, canvas->glyphs->cursor);
-        if (!keys->focus_value) canvas_restyle(canvas, 0, y, keys->tree_width, STYLE_SELECTED);
+        view_draw_cursor(canvas, 0, y, keys->focus_value ? 1 : keys->tree_width);
     }
-    if (count == 0) {
-        bool is_filtered = keyspace_filter(keys->keyspace)[0] != 0;
-        canvas_text(canvas, 2, KEYS_HEADER, STYLE_DIM, is_filtered ? "no key contains this" : "no keys");
-    }
+    if (count > 0) return;
+    const char *why = keyspace_filter(keys->keyspace)[0] != 0        ? "no key contains this; Esc shows all"
+                      : keyspace_root(keys->keyspace)->path_size > 0 ? "no key begins so; Esc shows all"
+                                                                     : "there are no keys yet";
+    canvas_left(canvas, 2, KEYS_HEADER, keys->tree_width - 2, STYLE_DIM, why);
 }
 
 static void draw_value_header(const struct keys_view *keys, struct canvas *canvas)

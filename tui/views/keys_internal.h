@@ -1,15 +1,16 @@
-/* Shared by the files of the keys view: keys.c (state and commands) and keys_draw.c. */
+/* Shared by the files of the keys view: keys.c (state and looking), keys_change.c and keys_draw.c. */
 #ifndef TUI_VIEWS_KEYS_INTERNAL_H
 #define TUI_VIEWS_KEYS_INTERNAL_H
 
 #include "shell/present/value_text.h"
 #include "tui/app/app.h"
+#include "tui/data/deletion.h"
 #include "tui/data/key_detail.h"
 #include "tui/data/key_sizes.h"
 #include "tui/data/keyspace.h"
 #include "tui/data/value_lines.h"
 
-enum { KEYS_HEADER = 2 };
+enum { KEYS_HEADER = 2, KEYS_MARKED_MAX = DELETION_RANGES_MAX };
 
 struct keys_view {
     struct view view;
@@ -24,12 +25,13 @@ struct keys_view {
     const struct glyphs *glyphs;
     struct buf revealed; /* the key whose Secret is shown, as long as it stays selected */
     bool wants_sizes;
+    int64_t listed, listed_revision;      /* when the tree was last asked for */
     bool has_moved;                       /* since the last page was loaded */
     int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
-    /* The key and value that a question refers to. */
-    struct buf change_key, change_value;
+    /* The key that a question or a command is about, and its revision as the user has seen it. */
+    struct buf change_key;
     int64_t change_revision;
-    int change_kind;
+    bool changes_prefix;
     struct deletion deletion;
     bool deletes_marked;
     struct app *app; /* asks the user when the deletion is counted */
@@ -39,9 +41,24 @@ struct keys_view {
     size_t wanted_rounds; /* how often more rows were loaded to find it */
 };
 
+static inline struct keys_view *keys_of(struct view *view)
+{
+    return (struct keys_view *)view;
+}
+
 /* The selected key or directory; NULL on "more" and on an error line. */
 struct key_node *keys_selected_node(const struct keys_view *keys);
 struct key_sizes *keys_sizes(const struct keys_view *keys);
+
+/* For the bindings. */
+void keys_add(struct view *view, struct app *app);
+void keys_edit(struct view *view, struct app *app);
+void keys_delete(struct view *view, struct app *app);
+void keys_rename(struct view *view, struct app *app);
+void keys_duplicate(struct view *view, struct app *app);
+/* Takes an answer for keys->deletion, and asks the user when all are there. */
+void keys_take_count(struct keys_view *keys, const struct key_answer *answer);
+
 void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas);
 
 #endif

@@ -3,7 +3,9 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/shell.h"
 #include "triage/units.h"
+#include "tui/app/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 
@@ -30,6 +32,9 @@ struct leases {
     uint64_t next_id;
     int64_t rows[MODEL_LEASE_IDS_MAX]; /* the ids that pass the filter, in order */
     size_t row_count;
+    int64_t wanted;      /* the lease to select as soon as it is listed; 0: none */
+    int64_t asked_about; /* the lease of a prompt or a question */
+    struct buf key;      /* and its key, quoted */
     bool refresh;
     struct panel pane;
 };
@@ -189,19 +194,35 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
     return value;
 }
 
+/* By its id, or by its keys once they are known. */
+static bool passes(const struct leases *leases, int64_t id)
+{
+    char text[24];
+    snprintf(text, sizeof(text), "%016" PRIx64, (uint64_t)id);
+    if (sheet_passes(&leases->sheet, text)) return true;
+    const struct lease *lease = find(leases, id);
+    const char *filter = leases->sheet.view.filter;
+    return lease != NULL && lease->keys.size > 0 &&
+           memmem(lease->keys.data, lease->keys.size, filter, strlen(filter)) != NULL;
+}
+
 static void leases_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct leases *leases = leases_of(view);
     size_t *order = mem_alloc((model->lease_id_count + 1) * sizeof(*order));
     sheet_order(&leases->sheet, order, model->lease_id_count, sort_value,
                 &(struct lease_source){leases, model});
+    /* The selection stays on its lease while others come and go. */
+    int64_t selected = selected_id(leases);
     leases->row_count = 0;
     for (size_t i = 0; i < model->lease_id_count; i++) {
-        char text[24];
         int64_t id = model->lease_ids[order[i]];
-        snprintf(text, sizeof(text), "%016" PRIx64, (uint64_t)id);
-        if (sheet_passes(&leases->sheet, text)) leases->rows[leases->row_count++] = id;
+        if (!passes(leases, id)) continue;
+        if (id == leases->wanted) selected = id;
+        if (id == selected) leases->sheet.selected = leases->row_count;
+        leases->rows[leases->row_count++] = id;
     }
+    if (selected == leases->wanted) leases->wanted = 0;
     free(order);
     leases->pane = panel_layout_sheet(view, model, width, height);
 }
@@ -215,8 +236,9 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     if (model->lease_list.asked && !model->lease_list.good)
         page_note(page, STYLE_WARNING, "the leases cannot be read: %s", model->lease_list.why);
     else if (page->row_count == 0)
-        page_note(page, STYLE_DIM,
-                  model->lease_list.asked ? "no leases" : "? no member has answered this yet");
+        page_empty(page, sheet,
+                   model->lease_list.asked ? "no leases: none was granted, or all have ended"
+                                           : "? no member has answered this yet");
 }
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -269,6 +291,104 @@ static void run_keep_alive(struct view *view, struct app *app)
     command_on_selected(view, app, "lease keep-alive --once");
 }
 
+static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    struct buf text = {0};
+    (void)app;
+    buf_append_bytes(&text, outcome->output);
+    const char *id = strchr(buf_string(&text), ' '); /* etcd's format: "lease ID granted ..." */
+    if (outcome->status == SHELL_OK && id != NULL) {
+        leases_of(view)->wanted = (int64_t)strtoull(id, NULL, 16);
+        view_set_filter(view, "");
+    }
+    buf_deinit(&text);
+}
+
+/* In whole seconds; 0 if it is neither a number nor a duration. */
+static int64_t seconds_of(struct bytes answer)
+{
+    char text[32];
+    int64_t number;
+    if (answer.size >= sizeof(text)) return 0;
+    snprintf(text, sizeof(text), "%.*s", (int)answer.size, (const char *)answer.data);
+    if (text_parse_int64(text, 10, &number, NULL)) return number;
+    return text_parse_go_duration(text, &number, NULL) ? number / SECOND : 0;
+}
+
+static const char *check_time(struct bytes answer)
+{
+    return seconds_of(answer) > 0 ? NULL : "this is no time such as 60, 10m or 1h";
+}
+
+static void grant(struct view *view, struct app *app, const char *const *answers)
+{
+    char line[64];
+    (void)view;
+    snprintf(line, sizeof(line), "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
+    app_run(app, &(struct app_job){.line = line, .is_for_programs = true, .then = select_granted});
+}
+
+static void run_grant(struct view *view, struct app *app)
+{
+    (void)view;
+    app_prompt(app,
+               &(struct app_field){.label = "TTL of the new lease",
+                                   .hint = "Seconds, or 10m, 1h.",
+                                   .text = BYTES_LITERAL("10m"),
+                                   .check = check_time},
+               1, grant);
+}
+
+static void attach_existing(struct view *view, struct app *app)
+{
+    struct leases *leases = leases_of(view);
+    char *line = mem_printf("put --ignore-value --lease=%" PRIx64 " -- %s", (uint64_t)leases->asked_about,
+                            buf_string(&leases->key));
+    app_run(app, &(struct app_job){.line = line, .done = "the key now ends with this lease"});
+    free(line);
+}
+
+static void ask_about_existing(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    if (outcome->comparisons_failed && app_may_ask(app, view))
+        app_ask(app, attach_existing, "%.200s exists and keeps its value. Delete it when this lease ends?",
+                buf_string(&leases_of(view)->key));
+}
+
+static void attach(struct view *view, struct app *app, const char *const *answers)
+{
+    struct leases *leases = leases_of(view);
+    struct arena *arena = arena_new();
+    const char *key = field_quoted(arena, field_bytes(arena, answers[0]));
+    const char *text =
+        arena_printf(arena, "create(%s) = \"0\"\n\nput --lease=%" PRIx64 " -- %s %s\n\n\n", key,
+                     (uint64_t)leases->asked_about, key, field_quoted(arena, field_bytes(arena, answers[1])));
+    buf_clear(&leases->key);
+    buf_append_string(&leases->key, key);
+    app_run(app,
+            &(struct app_job){.line = "txn",
+                              .input = bytes_from_string(text),
+                              .is_for_programs = true,
+                              .done = arena_printf(arena, "added %s, which ends with this lease", answers[0]),
+                              .conflict = "the key exists already",
+                              .then = ask_about_existing});
+    arena_free(arena);
+}
+
+static void run_attach(struct view *view, struct app *app)
+{
+    static const struct app_field fields[] = {{.label = "key",
+                                               .hint = "It will end with this lease.",
+                                               .takes = WORD_KEY,
+                                               .check = field_check_bytes},
+                                              {.label = "value",
+                                               .hint = "A key that exists keeps its value.",
+                                               .may_be_empty = true,
+                                               .check = field_check_bytes}};
+    leases_of(view)->asked_about = selected_id(leases_of(view));
+    if (leases_of(view)->asked_about != 0) app_prompt(app, fields, 2, attach);
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     char text[24];
@@ -280,20 +400,27 @@ static void run_copy(struct view *view, struct app *app)
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     (void)model;
-    bool needs_lease = binding->run == run_revoke || binding->run == run_keep_alive;
+    bool needs_lease = (binding->flags & (BINDING_BOTTOM | BINDING_EDITS)) != 0 && binding->run != run_grant;
     return needs_lease && selected_id((const struct leases *)view) == 0 ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
-    {{'x', INPUT_DELETE},
-     "x Del",
-     "revoke",
-     "revoke the selected lease, with its keys",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_revoke},
-    {{'R'}, "R", "renew", "renew the selected lease once", BINDING_BOTTOM | BINDING_CHANGES, run_keep_alive},
-    {{'y'}, "y", "copy", "copy its id", 0, run_copy},
-    VIEW_SIBLINGS,
+    LIST_ADD("grant a new lease with a TTL", BINDING_CHANGES, run_grant),
+    LIST_EDIT("attach a key to the lease, or renew it", BINDING_CHANGES, app_offer_edits),
+    LIST_DELETE("revoke", "revoke the selected lease, which deletes its keys", BINDING_CHANGES, run_revoke),
+    LIST_COPY("copy its id", run_copy),
+    {{'+'},
+     "+",
+     "attach",
+     "attach a new or an existing key to the lease",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
+     run_attach},
+    {{'R'},
+     "R",
+     "renew",
+     "renew the selected lease once (keep alive)",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
+     run_keep_alive},
     {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
     {{'S'}, "S", "reverse", "sort the other way round", 0, sheet_sort_reverse},
     SHEET_BINDINGS,
@@ -303,10 +430,12 @@ static void deinit(struct view *view)
 {
     struct leases *leases = leases_of(view);
     for (size_t i = 0; i < KNOWN_MAX; i++) buf_deinit(&leases->known[i].keys);
+    buf_deinit(&leases->key);
 }
 
 const struct view_type view_leases = {
     .name = "leases",
+    .tab = "leases",
     .keys = {'l'},
     .shown = "l",
     .help = "the leases and their keys",
@@ -317,6 +446,7 @@ const struct view_type view_leases = {
     VIEW_FILTER,
     .deinit = deinit,
     .tick = tick,
+    .reload = tick,
     .layout = leases_layout,
     .draw = draw,
     .write = write_page,

@@ -164,18 +164,17 @@ static void draw(const struct view *view, const struct model *model, struct canv
     x += canvas_text(canvas, x, 0, STYLE_ACCENT, own->source.name) + 2;
     if (view->filter[0] != 0) x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s", view->filter) + 2;
     if (own->only_trouble) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
-    if (own->stands_still) canvas_text(canvas, x, 0, STYLE_WARNING, "held: End follows");
-    view_draw_rule(canvas, 1);
+    if (own->stands_still) x += canvas_text(canvas, x, 0, STYLE_WARNING, "held: End follows") + 2;
     if (own->shown.count == 0) {
         draw_wrapped(canvas, HEADER, canvas->height - 1, STYLE_DIM, why_empty(own));
         return;
     }
-    canvas_printf(canvas, 1, 1, STYLE_DIM, " %s ", own->source.log.source);
+    canvas_middle(canvas, x, 0, canvas->width - VIEW_VERDICT_WIDTH - x, STYLE_DIM,
+                  bytes_from_string(own->source.log.source));
     for (size_t i = 0; i < own->rows.height && own->rows.top + i < own->shown.count; i++) {
         int y = HEADER + (int)i;
         draw_line(canvas, y, model, &own->shown.lines[own->rows.top + i]);
-        if (own->rows.top + i == own->rows.selected)
-            canvas_text(canvas, 0, y, STYLE_ACCENT, canvas->glyphs->cursor);
+        if (own->rows.top + i == own->rows.selected) view_draw_cursor(canvas, 0, y, canvas->width - 1);
     }
     if (own->detail_rows > 0) draw_detail(own, model, canvas);
 }
@@ -259,7 +258,6 @@ static const char *hint(const struct view *view, const struct model *model, cons
 {
     const struct log_view *own = (const struct log_view *)view;
     (void)model;
-    if ((binding->flags & BINDING_VIEW) != 0) return binding->label;
     if (binding->run == run_next) return own->source.members > 1 ? "next member" : NULL;
     if (own->source.log.count == 0) return NULL;
     if (binding->run == run_trouble && own->only_trouble) return "all";
@@ -270,8 +268,7 @@ static const struct binding bindings[] = {
     {{'I'}, "I", "warnings", "show only warnings and errors; again: all", BINDING_BOTTOM, run_trouble},
     {{'F'}, "F", "fold", "show each repeat on a line of its own; again: fold them", BINDING_BOTTOM, run_fold},
     {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, run_next},
-    {{'y'}, "y", "copy", "copy the selected line", 0, run_copy},
-    VIEW_SIBLINGS,
+    LIST_COPY("copy the selected line", run_copy),
     {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
     {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "a line up", 0, view_up},
     {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "a line down", 0, view_down},
@@ -289,6 +286,7 @@ static void deinit(struct view *view)
 
 const struct view_type view_log = {
     .name = "log",
+    .tab = "Journal",
     .alias = "logs",
     .keys = {'J'},
     .shown = "J",

@@ -2,6 +2,7 @@
 #include "base/moment.h"
 #include "triage/findings.h"
 #include "triage/units.h"
+#include "tui/app/field.h"
 #include "tui/app/sheet.h"
 #include "tui/data/hash_verdict.h"
 #include "tui/screen/bar.h"
@@ -195,12 +196,12 @@ static void run_disarm(struct view *view, struct app *app)
         app_command(app, "alarm disarm");
 }
 
-static void compact(struct view *view, struct app *app, struct bytes text)
+static void compact(struct view *view, struct app *app, const char *const *answers)
 {
+    struct arena *arena = arena_new();
     (void)view;
-    char line[64];
-    snprintf(line, sizeof(line), "compaction %.*s", (int)(text.size < 40 ? text.size : 40), text.data);
-    app_command(app, line);
+    app_command(app, arena_printf(arena, "compaction -- %s", field_word(arena, answers[0])));
+    arena_free(arena);
 }
 
 static void run_compact(struct view *view, struct app *app)
@@ -208,7 +209,33 @@ static void run_compact(struct view *view, struct app *app)
     (void)view;
     char revision[32];
     snprintf(revision, sizeof(revision), "%" PRId64, app_model(app)->revision);
-    app_prompt(app, "compact up to revision ", bytes_from_string(revision), compact);
+    app_prompt(app,
+               &(struct app_field){.label = "compact up to revision", .text = bytes_from_string(revision)}, 1,
+               compact);
+}
+
+static void save(struct view *view, struct app *app, const char *const *answers)
+{
+    const struct model_member *member = sheet_commanded_member(view, app);
+    if (member == NULL) return;
+    struct arena *arena = arena_new();
+    app_run(app, &(struct app_job){.line = arena_printf(arena, "--endpoints=%s snapshot save -- %s",
+                                                        member->endpoint, field_word(arena, answers[0])),
+                                   .done = arena_printf(arena, "saved a snapshot of %s in %s",
+                                                        model_member_label(member).text, answers[0])});
+    arena_free(arena);
+}
+
+static void run_save(struct view *view, struct app *app)
+{
+    char name[48];
+    (void)view;
+    snprintf(name, sizeof(name), "snapshot-%" PRId64 ".db", app_model(app)->revision);
+    app_prompt(app,
+               &(struct app_field){.label = "save a snapshot to file",
+                                   .hint = "A file of this name is replaced.",
+                                   .text = bytes_from_string(name)},
+               1, save);
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
@@ -224,23 +251,38 @@ static const struct binding bindings[] = {
      "defragment the selected member",
      BINDING_BOTTOM | BINDING_CHANGES,
      run_defragment},
-    {{'H'}, "H", "hash", "compare the members' hashes of the keys", BINDING_BOTTOM, run_hash},
-    {{'c'}, "c", "compact", "forget old revisions", BINDING_BOTTOM | BINDING_CHANGES, run_compact},
+    {{'H'},
+     "H",
+     "hash",
+     "compare the members' hashes of the keys",
+     BINDING_BOTTOM | BINDING_ANYWHERE,
+     run_hash},
+    {{'c'},
+     "c",
+     "compact",
+     "forget old revisions",
+     BINDING_ANYWHERE | BINDING_BOTTOM | BINDING_CHANGES,
+     run_compact},
+    {{'f'},
+     "f",
+     "snapshot",
+     "save a backup of the selected member to a file",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_save},
     {{'x'}, "x", "disarm", "disarm all alarms", BINDING_BOTTOM | BINDING_CHANGES, run_disarm},
     SHEET_TABLE,
-    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
-    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
-    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+    panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
 const struct view_type view_maintenance = {
     .name = "database",
+    .tab = "db",
     .alias = "maintenance",
     .keys = {'d'},
     .shown = "d",

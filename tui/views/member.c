@@ -131,7 +131,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
                   member->is_up ? canvas->glyphs->good : canvas->glyphs->bad, state);
 }
 
-static const struct binding bindings[] = {VIEW_SIBLINGS, SHEET_BINDINGS};
+static const struct binding bindings[] = {SHEET_BINDINGS};
 
 const struct view_type view_member = {
     .name = "member",

@@ -1,6 +1,7 @@
 /* The members in the cluster's own list, and commands that change it. Each change is an etcdctl command that
- * needs confirmation and whose output is shown. */
+ * needs confirmation. */
 #include "triage/units.h"
+#include "tui/app/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 
@@ -13,6 +14,12 @@ static const struct table_column columns[] = {
 };
 
 enum { ID_SIZE = 17, COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+
+struct members {
+    struct sheet sheet;
+    /* What a question is about. The selection may move meanwhile, if its member leaves. */
+    char line[MODEL_TEXT * 8];
+};
 
 /* `id` receives the text of the first column. */
 static const char *cell_text(const struct model *model, const struct model_member *member, size_t column,
@@ -68,10 +75,10 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     struct table_layout layout;
     size_t learners = 0;
     page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < model->member_count; i++) {
+    for (size_t i = 0; i < sheet->serial_count; i++)
         write_row(page, &layout, model, model->members[sheet->order[i]]);
-        learners += model->members[i]->is_learner;
-    }
+    if (sheet->serial_count == 0) page_empty(page, sheet, "no member is known");
+    for (size_t i = 0; i < model->member_count; i++) learners += model->members[i]->is_learner;
     char text[96];
     page_heading(page, "membership");
     page_since(page, model, "list received", &model->member_list);
@@ -85,87 +92,147 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
 
 /* ---- keys ---- */
 
-static void command_on_selected(struct view *view, struct app *app, const char *command)
+static void run_line(struct view *view, struct app *app)
 {
-    char line[64];
+    app_command(app, ((struct members *)view)->line);
+}
+
+/* Returns NULL if the selected member cannot be the subject of a command. */
+static const struct model_member *prepare(struct view *view, struct app *app, const char *command)
+{
+    struct members *own = (struct members *)view;
     const struct model_member *member = sheet_commanded_member(view, app);
-    if (member == NULL) return;
-    snprintf(line, sizeof(line), "%s %" PRIx64, command, member->id);
-    app_command(app, line);
+    if (member != NULL) snprintf(own->line, sizeof(own->line), "%s %" PRIx64, command, member->id);
+    return member;
 }
 
 /* The command itself asks for confirmation. */
 static void run_remove(struct view *view, struct app *app)
 {
-    command_on_selected(view, app, "member remove");
-}
-
-static void promote(struct view *view, struct app *app)
-{
-    command_on_selected(view, app, "member promote");
+    if (prepare(view, app, "member remove") != NULL) run_line(view, app);
 }
 
 static void run_promote(struct view *view, struct app *app)
 {
-    const struct model_member *member = sheet_commanded_member(view, app);
+    const struct model_member *member = prepare(view, app, "member promote");
     if (member == NULL) return;
     if (member->is_learner)
-        app_ask(app, promote, "make the learner %s a voter?", model_member_label(member).text);
+        app_ask(app, run_line, "make the learner %s a voter?", model_member_label(member).text);
     else
         app_message(app, MODEL_NOTE, "%s is no learner", model_member_label(member).text);
 }
 
-static void lead(struct view *view, struct app *app)
-{
-    command_on_selected(view, app, "move-leader");
-}
-
 static void run_lead(struct view *view, struct app *app)
 {
-    const struct model_member *member = sheet_commanded_member(view, app);
+    const struct model_member *member = prepare(view, app, "move-leader");
     if (member == NULL) return;
     if (member->id == app_model(app)->leader)
-        app_message(app, MODEL_NOTE, "%s leads already", model_member_label(member).text);
+        app_message(app, MODEL_NOTE, "%s leads already; select the member that shall lead",
+                    model_member_label(member).text);
     else
-        app_ask(app, lead, "hand the leadership to %s?", model_member_label(member).text);
+        app_ask(app, run_line, "hand the leadership to %s?", model_member_label(member).text);
 }
 
-static void add(struct view *view, struct app *app, struct bytes text)
+static const char *check_urls(struct bytes answer)
 {
+    if (answer.size > MODEL_TEXT) return "this is too long for a field; :member takes any length";
+    return memmem(answer.data, answer.size, "://", 3) != NULL ? NULL
+                                                              : "this is no URL such as http://10.0.0.4:2380";
+}
+
+static void update(struct view *view, struct app *app, const char *const *answers)
+{
+    struct members *own = (struct members *)view;
+    struct arena *arena = arena_new();
+    size_t size = strlen(own->line);
+    snprintf(own->line + size, sizeof(own->line) - size, " --peer-urls %s", field_word(arena, answers[0]));
+    app_ask(app, run_line, "let the others reach this member at %s?", answers[0]);
+    arena_free(arena);
+}
+
+static void run_update(struct view *view, struct app *app)
+{
+    const struct model_member *member = prepare(view, app, "member update");
+    if (member != NULL)
+        app_prompt(app,
+                   &(struct app_field){.label = "peer URLs",
+                                       .text = bytes_from_string(member->peer_url),
+                                       .check = check_urls},
+                   1, update);
+}
+
+static const char *check_role(struct bytes answer)
+{
+    return bytes_equal(answer, BYTES_LITERAL("learner")) || bytes_equal(answer, BYTES_LITERAL("voter"))
+               ? NULL
+               : "type learner or voter";
+}
+
+/* Its output has the settings for the new member, so it gets a page. */
+static void add(struct view *view, struct app *app, const char *const *answers)
+{
+    struct arena *arena = arena_new();
     (void)view;
-    char line[512];
-    snprintf(line, sizeof(line), "member add %.*s", (int)(text.size < 450 ? text.size : 450), text.data);
-    app_command(app, line);
+    app_command(app, arena_printf(arena, "member add%s --peer-urls %s -- %s",
+                                  strcmp(answers[2], "learner") == 0 ? " --learner" : "",
+                                  field_word(arena, answers[1]), field_word(arena, answers[0])));
+    arena_free(arena);
 }
 
 static void run_add(struct view *view, struct app *app)
 {
+    const struct app_field fields[] = {{.label = "name of the new member"},
+                                       {.label = "peer URLs",
+                                        .hint = "Where the others reach it: http://10.0.0.4:2380",
+                                        .check = check_urls},
+                                       {.label = "learner or voter",
+                                        .hint = "A voter counts for the quorum even before it runs.",
+                                        .text = BYTES_LITERAL("learner"),
+                                        .check = check_role}};
     (void)view;
-    app_prompt(app, "member add ", BYTES_LITERAL("NAME --learner --peer-urls=http://"), add);
+    app_prompt(app, fields, 3, add);
+}
+
+static void run_copy(struct view *view, struct app *app)
+{
+    char id[ID_SIZE];
+    const struct model_member *member = sheet_commanded_member(view, app);
+    if (member != NULL) app_copy(app, bytes_from_string(cell_text(app_model(app), member, 0, id)), "%s", id);
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
-    bool is_learner = member != NULL && member->is_learner;
-    bool can_lead = member != NULL && member->is_up && !is_learner && member->id != model->leader;
-    if (binding->run == run_promote && !is_learner) return NULL;
+    if (member == NULL) return binding->flags == 0 || binding->run == run_add ? binding->label : NULL;
+    bool can_lead = member->is_up && !member->is_learner && member->id != model->leader;
+    if (binding->run == run_promote && !member->is_learner) return NULL;
     return binding->run == run_lead && !can_lead ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
+    LIST_ADD("add a new member, as a learner or a voter", BINDING_CHANGES, run_add),
+    LIST_EDIT("change its peer URLs, promote it, or let it lead", BINDING_CHANGES, app_offer_edits),
+    LIST_DELETE("remove", "remove the selected member from the cluster; asks first", BINDING_CHANGES,
+                run_remove),
+    LIST_COPY("copy its id", run_copy),
+    {{'p'},
+     "p",
+     "promote",
+     "make a learner a voter",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
+     run_promote},
+    {{'L'},
+     "L",
+     "lead",
+     "move the leadership to the selected member",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
+     run_lead},
+    {.label = "update",
+     .help = "change its peer URLs",
+     .flags = BINDING_CHANGES | BINDING_EDITS,
+     .run = run_update},
     {{INPUT_ENTER, INPUT_RIGHT}, "Enter", "page", "open the member's page", BINDING_BOTTOM, sheet_choose},
-    {{'a'}, "a", "add", "add a member", BINDING_BOTTOM | BINDING_CHANGES, run_add},
-    {{'p'}, "p", "promote", "make a learner a voter", BINDING_BOTTOM | BINDING_CHANGES, run_promote},
-    {{'L'}, "L", "lead", "hand the leadership to it", BINDING_BOTTOM | BINDING_CHANGES, run_lead},
-    {{'x', INPUT_DELETE},
-     "x Del",
-     "remove",
-     "remove it from the cluster",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_remove},
     SHEET_TABLE,
-    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
@@ -173,19 +240,20 @@ static void draw(const struct view *view, const struct model *model, struct canv
 {
     static const enum panel_chart charts[] = {CHART_READS,  CHART_WRITES, CHART_LAG, CHART_CPU,
                                               CHART_MEMORY, CHART_SENT,   CHARTS};
-    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
-    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+    panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
 const struct view_type view_members = {
     .name = "members",
+    .tab = "members",
     .keys = {'m'},
     .shown = "m",
     .help = "the members, and changing them",
-    .size = sizeof(struct sheet),
+    .size = sizeof(struct members),
     VIEW_BINDINGS(bindings),
     SHEET_FUNCTIONS,
     SHEET_COLUMNS(columns),
+    VIEW_FILTER,
     .layout = members_layout,
     .draw = draw,
     .write = write_page,

@@ -270,7 +270,6 @@ static void run_next_member(struct view *view, struct app *app)
 
 static const struct binding bindings[] = {
     {{INPUT_TAB}, "Tab", "next", "the next member", BINDING_BOTTOM, run_next_member},
-    VIEW_SIBLINGS,
     {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
     {{'S'}, "S", "reverse", "sort the other way round", 0, sheet_sort_reverse},
     SHEET_BINDINGS,
@@ -283,8 +282,9 @@ static void deinit(struct view *view)
 
 const struct view_type view_metrics = {
     .name = "metrics",
-    .keys = {'v'},
-    .shown = "v",
+    .tab = "Metrics",
+    .keys = {'M', 'v'},
+    .shown = "M v",
     .help = "every metric of a member",
     .size = sizeof(struct metrics),
     VIEW_BINDINGS(bindings),

@@ -13,7 +13,9 @@
 #include <stdio.h>
 
 enum {
-    HEADER_ROWS = 2,
+    HEADER_ROWS = 3,
+    REPORT_HEADER_ROWS = 2, /* it has no bar */
+    REPORT_VERDICT_WIDTH = 45,
     TABLE_X = 2,
     EVENTS_PRINTED = 20,
     GRAPH_LABEL = 14,
@@ -26,7 +28,7 @@ enum {
     FINDINGS_WIDTH = 64,                /* at least, beside the links */
     CHART_WIDTH = 60,                   /* at least, if more than two are side by side */
     CHART_WIDTH_SMALL = 38,
-    CHART_HEIGHT = 8, /* at least, if several are one above the other */
+    CHART_HEIGHT = 8, /* comfortable */
 };
 
 /* Only the table functions of the sheet are used, for sorting and for selecting columns. */
@@ -52,9 +54,11 @@ static int draw_value(struct canvas *canvas, int x, int y, const char *label, co
 }
 
 /* The verdict takes the end of the line. */
-static void draw_title(const struct model *model, struct canvas *canvas)
+static void draw_title(const struct model *model, struct canvas *canvas, bool is_report)
 {
-    int right = canvas->width - VIEW_VERDICT_WIDTH, x = 10;
+    int right = canvas->width - (is_report || model->verdict.health != MODEL_HEALTHY ? REPORT_VERDICT_WIDTH
+                                                                                     : VIEW_VERDICT_WIDTH),
+        x = 10;
     if (x <= right) canvas_text(canvas, 1, 0, STYLE_TITLE, "etcdtop");
     const int64_t numbers[] = {model->revision, (int64_t)model->term};
     for (size_t i = 0; i < 2 && numbers[i] > 0; i++) {
@@ -82,14 +86,15 @@ static void say_leader(const struct model *model, const struct glyphs *glyphs, s
         buf_append_string(out, "?");
 }
 
-static void draw_activity(const struct model *model, struct canvas *canvas)
+static void draw_activity(const struct model *model, struct canvas *canvas, bool is_report)
 {
+    int y = (is_report ? REPORT_HEADER_ROWS : HEADER_ROWS) - 1;
     struct buf leader = {0};
     say_leader(model, canvas->glyphs, &leader);
-    int x = 1 + canvas_text(canvas, 1, 1, STYLE_DIM, "leader ");
+    int x = 1 + canvas_text(canvas, 1, y, STYLE_DIM, "leader ");
     bool is_lost = model->leader == 0 && model->leaderless_since != 0;
     int right = canvas->width - 9;
-    x += canvas_put(canvas, x, 1, right - 1 - x, is_lost ? STYLE_BAD : STYLE_ACCENT, buf_bytes(&leader)) + 2;
+    x += canvas_put(canvas, x, y, right - 1 - x, is_lost ? STYLE_BAD : STYLE_ACCENT, buf_bytes(&leader)) + 2;
     buf_deinit(&leader);
     const struct {
         const char *label;
@@ -105,10 +110,11 @@ static void draw_activity(const struct model *model, struct canvas *canvas)
         int field = 5 + (int)strlen(values[i].unit);
         if (x + (int)strlen(values[i].label) + 1 + field >= right) continue;
         char text[48];
-        snprintf(text, sizeof(text), "%s%s", units_count(values[i].value).text, values[i].unit);
-        x = draw_value(canvas, x, 1, values[i].label, text, field);
+        snprintf(text, sizeof(text), "%s%s", (is_report ? units_count : units_whole)(values[i].value).text,
+                 values[i].unit);
+        x = draw_value(canvas, x, y, values[i].label, text, field);
     }
-    if (right > 0) canvas_text(canvas, right, 1, STYLE_NORMAL, units_clock(model->wall).text);
+    if (right > 0) canvas_text(canvas, right, y, STYLE_NORMAL, units_clock(model->wall).text);
 }
 
 static void draw_table(const struct overview *overview, const struct model *model, struct canvas *canvas,
@@ -126,8 +132,7 @@ static void draw_table(const struct overview *overview, const struct model *mode
         if (member == NULL) continue;
         member_table_draw(model, member, &layout, canvas, y, is_report);
         if (is_report || at != overview->members.selected) continue;
-        canvas_restyle(canvas, 1, y, end - 1, STYLE_SELECTED);
-        canvas_text(canvas, 0, y, panel_member_style(model, member), canvas->glyphs->cursor);
+        view_draw_cursor(canvas, 0, y, end);
     }
 }
 
@@ -165,14 +170,14 @@ static void draw_members(const struct overview *overview, const struct model *mo
 static void overview_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     const struct overview *overview = (const struct overview *)view;
-    draw_title(model, canvas);
-    draw_activity(model, canvas);
+    draw_title(model, canvas, false);
+    draw_activity(model, canvas, false);
     if (overview->table.height > 0) draw_members(overview, model, canvas);
     if (overview->findings.height > 0) panel_draw_findings(canvas, overview->findings, model);
     if (overview->links.height > 0) panel_draw_links(canvas, overview->links, model);
     for (int i = 0; i < CHARTS_OF_OVERVIEW; i++)
         if (overview->charts[i].height > 0)
-            panel_draw_chart(canvas, overview->charts[i], model, (enum panel_chart)i, overview->selected);
+            panel_draw_chart(canvas, overview->charts[i], model, (enum panel_chart)i, 0);
     if (overview->events.height > 0) panel_draw_events(canvas, overview->events, model);
     if (overview->writers.height > 0) panel_draw_writers(canvas, overview->writers, model, false);
     /* Only our members tell who their clients are. */
@@ -190,13 +195,6 @@ static struct overview *overview_of(struct view *view)
     return (struct overview *)view;
 }
 
-static bool passes(const struct overview *overview, const struct model_member *member)
-{
-    const char *text = overview->sheet.view.filter;
-    return text[0] == 0 || strcasestr(model_member_label(member).text, text) != NULL ||
-           strcasestr(member->endpoint, text) != NULL;
-}
-
 static void choose_members(struct overview *overview, const struct model *model)
 {
     overview->shown_count = 0;
@@ -205,7 +203,7 @@ static void choose_members(struct overview *overview, const struct model *model)
     sheet_order(&overview->sheet, order, model->member_count, member_table_value, model);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[order[i]];
-        if (!passes(overview, member)) continue;
+        if (!sheet_passes_member(&overview->sheet, member)) continue;
         if (member->serial == overview->selected) {
             overview->members.selected = overview->shown_count;
             is_there = true;
@@ -225,12 +223,13 @@ static int most(int a, int b)
     return a > b ? a : b;
 }
 
-static void arrange_charts(struct overview *overview, struct panel area)
+static void arrange_charts(struct overview *overview, struct panel area, int lanes)
 {
     int columns = area.width >= 3 * CHART_WIDTH ? 3 : area.width >= 2 * CHART_WIDTH_SMALL ? 2 : 1;
-    int rows = most(1, least(area.height / CHART_HEIGHT, CHARTS_OF_OVERVIEW / columns));
+    int height = most(lanes + PANEL_FRAME, CHART_HEIGHT_LEAST);
+    int rows = most(1, least(area.height / height, CHARTS_OF_OVERVIEW / columns));
     /* Higher charts are better than the last two. */
-    if (rows > 2 && area.height / rows < CHART_HEIGHT * 3 / 2) rows--;
+    if (rows > 2 && area.height / rows < height + lanes) rows--;
     for (int row = 0; row < rows; row++) {
         struct panel line = panel_take_rows(&area, (area.height + rows - row - 1) / (rows - row));
         for (int column = 0; column < columns; column++)
@@ -272,6 +271,8 @@ static void arrange(struct overview *overview, const struct model *model, struct
         least(most(rest.height / 5, beside > 0 ? 0 : (int)model->event_count + PANEL_FRAME), LIST_MOST);
     int chart_least = model->event_count > 1 ? CHART_HEIGHT_LEAST + 1 : CHART_HEIGHT;
     lists = most(least(lists, rest.height - findings - chart_least), LIST_LEAST);
+    /* A small screen has no row to spare for saying that there are no events. */
+    if (model->event_count == 0 && rest.height < 3 * CHART_HEIGHT) lists = 0;
     int charts = rest.height - findings - lists;
     if (charts < CHART_HEIGHT_LEAST || rest.width < CHART_WIDTH_LEAST) charts = 0;
 
@@ -280,7 +281,7 @@ static void arrange(struct overview *overview, const struct model *model, struct
     overview->events = panel_take_columns(&line, beside);
     overview->links = panel_take_columns(&line, links.width);
     memset(overview->charts, 0, sizeof(overview->charts));
-    arrange_charts(overview, panel_take_rows(&rest, charts));
+    arrange_charts(overview, panel_take_rows(&rest, charts), (int)model->member_count);
     arrange_lists(overview, panel_take_rows(&rest, rest.height < LIST_LEAST ? 0 : rest.height));
 }
 
@@ -401,12 +402,12 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
     selection_fit(&overview.members, overview.shown_count, overview.shown_count);
     int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
     canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
-    draw_title(model, canvas);
-    draw_activity(model, canvas);
-    view_draw_verdict(canvas, model);
-    view_draw_rule(canvas, HEADER_ROWS);
-    draw_table(&overview, model, canvas, HEADER_ROWS + 1, width, true);
-    int y = print_load(model, canvas, print_ids(model, canvas, HEADER_ROWS + 2 + members));
+    draw_title(model, canvas, true);
+    draw_activity(model, canvas, true);
+    view_draw_verdict(canvas, model, true);
+    view_draw_rule(canvas, REPORT_HEADER_ROWS);
+    draw_table(&overview, model, canvas, REPORT_HEADER_ROWS + 1, width, true);
+    int y = print_load(model, canvas, print_ids(model, canvas, REPORT_HEADER_ROWS + 2 + members));
     y = print_each_member(model, canvas, y) + 1;
     bool is_well = model->finding_count == 0 && model->verdict.health == MODEL_HEALTHY;
     canvas_printf(canvas, 1, y++, STYLE_HEADING, "findings (%zu)%s", model->finding_count,
@@ -445,14 +446,13 @@ static void run_copy(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    VIEW_SIBLINGS,
     {{INPUT_ENTER, INPUT_RIGHT},
      "Enter",
      "member",
      "open the page of the selected member",
      BINDING_BOTTOM,
      run_member},
-    {{'y'}, "y", "copy", "copy the selected member's endpoint to the terminal's clipboard", 0, run_copy},
+    LIST_COPY("copy the selected member's endpoint to the terminal's clipboard", run_copy),
     SHEET_TABLE,
     {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k ^P", "up", "select the member above", 0, view_up},
     {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j ^N", "down", "select the member below", 0, view_down},
@@ -477,6 +477,10 @@ static void overview_click(struct view *view, struct app *app, int x, int y)
 
 const struct view_type view_overview = {
     .name = "overview",
+    .tab = "Overview",
+    .keys = {'O'},
+    .shown = "O",
+    .help = "the cluster at a glance",
     .size = sizeof(struct overview),
     VIEW_BINDINGS(bindings),
     VIEW_FILTER,

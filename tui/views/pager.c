@@ -19,7 +19,7 @@ struct pager {
     size_t side; /* number of columns scrolled to the right */
     bool follow;
     bool is_full;
-    bool is_asking;
+    bool is_asking, marks_changes;
 };
 
 static struct pager *pager_of(struct view *view)
@@ -67,8 +67,18 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     buf_clear(&pager->text);
     pager->line_count = pager->shown_count = pager->top = pager->side = 0;
     pager->follow = follow;
-    pager->is_full = pager->is_asking = false;
+    pager->is_full = pager->is_asking = pager->marks_changes = false;
     pager->view.filter[0] = 0;
+}
+
+void view_pager_mark_changes(struct view *view)
+{
+    pager_of(view)->marks_changes = true;
+}
+
+struct bytes view_pager_text(const struct view *view)
+{
+    return buf_bytes(&((const struct pager *)view)->text);
 }
 
 void view_pager_set_asking(struct view *view, bool is_asking)
@@ -116,6 +126,14 @@ static void pager_layout(struct view *view, const struct model *model, int width
     if (pager->follow || pager->top > last_top(pager)) pager->top = last_top(pager);
 }
 
+static enum style style_of(const struct pager *pager, struct bytes line)
+{
+    size_t at = 0;
+    while (at < line.size && line.data[at] == ' ') at++;
+    if (!pager->marks_changes || at == line.size) return STYLE_NORMAL;
+    return line.data[at] == '+' ? STYLE_GOOD : line.data[at] == '-' ? STYLE_BAD : STYLE_NORMAL;
+}
+
 static void pager_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     (void)model;
@@ -127,7 +145,6 @@ static void pager_draw(const struct view *view, const struct model *model, struc
     if (!fits(pager))
         canvas_printf(canvas, x, 0, STYLE_DIM, "%zu-%zu of %zu", pager->top + 1, pager->top + pager->height,
                       pager->shown_count);
-    view_draw_rule(canvas, 1);
     /* A command that has printed nothing still shows that it has ended. */
     if (pager->text.size == 0)
         canvas_text(canvas, 1, PAGER_HEADER, STYLE_DIM,
@@ -139,7 +156,7 @@ static void pager_draw(const struct view *view, const struct model *model, struc
         while (cut < line.size && canvas_text_width(canvas, bytes_of(line.data, cut)) < (int)pager->side)
             cut++;
         while (cut > 0 && cut < line.size && (line.data[cut] & 0xc0) == 0x80) cut++;
-        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1, STYLE_NORMAL,
+        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1, style_of(pager, line),
                    bytes_of(line.data + cut, line.size - cut));
     }
 }
@@ -201,8 +218,7 @@ static const struct binding bindings[] = {
     {{INPUT_END, 'G'}, "End G", "end", "to the end", 0, view_last},
     {{INPUT_LEFT}, "Left", "left", "show what is further to the left", 0, run_left},
     {{INPUT_RIGHT}, "Right", "right", "show what is further to the right", 0, run_right},
-    {{'y'}, "y", "copy", "copy everything to the terminal's clipboard", BINDING_BOTTOM, run_copy},
-    VIEW_SIBLINGS,
+    LIST_COPY("copy everything to the terminal's clipboard", run_copy),
     {{INPUT_CONTROL('C')}, "^C", "stop", "stop the running command", 0, run_stop},
     {{'q', INPUT_ESCAPE},
      "q Esc",

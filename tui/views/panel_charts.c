@@ -17,8 +17,8 @@ enum {
 };
 
 /* A format, and the value below which all are alike. */
-#define SECONDS units_seconds, 0.002
-#define COUNTS  units_count, 4
+#define SECONDS units_seconds, 0.01
+#define COUNTS  units_whole, 10
 #define BYTES   units_bytes, 16384
 #define SHARES  units_percent, 0.2
 
@@ -51,13 +51,18 @@ static const struct kind {
     [CHART_GRANTS] = {"leases granted/s", "granted/s", UNREAD, EACH(grant_history), COUNTS},
 };
 
-enum style panel_member_style(const struct model *model, const struct model_member *member)
+static int colour_of(const struct model *model, const struct model_member *member)
 {
     /* Yellow and red come last, because elsewhere they warn. */
     static const int colours[STYLE_TERMS] = {0, 2, 3, 1, 4, 5};
     size_t at = 0;
     while (at < model->member_count && model->members[at] != member) at++;
-    return (enum style)(STYLE_TERM_OPEN + colours[at % STYLE_TERMS]);
+    return colours[at % STYLE_TERMS];
+}
+
+enum style panel_member_style(const struct model *model, const struct model_member *member)
+{
+    return (enum style)(STYLE_TERM_OPEN + colour_of(model, member));
 }
 
 /* The gravest come last. Returns their number. */
@@ -75,7 +80,7 @@ static size_t list_marks(const struct model *model, const struct glyphs *glyphs,
                                     .glyph = event->is_election ? glyphs->leader
                                              : is_note          ? glyphs->good
                                                        : view_severity_glyph(glyphs, event->severity),
-                                    .label = event->is_election ? "election " : "",
+                                    .label = event->is_election ? " election " : "",
                                     .style = is_note ? STYLE_ACCENT : view_severity_style(event->severity)};
         }
     return count;
@@ -101,30 +106,28 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
                         .if_empty = "no value yet",
                         .format = format,
                         .floor = most > 0 ? most : 1,
-                        .series = &(struct chart_series){"last", ring, STYLE_GRAPH, false},
+                        .series = &(struct chart_series){"", ring, 0},
                         .series_count = 1});
 }
 
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
-                      enum panel_chart which, uint64_t in_front)
+                      enum panel_chart which, uint64_t only)
 {
     const struct kind *kind = &kinds[which];
     struct chart_series series[MODEL_MEMBERS_MAX];
     struct model_label labels[MODEL_MEMBERS_MAX];
-    struct chart chart = {.title = panel.width < WIDE_COLUMNS && model->member_count > 1 ? kind->short_title
-                                                                                         : kind->title,
+    struct chart chart = {.title = panel.width < BELOW_COLUMNS ? kind->short_title : kind->title,
                           .if_empty = kind->if_empty,
                           .format = kind->format,
                           .floor = kind->floor,
                           .series = series};
     for (size_t i = 0; kind->ring != 0 && i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->is_foreign || !member->has_id) continue;
-        if (member->serial == in_front) chart.in_front = chart.series_count;
+        if (member->is_foreign || !member->has_id || (only != 0 && member->serial != only)) continue;
         labels[i] = model_member_label(member);
         series[chart.series_count++] =
             (struct chart_series){labels[i].text, (const void *)((const char *)member + kind->ring),
-                                  panel_member_style(model, member), false};
+                                  colour_of(model, member)};
     }
     /* Without metrics, nobody knows whether there were writes. */
     if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
@@ -132,22 +135,18 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
     if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
         chart.if_empty = UNREAD;
     if (which == CHART_PROPOSALS)
-        series[chart.series_count++] =
-            (struct chart_series){"now", &model->proposal_history, STYLE_GRAPH, true};
+        series[chart.series_count++] = (struct chart_series){"", &model->proposal_history, 0};
     if (which == CHART_LEASES)
-        series[chart.series_count++] =
-            (struct chart_series){"now", &model->lease_history, STYLE_GRAPH, false};
+        series[chart.series_count++] = (struct chart_series){"", &model->lease_history, 0};
     if (which == CHART_REQUESTS) {
-        series[chart.series_count++] =
-            (struct chart_series){"range", &model->range_rate_history, STYLE_GRAPH, false};
-        series[chart.series_count++] =
-            (struct chart_series){"put", &model->put_history, STYLE_TERM_OPEN + 1, false};
+        series[chart.series_count++] = (struct chart_series){"range", &model->range_rate_history, 0};
+        series[chart.series_count++] = (struct chart_series){"put", &model->put_history, 1};
     }
     draw(canvas, panel, model, chart);
 }
 
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
-                       const enum panel_chart *charts, uint64_t in_front)
+                       const enum panel_chart *charts, uint64_t only)
 {
     int count = 0, columns = area.width / (area.width >= 3 * WIDE_COLUMNS ? WIDE_COLUMNS : BELOW_COLUMNS);
     while (charts[count] != CHARTS) count++;
@@ -158,8 +157,7 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
     for (; rows > 0; rows--) {
         struct panel line = panel_take_rows(&area, area.height / rows);
         for (int left = count / rows; left > 0; left--, count--)
-            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++,
-                             in_front);
+            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++, only);
     }
 }
 
@@ -169,7 +167,7 @@ bool panel_fits_below(const struct page *page)
 }
 
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
-                      const enum panel_chart *charts, uint64_t in_front)
+                      const enum panel_chart *charts, uint64_t only)
 {
     const struct sheet *sheet = (const struct sheet *)view;
     sheet_draw(view, model, canvas);
@@ -180,7 +178,7 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
         return;
     struct panel area = {0, SHEET_HEADER + (int)sheet->lines + 1, canvas->width,
                          (int)(sheet->height - sheet->lines) - 1};
-    panel_draw_charts(canvas, area, model, charts, in_front);
+    panel_draw_charts(canvas, area, model, charts, only);
 }
 
 bool panel_shows_activity(struct panel area, const struct model *model)

@@ -233,27 +233,15 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
         struct panel row = panel_take_rows(&area, 1);
         canvas_middle(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, traffic_row_key(top[i]));
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
-                      units_count(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
+                      units_whole(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
     }
 }
 
-/* An etcdtop comes last while it only polls, which would top the list of a quiet cluster. */
-static double weight_of(const Cetcdpb__Client *client, const Cetcdpb__Load *sum)
+bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list)
 {
-    struct load own = load_of_message(client->load), all = load_of_message(sum);
-    double weight = load_weight(&own, &all);
-    bool is_dashboard = caller_is_dashboard(bytes_from_string(client->caller->agent));
-    return is_dashboard && weight < POLLING_WEIGHT ? -1 : weight;
-}
-
-const struct weighed *panel_rank_clients(struct arena *arena, const Cetcdpb__ClientListResponse *list)
-{
-    struct weighed *ranked = arena_alloc(arena, list->n_clients * sizeof(*ranked));
-    for (size_t i = 0; i < list->n_clients; i++)
-        ranked[i] =
-            (struct weighed){.weight = weight_of(list->clients[i], list->load), .item = list->clients[i]};
-    weighed_sort(ranked, list->n_clients);
-    return ranked;
+    struct load own = load_of_message(client->load), all = load_of_message(list->load);
+    return caller_is_dashboard(bytes_from_string(client->caller->agent)) &&
+           load_weight(&own, &all) < POLLING_WEIGHT;
 }
 
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model)
@@ -264,10 +252,10 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
     struct buf name = {0};
     panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
     if (list == NULL) return;
-    struct arena *arena = arena_new();
-    const struct weighed *ranked = panel_rank_clients(arena, list);
+    int first = area.y;
     for (size_t i = 0; i < list->n_clients && area.height > 0 && area.width > NUMBERS; i++) {
-        const Cetcdpb__Client *client = ranked[i].item;
+        const Cetcdpb__Client *client = list->clients[i];
+        if (panel_only_polls(client, list)) continue;
         const Cetcdpb__Load *load = client->load;
         struct panel row = panel_take_rows(&area, 1);
         buf_clear(&name);
@@ -277,8 +265,9 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
                       load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
                       load_text(load, MEASURE_TIME).text);
     }
+    if (area.y == first)
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "nobody else has made a request");
     buf_deinit(&name);
-    arena_free(arena);
 }
 
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)

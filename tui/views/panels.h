@@ -34,20 +34,20 @@ enum { CHARTS_OF_OVERVIEW = CHART_PROPOSALS + 1 };
 
 /* The member's colour, in its row and in every chart. */
 enum style panel_member_style(const struct model *model, const struct model_member *member);
-/* The line of the member with this serial is drawn over the others. */
+/* `only` is the serial of the member to show; 0: all. */
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
-                      enum panel_chart which, uint64_t in_front);
+                      enum panel_chart which, uint64_t only);
 /* Draws a number that only the view keeps, with one value for each refresh. */
 void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
                         const char *title, const struct ring *ring, struct unit_text (*format)(double));
 /* Draws as many of these charts as fit into the area. The list ends with CHARTS. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
-                       const enum panel_chart *charts, uint64_t in_front);
+                       const enum panel_chart *charts, uint64_t only);
 /* Whether a sheet that has been written up to here leaves room for charts. */
 bool panel_fits_below(const struct page *page);
 /* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. */
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
-                      const enum panel_chart *charts, uint64_t in_front);
+                      const enum panel_chart *charts, uint64_t only);
 
 /* What clients do, for the rows that a short list leaves free on a large terminal. Draws nothing on a small one. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys);
@@ -69,8 +69,8 @@ int panel_findings_height(const struct model *model, int width);
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
-/* All clients of the list, the busiest first. */
-const struct weighed *panel_rank_clients(struct arena *arena, const Cetcdpb__ClientListResponse *list);
+/* Whether the client is an etcdtop that does no more than its polling, which is not the cluster's load. */
+bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
 /* Each line of the text ends in a newline. `more`: how many further lines there would be. */

@@ -375,7 +375,6 @@ static void answer(struct view *view, const struct key_answer *answer)
 
 static const struct binding bindings[] = {
     {{INPUT_ENTER, INPUT_RIGHT}, "Enter", "member", "open the member's page", BINDING_BOTTOM, sheet_choose},
-    VIEW_SIBLINGS,
     SHEET_TABLE,
     SHEET_BINDINGS,
 };
@@ -383,12 +382,12 @@ static const struct binding bindings[] = {
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
-    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
-    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+    panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
 const struct view_type view_raft = {
     .name = "raft",
+    .tab = "raft",
     .keys = {'r'},
     .shown = "r",
     .help = "how far each member is in the log",

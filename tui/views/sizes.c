@@ -261,7 +261,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     }
     int y = usage_size(&own->rest) > 0 ? page_line(page) : -1;
     if (y >= 0) draw_row(own, page->canvas, &table, y, NULL);
-    if (usage_size(&own->directory->usage) == 0) page_note(page, STYLE_DIM, "no keys");
+    if (usage_size(&own->directory->usage) == 0) page_note(page, STYLE_DIM, "no key begins with this prefix");
 }
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
@@ -366,7 +366,6 @@ static const struct binding bindings[] = {
      "sum up this prefix again",
      BINDING_BOTTOM,
      run_reload},
-    VIEW_SIBLINGS,
     SHEET_TABLE,
     SHEET_MOVES,
 };
@@ -406,6 +405,7 @@ static void deinit(struct view *view)
 
 const struct view_type view_sizes = {
     .name = "sizes",
+    .parent = &view_keys,
     .help = "what fills the database",
     .size = sizeof(struct sizes_view),
     VIEW_BINDINGS(bindings),

@@ -417,11 +417,13 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, st
     for (size_t i = 0; i < pane->rows.height && pane->rows.top + i < pane->count; i++, y++) {
         size_t row = pane->rows.top + i;
         draw_event(own, pane, canvas, &table, y, stream_at(pane->stream, pane->shown[row]));
-        if (row == pane->rows.selected) canvas_text(canvas, pane->x, y, STYLE_ACCENT, canvas->glyphs->cursor);
+        if (row == pane->rows.selected) view_draw_cursor(canvas, pane->x, y, has_focus ? pane->width - 1 : 1);
     }
     if (pane->count == 0)
-        canvas_text(canvas, pane->x + 1, y, STYLE_DIM,
-                    own->view.filter[0] != 0 ? "no event contains this" : "nothing has happened yet");
+        canvas_left(canvas, pane->x + 1, y, pane->width - 1, STYLE_DIM,
+                    own->view.filter[0] != 0
+                        ? "no event contains this; Esc shows all"
+                        : "nothing has happened yet to these keys; e watches others, or their past");
     if (own->detail > 0) draw_detail(own, pane, canvas, HEADER + PANE_HEADER + (int)pane->rows.height);
 }
 
@@ -432,7 +434,6 @@ static void draw(const struct view *view, const struct model *model, struct canv
     if (own->pane_count > 0)
         canvas_printf(canvas, x + 2, 0, STYLE_NORMAL, "%zu of %zu   revision %s", own->streams->selected + 1,
                       own->streams->count, units_grouped(model->revision).text);
-    view_draw_rule(canvas, 1);
     for (size_t i = 0; i < own->pane_count; i++) {
         const struct pane *pane = &own->panes[i];
         draw_pane(own, pane, canvas, i == own->focus);
@@ -513,6 +514,18 @@ static void run_save(struct view *view, struct app *app)
     if (pane != NULL) app_save_stream(app, pane->stream);
 }
 
+static void run_add(struct view *view, struct app *app)
+{
+    (void)view;
+    app_ask_for_stream(app, NULL);
+}
+
+static void run_edit(struct view *view, struct app *app)
+{
+    struct pane *pane = focused(view_of(view));
+    if (pane != NULL) app_ask_for_stream(app, pane->stream);
+}
+
 static void run_end(struct view *view, struct app *app)
 {
     struct pane *pane = focused(view_of(view));
@@ -527,8 +540,8 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     if (pane == NULL) return NULL;
     if (binding->run == run_next && own->streams->count < 2) return NULL;
-    if (binding->run == run_key && pane->count == 0) return NULL;
-    if (binding->run == run_pause && pane->stream->window.paused != 0) return "go on";
+    if ((binding->run == run_key || binding->run == run_copy) && pane->count == 0) return NULL;
+    if (binding->run == run_pause && pane->stream->window.paused != 0) return "resume";
     if (binding->run == run_save && pane->stream->file != NULL) return "stop saving";
     return binding->label;
 }
@@ -548,15 +561,16 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM,
      run_save},
     {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, run_next},
-    {{'x', INPUT_DELETE}, "x Del", "end", "end this stream", BINDING_BOTTOM, run_end},
+    LIST_ADD("watch a key or a prefix in another stream", 0, run_add),
+    LIST_EDIT("let this stream watch something else", 0, run_edit),
+    LIST_DELETE("end", "end this stream", 0, run_end),
     {{'V'},
      "V",
      "reveal",
      "show the values of this event's Secret, until another one is selected",
      0,
      run_reveal},
-    {{'y'}, "y", "copy", "copy the event's value", 0, run_copy},
-    VIEW_SIBLINGS,
+    LIST_COPY("copy the event's value", run_copy),
     {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
     {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "an event up", 0, view_up},
     {{INPUT_DOWN, 'j', INPUT_CONTROL('N')},
@@ -643,6 +657,7 @@ static void deinit(struct view *view)
 
 const struct view_type view_stream = {
     .name = "stream",
+    .parent = &view_watches,
     .is_unlisted = true,
     .size = sizeof(struct stream_view),
     VIEW_BINDINGS(bindings),

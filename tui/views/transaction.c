@@ -271,7 +271,7 @@ static void run_send(struct view *view, struct app *app)
     struct buf text = {0};
     txn_form_text(&transaction->form, &text);
     transaction->is_sent = true;
-    app_command_reading(app, "txn", buf_bytes(&text));
+    app_run(app, &(struct app_job){.line = "txn", .input = buf_bytes(&text)});
     buf_deinit(&text);
 }
 
@@ -477,7 +477,6 @@ static void draw(const struct view *view, const struct model *model, struct canv
     else
         canvas_printf(canvas, 15, 0, STYLE_GOOD, "%s %s", canvas->glyphs->good,
                       transaction->is_sent ? "was sent" : "can be sent");
-    view_draw_rule(canvas, 1);
     if (canvas->height > HEADER + FOOTER + 1) draw_footer(transaction, canvas, canvas->height - 1 - FOOTER);
 }
 

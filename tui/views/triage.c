@@ -222,9 +222,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 {
     static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_REQUESTS, CHART_FSYNC,
                                               CHART_LAG,   CHART_CPU,    CHARTS};
-    size_t selected = ((const struct sheet *)view)->selected;
-    panel_draw_sheet(view, model, canvas, charts,
-                     selected < model->finding_count ? model->findings[selected].member : 0);
+    panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
@@ -286,13 +284,13 @@ static const struct binding bindings[] = {
      "run the next command of the selected finding; what changes something asks first",
      BINDING_BOTTOM,
      run_next},
-    {{'y'}, "y", "copy", "copy the whole report as text for a ticket", BINDING_BOTTOM, run_copy},
-    VIEW_SIBLINGS,
+    LIST_COPY("copy the whole report as text for a ticket", run_copy),
     SHEET_BINDINGS,
 };
 
 const struct view_type view_triage = {
     .name = "triage",
+    .tab = "triage",
     .keys = {'t'},
     .shown = "t",
     .help = "what is wrong, and what to do",

@@ -38,7 +38,8 @@ enum { COLUMNS = sizeof(columns) / sizeof(columns[0]), COLUMN_SLOW = 3 };
 struct watches {
     struct sheet sheet;
     struct stream_list *streams;
-    size_t order[MODEL_MEMBERS_MAX]; /* order of the members' rows */
+    size_t shown[STREAMS_MAX], shown_count; /* the streams that pass the filter */
+    size_t order[MODEL_MEMBERS_MAX];        /* order of the members' rows */
 };
 
 static struct watches *watches_of(struct view *view)
@@ -100,13 +101,15 @@ static void write_streams(const struct watches *watches, struct page *page)
 {
     const struct stream_list *streams = watches->streams;
     struct table_layout layout;
-    if (streams->count == 0) {
-        page_note(page, STYLE_DIM, "No stream of yours: a starts one, and w on a line of the keys view.");
+    if (watches->shown_count == 0) {
+        page_empty(page, &watches->sheet,
+                   "You watch nothing yet: a starts a stream, and so does w on a key.");
         page_line(page);
         return;
     }
     page_table(page, &layout, stream_columns, STREAM_COLUMNS);
-    for (size_t i = 0; i < streams->count; i++) write_stream(page, &layout, streams->items[i]);
+    for (size_t i = 0; i < watches->shown_count; i++)
+        write_stream(page, &layout, streams->items[watches->shown[i]]);
     page_line(page);
 }
 
@@ -153,6 +156,13 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
 static void watches_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct watches *watches = watches_of(view);
+    watches->shown_count = 0;
+    for (size_t i = 0; i < watches->streams->count; i++) {
+        struct buf name = {0};
+        stream_name(watches->streams->items[i], &name);
+        if (sheet_passes(&watches->sheet, buf_string(&name))) watches->shown[watches->shown_count++] = i;
+        buf_deinit(&name);
+    }
     sheet_order(&watches->sheet, watches->order, model->member_count, sort_value, model);
     sheet_layout(view, model, width, height);
 }
@@ -204,38 +214,40 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 static struct stream *selected_stream(const struct watches *watches)
 {
     size_t at = watches->sheet.selected;
-    return at < watches->streams->count ? watches->streams->items[at] : NULL;
+    return at < watches->shown_count ? watches->streams->items[watches->shown[at]] : NULL;
 }
 
 static void choose(struct sheet *sheet, struct app *app)
 {
     struct watches *watches = watches_of(&sheet->view);
     if (selected_stream(watches) != NULL) {
-        watches->streams->selected = sheet->selected;
+        watches->streams->selected = watches->shown[sheet->selected];
         app_open(app, &view_stream);
         return;
     }
     const struct model *model = app_model(app);
-    size_t member = sheet->selected - watches->streams->count;
+    size_t member = sheet->selected - watches->shown_count;
     if (member >= model->member_count) return;
     view_member_set(app_view(app, &view_member), model->members[watches->order[member]]->serial);
     app_open(app, &view_member);
 }
 
-static void take_line(struct view *view, struct app *app, struct bytes text)
-{
-    struct buf line = {0};
-    (void)view;
-    buf_append_string(&line, "watch ");
-    buf_append_bytes(&line, text);
-    app_watch_line(app, buf_string(&line));
-    buf_deinit(&line);
-}
-
 static void run_add(struct view *view, struct app *app)
 {
     (void)view;
-    app_prompt(app, "watch ", BYTES_LITERAL("--prefix /"), take_line);
+    app_ask_for_stream(app, NULL);
+}
+
+static void run_edit(struct view *view, struct app *app)
+{
+    struct stream *stream = selected_stream(watches_of(view));
+    if (stream != NULL) app_ask_for_stream(app, stream);
+}
+
+static void run_copy(struct view *view, struct app *app)
+{
+    const struct stream *stream = selected_stream(watches_of(view));
+    if (stream != NULL) app_copy(app, buf_bytes(&stream->key), "the key that it watches");
 }
 
 static void run_end(struct view *view, struct app *app)
@@ -261,7 +273,8 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     const struct stream *stream = selected_stream((const struct watches *)view);
     if (binding->run == run_save && stream != NULL && stream->file != NULL) return "stop saving";
-    return stream == NULL && (binding->run == run_end || binding->run == run_save) ? NULL : binding->label;
+    bool needs_stream = binding->flags != 0 && binding->run != run_add && binding->run != sheet_choose;
+    return stream == NULL && needs_stream ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
@@ -271,15 +284,11 @@ static const struct binding bindings[] = {
      "show the events of the selected stream, or the member's page",
      BINDING_BOTTOM,
      sheet_choose},
-    {{'a'},
-     "a",
-     "add",
-     "watch a key or a prefix, also from the past: --prefix /app --rev=1200, or --at=10m",
-     BINDING_BOTTOM,
-     run_add},
-    {{'x', INPUT_DELETE}, "x Del", "end", "end the selected stream", BINDING_BOTTOM, run_end},
+    LIST_ADD("watch a key or a prefix in a new stream, also from the past", 0, run_add),
+    LIST_EDIT("let the selected stream watch something else", 0, run_edit),
+    LIST_DELETE("end", "end the selected stream", 0, run_end),
+    LIST_COPY("copy the key that it watches", run_copy),
     {{'f'}, "f", "file", "save the stream's events to a file; again: end that", BINDING_BOTTOM, run_save},
-    VIEW_SIBLINGS,
     SHEET_TABLE,
     SHEET_BINDINGS,
 };
@@ -291,13 +300,15 @@ static void init(struct view *view, struct app *app)
 
 const struct view_type view_watches = {
     .name = "watches",
+    .tab = "watches",
     .keys = {'w'},
     .shown = "w",
-    .help = "who watches how much",
+    .help = "your streams of changes, and the watchers of each member",
     .size = sizeof(struct watches),
     VIEW_BINDINGS(bindings),
     SHEET_FUNCTIONS,
     SHEET_COLUMNS(columns),
+    VIEW_FILTER,
     .init = init,
     .layout = watches_layout,
     .draw = draw,

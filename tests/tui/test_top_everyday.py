@@ -1,0 +1,112 @@
+"""Everyday jobs in etcdtop: adding, editing, deleting and undoing, and what it makes of the terminal's background."""
+import random
+
+import pytest
+from harness.options import each_seed, scale
+from harness.terminal import ENTER, ESCAPE, RIGHT, like
+
+LIGHT_GREEN, DARK_GREEN, GREEN_FOR_BOTH = b"38;5;28m", b"38;5;71m", b"38;5;29m"
+
+
+def stored(member):
+    return {kv.key: kv.value for kv in member.client.everything().kvs}
+
+
+def literal(text):
+    return '"' + "".join(f"\\x{byte:02x}" for byte in text) + '"'
+
+
+@each_seed(1)
+def test_any_key_is_added_and_deleted_and_each_change_is_undone(top, server, seed):
+    chance = random.Random(seed)
+    pieces = [b"a", b"-", b"--prefix", b" ", b'"', b"'", b"\\", b"\n", b"\x00", b"\xff", "名".encode(), b"$x", b")", b",", b"#"]
+    server.client.put(b"~other", b"stays")
+    top.send("K").wait("1 key")
+    for _ in range(scale(4, in_soak=40)):
+        name, value = (b"".join(chance.choices(pieces, k=chance.randint(least, 3))) for least in (1, 0))
+        is_prefix = chance.random() < 0.5
+        key = name + b"/k" * is_prefix
+        top.send("a", literal(key), ENTER, literal(value), ENTER).wait("added", "2 keys", "version 1")
+        assert stored(server) == {b"~other": b"stays", key: value}
+        top.send(*["k"] * is_prefix, "x").wait("[y/N]")
+        top.send("y").wait("deleted", "1 key ")
+        assert stored(server) == {b"~other": b"stays"}
+        for keys, left in ("2 keys", {key: value}), ("1 key ", {}):
+            top.send("Z").wait("[y/N]")
+            top.send("y").wait(keys)
+            assert stored(server) == {b"~other": b"stays", **left}
+
+
+def test_adding_overwrites_nothing(top, server):
+    server.client.put(b"/app/a", b"old")
+    top.send("K").wait("1 key with this prefix")
+    top.send("a", RIGHT, "a", ENTER, "new", ENTER).wait("/app/a exists already", "│ old")
+    assert stored(server) == {b"/app/a": b"old"}
+
+
+def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server):
+    server.client.put(b"limits", b'{"rps":500}')
+    top = etcdtop(EDITOR="sed -i -e 's/800,/800/;t' -e s/500/800,/")  # the second time, it fixes its mistake
+    top.send("K").wait('"rps": 500')
+    top.send("e").wait("no longer valid JSON", "[y/N]")
+    top.send("y").wait("Put the new value?", "500", "800")
+    assert stored(server) == {b"limits": b'{"rps":500}'}
+    top.send("y").wait("Z undoes it", '│   "rps": 800')
+
+
+def test_a_key_is_renamed_from_the_menu_and_the_keys_of_others_appear(top, server):
+    server.client.put(b"old", b"v")
+    top.send("K").wait("version 1")
+    top.send(":rena", ENTER, "new", ENTER).wait("│ new")
+    server.client.put(b"theirs", b"v")
+    top.wait("theirs")
+    assert stored(server).keys() == {b"new", b"theirs"}
+
+
+def test_a_lease_is_granted_and_gets_keys(etcdtop, server):
+    server.client.put(b"old", b"kept")
+    server.client.grant(100)
+    top = etcdtop("-d", "10s")  # what is made shows without a refresh
+    top.wait("rev ")
+    top.send(":grant lease", ENTER, "soon", ENTER).wait("this is no time")
+    top.send("\x15", "1h", ENTER).wait("granted with TTL(3600s)", like(r"^▸ \w+ +(59|60)m"))
+    top.send("+", "new", ENTER, "v", ENTER).wait("│ new")
+    top.send("+", "old", ENTER, ENTER).wait("Delete it when this lease ends?")
+    top.send("y").wait("│ old")
+    assert stored(server) == {b"new": b"v", b"old": b"kept"}
+    assert {kv.lease for kv in server.client.everything().kvs} == {server.client.leases()[-1]}
+
+
+def test_a_typed_prefix_is_watched_and_can_be_changed(top, server):
+    top.send("w", "a", "/order/", ENTER).wait("nothing has happened yet", absent="opening")
+    top.send("e", "/orders/", ENTER).wait("/orders/...", "1 of 1", absent="opening")
+    server.client.put(b"/orders/1", b"seen")
+    top.wait("seen")
+
+
+def test_a_snapshot_is_saved(top, sandbox):
+    top.send("d", "f", str(sandbox.path("a b.db")), ENTER).wait("saved a snapshot of m1")
+    assert sandbox.path("a b.db").stat().st_size > 0
+
+
+def test_browsing_is_not_shown_as_load(etcdtop, member):
+    member.client.fill((b"/%d/k" % i, b"v") for i in range(10))
+    top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
+    top.wait("HEALTHY")
+    top.send("K").wait("10 keys")
+    top.send(ENTER, "j").wait("version 1")
+    top.pump(1)
+    top.send(ESCAPE).wait(like("requests/s ─+ 0.10 "), like(r"range \.*▁+ +0 "), "watch 0", absent="(etcdtop/")
+
+
+@pytest.mark.parametrize(("variable", "answer", "green"), [
+    (None, [], GREEN_FOR_BOTH), ("0;15", [], LIGHT_GREEN), ("15;default;0", [], DARK_GREEN),
+    ("15;0", ["\x1b]11;rgb:ffff/ffff/dddd\x1b\\"], LIGHT_GREEN), (None, ["\x1b]11;rgb:1d", "/1f/21", "\a"], DARK_GREEN),
+    (None, ["\x1b]11;rgb:ff"], GREEN_FOR_BOTH)])
+def test_the_colours_follow_the_background(etcdtop, variable, answer, green):
+    top = etcdtop(COLORFGBG=variable)
+    top.expect(r"\x1b\]11;\?")
+    top.send(*answer).wait("HEALTHY", "findings", absent="does nothing")  # its letters press no keys
+    seen = len(top.raw)
+    top.send("\x0c").until("the screen is drawn anew", lambda: b"HEALTHY" in top.raw[seen:])
+    assert green in top.raw[seen:]

@@ -1,0 +1,238 @@
+/* The menus: that of the : line, which finds any view or action by a part of its name, and that of a list's edits.
+ * Enter does what the marked row says. */
+#include "tui/app/app_internal.h"
+
+#include "tui/screen/panel.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* How well an item matches what was typed. */
+enum rank {
+    RANK_VIEW_BEGINS,
+    RANK_COMMAND,
+    RANK_VIEW_CONTAINS,
+    RANK_NAME, /* of an action: first of the visible view, then of the others */
+    RANK_NAME_ELSEWHERE,
+    RANK_HELP,
+    RANK_HELP_ELSEWHERE,
+    RANK_TYPO,
+    RANK_INCOMPLETE, /* a command line that will fail */
+    RANK_NONE,
+};
+
+static void clear(struct menu *menu)
+{
+    arena_free(menu->arena);
+    menu->arena = arena_new();
+    menu->rows = (struct selection){0};
+}
+
+/* Items of one rank stay in their order. */
+static void add(struct menu *menu, struct menu_item item)
+{
+    size_t at = menu->rows.count;
+    if (item.rank == RANK_NONE || at == MENU_ITEMS_MAX) return;
+    for (; at > 0 && menu->items[at - 1].rank > item.rank; at--) menu->items[at] = menu->items[at - 1];
+    menu->items[at] = item;
+    selection_fit(&menu->rows, menu->rows.count + 1, MENU_ROWS);
+}
+
+/* ---- Matching ---- */
+
+static bool begins_a_word(const char *text, const char *part, size_t size)
+{
+    for (const char *at = text; *at != 0; at++)
+        if ((at == text || !isalnum((unsigned char)at[-1])) && strncasecmp(at, part, size) == 0) return true;
+    return false;
+}
+
+/* Whether each typed word begins a word of the text. */
+static bool has_words(const char *text, const char *typed)
+{
+    for (size_t size; *typed != 0; typed += size + strspn(typed + size, " ")) {
+        size = strcspn(typed, " ");
+        if (!begins_a_word(text, typed, size)) return false;
+    }
+    return true;
+}
+
+static enum rank rank_of_name(const char *name, const char *typed)
+{
+    enum { TYPO_LEAST = 4 }; /* letters: shorter words are all alike */
+    const char *found = name == NULL ? NULL : strcasestr(name, typed);
+    if (found != NULL) return found == name ? RANK_VIEW_BEGINS : RANK_VIEW_CONTAINS;
+    size_t size = strlen(typed);
+    bool is_near =
+        name != NULL && size >= TYPO_LEAST && command_distance(name, bytes_of(typed, size)) <= size / 3;
+    return is_near ? RANK_TYPO : RANK_NONE;
+}
+
+static void add_view(struct menu *menu, const struct view_type *type, const char *typed)
+{
+    const char *const others[] = {type->alias, type->tab};
+    enum rank rank = rank_of_name(type->name, typed);
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        if (rank_of_name(others[i], typed) < rank) rank = rank_of_name(others[i], typed);
+    if (rank > RANK_HELP && has_words(type->help, typed)) rank = RANK_HELP;
+    add(menu, (struct menu_item){.view = type, .name = type->name, .help = type->help, .rank = rank});
+}
+
+/* `type` is NULL for the common bindings. */
+static void add_action(struct app *app, const struct view_type *type, const struct binding *binding,
+                       const char *typed)
+{
+    struct menu *menu = &app->menu;
+    bool is_here = type == NULL || type == app_current(app)->type;
+    if (binding->help == NULL || app_only_moves(binding) || app_is_off(app, binding)) return;
+    if (is_here && app_label(app, binding) == NULL) return;
+    /* Of other views, not the keys that only get around in them. */
+    if (!is_here && (binding->flags == 0 || (binding->keys[0] != INPUT_NONE &&
+                                             (binding->keys[0] < ' ' || binding->keys[0] >= INPUT_UP))))
+        return;
+    const char *name =
+        type == NULL ? binding->label : arena_printf(menu->arena, "%s: %s", type->name, binding->label);
+    enum rank rank = has_words(name, typed)                                                      ? RANK_NAME
+                     : has_words(arena_printf(menu->arena, "%s %s", name, binding->help), typed) ? RANK_HELP
+                                                                                                 : RANK_NONE;
+    add(menu, (struct menu_item){type, binding, NULL, name, binding->help,
+                                 (int)rank + (rank != RANK_NONE && !is_here)});
+}
+
+static void add_own_lines(struct menu *menu, const char *typed)
+{
+    for (const struct theme *theme = themes; theme->name != NULL; theme++) {
+        const char *line = arena_printf(menu->arena, "theme %s", theme->name);
+        if (has_words(line, typed))
+            add(menu, (struct menu_item){.line = line,
+                                         .name = line,
+                                         .help = theme->description,
+                                         .rank = RANK_NAME_ELSEWHERE});
+    }
+    if (has_words("picture screenshot", typed))
+        add(menu, (struct menu_item){.line = "picture",
+                                     .name = "picture [FILE]",
+                                     .help = "save the screen as a picture (SVG)",
+                                     .rank = RANK_NAME_ELSEWHERE});
+}
+
+static void add_line(struct app *app, const char *line, const char *typed)
+{
+    bool is_complete = app->edges.is_complete(line) || strcmp(typed, "theme") == 0;
+    add(&app->menu, (struct menu_item){.line = line,
+                                       .name = "run",
+                                       .help = line,
+                                       .rank = is_complete ? RANK_COMMAND : RANK_INCOMPLETE});
+}
+
+void app_menu_match(struct app *app)
+{
+    struct menu *menu = &app->menu;
+    clear(menu);
+    const char *line = arena_string(menu->arena, buf_bytes(&app->prompt.text));
+    line += strspn(line, " ");
+    size_t size = strlen(line), count;
+    while (size > 0 && line[size - 1] == ' ') size--;
+    const char *typed = arena_string(menu->arena, bytes_of(line, size));
+    menu->has_selection = size > 0;
+    if (size > 0) add_line(app, line, typed);
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view_type *type = view_types[i];
+        if (!app_can_show(app, type)) continue;
+        if (!type->is_unlisted) add_view(menu, type, typed);
+        for (size_t k = 0; k < type->binding_count && (!type->is_unlisted || app_shows(app, type)); k++)
+            add_action(app, type, &type->bindings[k], typed);
+    }
+    const struct binding *common = app_common_bindings(&count);
+    for (size_t i = 0; i < count; i++) add_action(app, NULL, &common[i], typed);
+    add_own_lines(menu, typed);
+}
+
+void app_offer_edits(struct view *view, struct app *app)
+{
+    struct menu *menu = &app->menu;
+    clear(menu);
+    for (size_t i = 0; i < view->type->binding_count; i++) {
+        const struct binding *binding = &view->type->bindings[i];
+        if ((binding->flags & BINDING_EDITS) != 0 && app_label(app, binding) != NULL)
+            add(menu, (struct menu_item){view->type, binding, .name = binding->label, .help = binding->help});
+    }
+    menu->has_selection = true;
+    if (menu->rows.count > 0) app->mode = MODE_MENU;
+}
+
+/* ---- Keys ---- */
+
+bool app_menu_move(struct app *app, uint32_t key)
+{
+    struct menu *menu = &app->menu;
+    bool is_down = key == INPUT_DOWN || key == INPUT_CONTROL('N');
+    if (!is_down && !(menu->has_selection && (key == INPUT_UP || key == INPUT_CONTROL('P')))) return false;
+    if (menu->has_selection) selection_move(&menu->rows, is_down ? 1 : -1);
+    menu->has_selection = true;
+    return true;
+}
+
+static void choose_action(struct app *app, const struct menu_item *item)
+{
+    const struct binding *binding = item->binding;
+    bool is_here = item->view == NULL || app_shows(app, item->view);
+    if (!is_here) app_switch(app, item->view);
+    if (is_here || (binding->flags & BINDING_ANYWHERE) != 0)
+        app_run_binding(app, binding);
+    else if (binding->shown != NULL) /* the user has not seen which row it would act on */
+        app_message(app, MODEL_NOTE, "select a row, then press %c: %s", binding->shown[0], binding->help);
+    else
+        app_message(app, MODEL_NOTE, "select a row, then type :%s", binding->label);
+}
+
+void app_menu_choose(struct app *app)
+{
+    const struct menu *menu = &app->menu;
+    app->mode = MODE_VIEW;
+    if (!menu->has_selection || menu->rows.count == 0) return;
+    const struct menu_item item = menu->items[menu->rows.selected];
+    if (item.line != NULL)
+        app_enter_line(app, item.line);
+    else if (item.binding != NULL)
+        choose_action(app, &item);
+    else
+        app_switch(app, item.view);
+}
+
+/* ---- Drawing ---- */
+
+static void draw_item(struct canvas *canvas, struct panel row, const struct menu_item *item, int names)
+{
+    enum { KEY_WIDTH = 6 };
+    const char *key = item->binding != NULL ? item->binding->shown
+                      : item->view != NULL  ? item->view->shown
+                                            : NULL;
+    if (key != NULL) canvas_put(canvas, row.x, row.y, KEY_WIDTH, STYLE_KEY, bytes_of(key, strcspn(key, " ")));
+    canvas_left(canvas, row.x + KEY_WIDTH, row.y, names, STYLE_NORMAL, item->name);
+    int x = KEY_WIDTH + names + 2;
+    canvas_left(canvas, row.x + x, row.y, row.width - x, STYLE_DIM, item->help);
+}
+
+void app_menu_draw(const struct app *app, struct canvas *canvas, int y)
+{
+    const struct menu *menu = &app->menu;
+    struct selection rows = menu->rows;
+    int height = rows.count < MENU_ROWS ? (int)rows.count : MENU_ROWS, names = 0;
+    if (height > y - PANEL_FRAME) height = y - PANEL_FRAME;
+    if (height < 1) return;
+    selection_fit(&rows, rows.count, (size_t)height);
+    struct panel panel = {0, y - height - PANEL_FRAME, canvas->width, height + PANEL_FRAME},
+                 rest = panel_inside(panel);
+    for (int row = panel.y; row < y; row++) canvas_fill(canvas, 0, row, canvas->width, STYLE_NORMAL, " ");
+    int x = panel_draw(canvas, panel, STYLE_TITLE,
+                       app->mode == MODE_MENU ? "edit" : "a view, an action or an etcdctl command");
+    if (rows.count > rows.height) panel_remark(canvas, panel, x, STYLE_DIM, "type, or Down for more");
+    for (size_t i = rows.top; i < rows.top + rows.height; i++)
+        if ((int)strlen(menu->items[i].name) > names) names = (int)strlen(menu->items[i].name);
+    for (size_t i = rows.top; i < rows.top + rows.height; i++) {
+        struct panel row = panel_take_rows(&rest, 1);
+        draw_item(canvas, row, &menu->items[i], names);
+        if (i == rows.selected && menu->has_selection) view_draw_cursor(canvas, 0, row.y, canvas->width - 1);
+    }
+}

@@ -1,0 +1,35 @@
+#include "tui/app/field.h"
+
+#include "base/text.h"
+#include "shell/present/value_text.h"
+
+const char *field_check_bytes(struct bytes answer)
+{
+    struct buf ignored = {0};
+    bool is_good = value_parse_line(answer, &ignored);
+    buf_deinit(&ignored);
+    return is_good ? NULL : "what begins with \" must be a whole quoted text";
+}
+
+struct bytes field_bytes(struct arena *arena, const char *answer)
+{
+    struct buf text = {0};
+    value_parse_line(bytes_from_string(answer), &text);
+    struct bytes copy = arena_copy(arena, buf_bytes(&text));
+    buf_deinit(&text);
+    return copy;
+}
+
+const char *field_quoted(struct arena *arena, struct bytes text)
+{
+    struct buf out = {0};
+    text_go_quote(&out, text);
+    const char *copy = arena_string(arena, buf_bytes(&out));
+    buf_deinit(&out);
+    return copy;
+}
+
+const char *field_word(struct arena *arena, const char *name)
+{
+    return field_quoted(arena, bytes_from_string(name));
+}

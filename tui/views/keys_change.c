@@ -1,0 +1,290 @@
+/* What the keys view changes. Each change is a command, so that it can be undone, and is made only if the keys are
+ * still as the user has seen them. */
+#include "tui/views/keys_internal.h"
+
+#include "shell/base/shell.h"
+#include "triage/units.h"
+#include "tui/app/field.h"
+
+#include <inttypes.h>
+
+enum { PATH_SHOWN = 120 };
+
+static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
+{
+    deletion_clear(&keys->deletion);
+    keys->change_revision = keys->detail.now.mod_revision;
+    keys->changes_prefix = is_prefix;
+    buf_clear(&keys->change_key);
+    buf_append_bytes(&keys->change_key, key);
+}
+
+/* The key, for a question or a message. */
+static const char *shown(struct arena *arena, const struct keys_view *keys)
+{
+    struct buf out = {0};
+    value_format_line(buf_bytes(&keys->change_key), &out);
+    const char *text =
+        arena_printf(arena, "%.*s%s", PATH_SHOWN, buf_string(&out), out.size > PATH_SHOWN ? "..." : "");
+    buf_deinit(&out);
+    return text;
+}
+
+static void run_transaction(struct app *app, const char *text, struct app_job job)
+{
+    job.line = "txn";
+    job.input = bytes_from_string(text);
+    job.is_for_programs = true; /* the view has asked */
+    app_run(app, &job);
+}
+
+/* Also if the key has turned out to exist. */
+static void select_changed(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    (void)app;
+    if (outcome->status == SHELL_OK) view_keys_show(view, buf_bytes(&keys_of(view)->change_key));
+}
+
+/* ---- Adding ---- */
+
+static void add(struct view *view, struct app *app, const char *const *answers)
+{
+    struct keys_view *keys = keys_of(view);
+    struct arena *arena = arena_new();
+    prepare(keys, field_bytes(arena, answers[0]), false);
+    const char *key = field_quoted(arena, buf_bytes(&keys->change_key)), *name = shown(arena, keys);
+    run_transaction(app,
+                    arena_printf(arena, "create(%s) = \"0\"\n\nput -- %s %s\n\n\n", key, key,
+                                 field_quoted(arena, field_bytes(arena, answers[1]))),
+                    (struct app_job){.done = arena_printf(arena, "added %s", name),
+                                     .conflict = arena_printf(arena, "%s exists already; e edits it", name),
+                                     .then = select_changed});
+    arena_free(arena);
+}
+
+void keys_add(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    const struct key_node *node = keys_selected_node(keys);
+    if (node == NULL || !node->is_directory)
+        node = node != NULL ? node->parent : keyspace_root(keys->keyspace);
+    struct buf prefix = {0};
+    if (node->path_size > 0) value_format_line(key_node_path(node), &prefix);
+    const struct app_field fields[] = {
+        {.label = "new key", .text = buf_bytes(&prefix), .takes = WORD_KEY, .check = field_check_bytes},
+        {.label = "value", .hint = FIELD_QUOTES, .may_be_empty = true, .check = field_check_bytes}};
+    app_prompt(app, fields, 2, add);
+    buf_deinit(&prefix);
+}
+
+/* ---- Editing ---- */
+
+/* The command shows the difference and asks. Without a value, it runs the editor. */
+static void edit(struct keys_view *keys, struct app *app, const char *typed)
+{
+    struct arena *arena = arena_new();
+    const char *value =
+        typed == NULL ? ""
+                      : arena_printf(arena, " --value %s", field_quoted(arena, field_bytes(arena, typed)));
+    app_run(app,
+            &(struct app_job){.line = arena_printf(arena, "edit%s%s -- %s",
+                                                   keys->revealed.size > 0 || keys->values.shows_secrets
+                                                       ? " --show-secrets"
+                                                       : "",
+                                                   value, field_quoted(arena, buf_bytes(&keys->change_key))),
+                              .title = arena_printf(arena, "edit %s", shown(arena, keys))});
+    arena_free(arena);
+}
+
+static bool holds(struct bytes text, char byte)
+{
+    return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
+}
+
+/* The value becomes an option of the command, which a zero byte would end. */
+static const char *check_value(struct bytes answer)
+{
+    struct buf value = {0};
+    bool has_zero = value_parse_line(answer, &value) && holds(buf_bytes(&value), 0);
+    buf_deinit(&value);
+    return has_zero ? "a zero byte needs :put or an editor" : field_check_bytes(answer);
+}
+
+static void take_value(struct view *view, struct app *app, const char *const *answers)
+{
+    edit(keys_of(view), app, answers[0]);
+}
+
+void keys_edit(struct view *view, struct app *app)
+{
+    enum { LINE_MOST = 1024 };
+    struct keys_view *keys = keys_of(view);
+    if (keys->detail.state != KEY_DETAIL_THERE) {
+        app_message(app, MODEL_NOTE, "select a key to edit its value; Enter opens a prefix");
+        return;
+    }
+    if (keys->lines.is_masked) {
+        app_message(app, MODEL_NOTE, "editing would show the Secret: V reveals it first");
+        return;
+    }
+    struct bytes value = buf_bytes(&keys->detail.now.value);
+    struct buf line = {0};
+    value_format_line(value, &line);
+    prepare(keys, buf_bytes(&keys->detail.key), false);
+    /* Who has named no editor may not know vi, so one line is edited here. */
+    if (app_has_editor(app) || value.size > LINE_MOST || holds(value, '\n') || holds(value, 0))
+        edit(keys, app, NULL);
+    else
+        app_prompt(app,
+                   &(struct app_field){.label = "value",
+                                       .hint = "With $EDITOR set, e opens that.",
+                                       .text = buf_bytes(&line),
+                                       .edits_text = true,
+                                       .may_be_empty = true,
+                                       .check = check_value},
+                   1, take_value);
+    buf_deinit(&line);
+}
+
+/* ---- Renaming and duplicating ---- */
+
+/* The commands show what they would overwrite, and ask. */
+static void transfer(struct keys_view *keys, struct app *app, const char *command, const char *typed)
+{
+    struct arena *arena = arena_new();
+    struct bytes target = field_bytes(arena, typed);
+    const char *line =
+        arena_printf(arena, "%s%s -- %s %s", command, keys->changes_prefix ? " --prefix" : "",
+                     field_quoted(arena, buf_bytes(&keys->change_key)), field_quoted(arena, target));
+    prepare(keys, target, keys->changes_prefix);
+    app_run(app, &(struct app_job){.line = line, .then = keys->changes_prefix ? NULL : select_changed});
+    arena_free(arena);
+}
+
+static void take_new_name(struct view *view, struct app *app, const char *const *answers)
+{
+    transfer(keys_of(view), app, "mv", answers[0]);
+}
+
+static void take_name_of_copy(struct view *view, struct app *app, const char *const *answers)
+{
+    transfer(keys_of(view), app, "cp", answers[0]);
+}
+
+static void ask_for_name(struct keys_view *keys, struct app *app, const char *label,
+                         void (*done)(struct view *view, struct app *app, const char *const *answers))
+{
+    const struct key_node *node = keys_selected_node(keys);
+    if (node == NULL) return;
+    struct buf name = {0};
+    value_format_line(key_node_path(node), &name);
+    prepare(keys, key_node_path(node), node->is_directory);
+    app_prompt(app,
+               &(struct app_field){
+                   .label = label, .text = buf_bytes(&name), .takes = WORD_KEY, .check = field_check_bytes},
+               1, done);
+    buf_deinit(&name);
+}
+
+void keys_rename(struct view *view, struct app *app)
+{
+    ask_for_name(keys_of(view), app, "new name", take_new_name);
+}
+
+void keys_duplicate(struct view *view, struct app *app)
+{
+    ask_for_name(keys_of(view), app, "name of the duplicate", take_name_of_copy);
+}
+
+/* ---- Deleting ---- */
+
+static void delete_key(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    struct arena *arena = arena_new();
+    const char *key = field_quoted(arena, buf_bytes(&keys->change_key));
+    run_transaction(app,
+                    arena_printf(arena, "mod(%s) = \"%" PRId64 "\"\n\ndel -- %s\n\n\n", key,
+                                 keys->change_revision, key),
+                    (struct app_job){.done = arena_printf(arena, "deleted %s", shown(arena, keys)),
+                                     .conflict = "the key was changed meanwhile"});
+    arena_free(arena);
+}
+
+static void delete_counted(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    struct buf text = {0}, done = {0};
+    deletion_write(&keys->deletion, &text);
+    buf_printf(&done, "deleted %s %s", units_grouped(keys->deletion.keys).text,
+               keys->deletion.keys == 1 ? "key" : "keys");
+    keyspace_unmark_all(keys->keyspace);
+    run_transaction(app, buf_string(&text),
+                    (struct app_job){.done = buf_string(&done), .conflict = "keys were added meanwhile"});
+    buf_deinit(&text);
+    buf_deinit(&done);
+}
+
+static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
+{
+    int64_t number = keys->deletion.keys;
+    struct arena *arena = arena_new();
+    if (number == 0) {
+        app_message(app, MODEL_NOTE, "these keys are gone already");
+        keys->view.type->reload(&keys->view, app);
+    } else if (keys->deletes_marked) {
+        app_ask_number(app, delete_counted, number, "delete the %zu marked, %s %s?", keys->deletion.count,
+                       units_grouped(number).text, number == 1 ? "key" : "keys");
+    } else if (number == 1) {
+        app_ask(app, delete_counted, "delete the only key with prefix %s?", shown(arena, keys));
+    } else {
+        app_ask_number(app, delete_counted, number, "delete ALL %s keys with prefix %s?",
+                       units_grouped(number).text, shown(arena, keys));
+    }
+    arena_free(arena);
+}
+
+void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
+{
+    enum deletion_news news = deletion_answer(&keys->deletion, answer);
+    if (news == DELETION_FAILED)
+        app_message(keys->app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
+    if (news == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
+        ask_to_delete_counted(keys, keys->app);
+}
+
+/* Counts the marked rows or, if there are none, the selected one. The question follows in keys_take_count. */
+static void count_to_delete(struct keys_view *keys, struct app *app)
+{
+    const struct key_node *nodes[KEYS_MARKED_MAX];
+    size_t count = keyspace_marked(keys->keyspace, nodes, KEYS_MARKED_MAX);
+    if (count > KEYS_MARKED_MAX) {
+        app_message(app, MODEL_WARNING, "%zu are marked; one transaction deletes %d at most", count,
+                    KEYS_MARKED_MAX);
+        return;
+    }
+    keys->deletes_marked = count > 0;
+    if (count == 0) nodes[count++] = keys_selected_node(keys);
+    prepare(keys, key_node_path(nodes[0]), nodes[0]->is_directory);
+    for (size_t i = 0; i < count; i++)
+        deletion_add(&keys->deletion, key_node_path(nodes[i]), nodes[i]->is_directory);
+    app_message(app, MODEL_NOTE, "counting the keys");
+}
+
+void keys_delete(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    const struct key_node *node = keys_selected_node(keys);
+    struct arena *arena = arena_new();
+    if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
+        count_to_delete(keys, app);
+    } else if (node == NULL) {
+        app_message(app, MODEL_NOTE, "select a key to delete it");
+    } else if (keys->detail.state == KEY_DETAIL_THERE) {
+        prepare(keys, key_node_path(node), false);
+        app_ask(app, delete_key, "delete %s?", shown(arena, keys));
+    } else {
+        app_message(app, MODEL_NOTE, "it is not known yet: try again in a moment");
+    }
+    arena_free(arena);
+}
