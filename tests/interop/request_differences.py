@@ -3,8 +3,6 @@
 Each entry names the references that it concerns, and its docstring gives the reason. `mine` and `other` are the answers of our
 server and of the reference.
 """
-import dataclasses
-
 from harness.users import BAD_TOKEN, DENIED, USER_EMPTY
 from harness.wire import read_fields
 from request_encodings import parts
@@ -48,11 +46,6 @@ def user_row(row):
     """Each hash of a password has its own salt. And after the one option, no_password, etcd stores a client's unknown fields."""
     return [(number, len(value) if number == 2 else value.startswith(b"\x08\x01") if number == 4 else value)
             for number, value in read_fields(row)]
-
-
-def as_understood(reference, request):
-    """Earlier releases misread odd encodings, so they get the same request in the canonical one."""
-    return dataclasses.replace(request, oddity=0) if reference == "last" else request
 
 
 def _has(request, *names):
@@ -212,37 +205,3 @@ def _(request, generator, to_ours):
 def _(request, generator):
     """It watches from negative revisions."""
     return any(part.get("start_revision", 0) < 0 for part in parts(request.fields))
-
-
-# ---- what we have mended since our last release ----
-
-@never_sent("last")
-def _(request, generator):
-    """It refuses strings that are not UTF-8 or have a zero byte, and has other texts for some malformed requests."""
-    texts = [request.fields.get(name, b"") for name in ("name", "user", "role", "password")]
-    return request.is_malformed or any(b"\0" in text or not text.isascii() for text in texts)
-
-
-@tolerated("last")
-def _(request, mine, other):
-    """It looks for the lease of a put in a transaction before it looks for the key."""
-    return request.method == "Txn" and mine.status[1].endswith("key not found") and other.status[1].endswith("lease not found")
-
-
-@never_sent("last")
-def _(request, generator):
-    """Its hash is not etcd's at a revision that has deleted all keys and put some of them again."""
-    return request.method == "HashKV" and (request.fields.get("revision") or generator.revision) in generator.rewrites
-
-
-@tolerated("last")
-def _(request, mine, other):
-    """Right after a compaction at the current revision, it gives the hash of that compaction for the current one."""
-    is_current = request.method == "HashKV" and not request.fields.get("revision")
-    return is_current and "hash" in mine.fields and mine.fields.get("compact_revision") == mine.fields.get("hash_revision")
-
-
-@splitting("last")
-def _(request, generator, to_ours):
-    """It logs odd encodings as they came, or refuses them, and logs unknown alarms."""
-    return not to_ours and request.oddity

@@ -61,8 +61,8 @@ KNOWN = [
     Known("etcd", BUT_BOB + "|" + NOBODY, r"(?s)^(?=.*ca-file|.*cert-auth).*\n  crl-file:", "etcd's file has no key for a revocation list"),
     Known("etcd", r"start: refused .*yml:\d+: \S*(crl-file|experimental-peer-skip-client-san-verification): .* <> starts", "",
           "etcd ignores these keys of the file, whatever their value; we do not start without a protection that was asked for"),
-    Known("", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
-          "etcd starts and lets nobody in; the last release let everybody in"),
+    Known("etcd", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
+          "etcd starts and lets nobody in"),
     Known("etcd", "start: refused .*(no such file|PEM|does not match|usable private key)", r"(?i)peer.client.cert.file|\n  client-cert-file",
           "etcd ignores the certificate for connections to members unless there is one to serve them"),
     Known("etcd", "start: refused .*cannot set --experimental-warning-unary-request-duration and .* <> starts", "",
@@ -104,14 +104,6 @@ KNOWN = [
     Known("etcd 3.5", LENIENT + "unsupported compaction mode", "--config-file", "its file has no default for the mode"),
     Known("etcd 3.5", "start: .*v2-deprecation", "not-yet|skip-check", "the choices have changed"),
     Known("etcd 3.5", LENIENT + "proxyFlag", "\nproxy: off", "YAML reads off as false, which etcd 3.5 does not know"),
-    # Mended since the last release.
-    Known("last release", "listens on|" + LENIENT + "(bind|socket path)", r"(?i)unixs?:(//localhost|//\[|///\$D)",
-          "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
-    Known("last release", r"TLS 1.2 at .*: \[\] <>", r"(?i)cipher.suites", "it enabled all suites of TLS 1.2 if the list had none"),
-    Known("last release", LENIENT + "must both be present", r"(?i)client.cert.file", "it refused half a pair that nothing uses"),
-    Known("last release", r"admits at .*'anonymous'\] <> \[\]", r"missing\.der",
-          "an unreadable revocation list kept out even clients that need no certificate"),
-    Known("last release", "<> 421", r"b\.test,\*|\"\*\"", "it took * in a list of hosts for a name"),
 ]
 
 

@@ -260,14 +260,14 @@ class Apart(Round):
         mine = ours.call(request)
         self.note(ours, request, mine)
         if not differences.is_withheld(self.reference, request, mine):
-            self.compare(request, mine, theirs.call(differences.as_understood(self.reference, request)))
+            self.compare(request, mine, theirs.call(request))
         if request.method == "AuthDisable" and mine.status == OK or self.generator.chance(0.01):
             ours.token = theirs.token = None
         if mine.status in NOT_PERMITTED and self.generator.chance(0.4):
             self.step(self.generator.request(["Auth/Authenticate"]))
 
     def watch(self, request):
-        watches = [Watch(self.sides[0], request), Watch(self.sides[1], differences.as_understood(self.reference, request))]
+        watches = [Watch(self.sides[0], request), Watch(self.sides[1], request)]
         sent = self.sides[0].sent
         self.step(self.generator.request(WRITES))
         revision = self.generator.revision
