@@ -27,6 +27,8 @@ def _arguments():
                         help="only the seeds in which these stand beside ours")
     parser.add_argument("--without", nargs="+", default=(), choices=[fault.name for fault in faults.FAULTS], help="leave out these faults")
     parser.add_argument("--keep-going", action="store_true", help="also after a failure")
+    parser.add_argument("--expect", choices=[one.__name__ for one in checker.CHECKS],
+                        help="for a server with a known bug: go on until this check fails, and fail if it does not")
     parser.add_argument("--check", type=Path, metavar="HISTORY", help="only judge a saved history again")
     return parser.parse_args()
 
@@ -41,6 +43,10 @@ def _available(releases):
             print(f"skipped: the seeds with {release}: {reason}", flush=True)
 
 
+def _is_decisive(result, arguments):
+    return any(arguments.expect in (None, finding.check) for finding in result.findings) and not arguments.keep_going
+
+
 def _results(run, seeds, arguments):
     end, is_over = time.monotonic() + arguments.seconds, False
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs, multiprocessing.get_context("spawn"), _clean_up_when_terminated) as pool:
@@ -49,7 +55,7 @@ def _results(run, seeds, arguments):
             done, running = concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED)
             for result in (future.result() for future in done):
                 yield result
-                is_over = is_over or time.monotonic() > end or result.findings and not arguments.keep_going
+                is_over = is_over or time.monotonic() > end or _is_decisive(result, arguments)
                 if not is_over:
                     running.add(pool.submit(run, next(seeds)))
 
@@ -89,6 +95,8 @@ def main():
         if result.findings:
             print(result.report, flush=True)
     print(_summary(results, time.monotonic() - began))
+    if arguments.expect:
+        return not any(_is_decisive(result, arguments) for result in results)
     return any(result.findings for result in results)
 
 

@@ -4,7 +4,6 @@ import random
 import threading
 
 from harness.client import grpc, put_op, range_op, rpc
-from harness.programs import OURS
 
 from .history import Batch, Call, Change, Event, LeaseCall, Request, Version, Watch
 
@@ -59,14 +58,13 @@ class Recorder:
         def signed(changes):
             return tuple(one if one.value is None else one._replace(value=f"{id} {one.value}".rstrip()) for one in changes)
         request = request._replace(then=signed(request.then), otherwise=signed(request.otherwise))
-        release, began = member.release, self.now()
+        began = self.now()
         try:
             header, found = _send(member.patient(timeout), request, size)
             outcome = {"revision": header.revision, "found": _version(found[0]) if found else None}
         except grpc.RpcError as error:
             outcome = {"error": error.details() or str(error.code()), "is_refused": error.details() == _LEASE_NOT_FOUND}
-        release = member.release if release is OURS else release  # it may have been replaced meanwhile
-        call = Call(id, member.name, release.name, request, began, self.now(), **outcome)
+        call = Call(id, member.name, request, began, self.now(), **outcome)
         self.history.append(call)
         return call
 

@@ -367,62 +367,67 @@ def member_change(world, rng):
 # elect one that lacks a committed entry, writes are lost, in any Raft. So only two kinds are drawn, in which that cannot happen
 # whatever the timing. In both, nothing may be lost and nobody may need an operator. The members do not change after the copy.
 
-def _copy(world, member):
-    """As a snapshot of a running machine."""
+def _copies(world, rng, members):
+    """Takes them as snapshots of running machines, and lets them age, perhaps across an election."""
     world.supervise()
-    member.freeze()
-    run("cp", "-a", "--sparse=always", member.data, member.data.with_name("copy"))
-    member.thaw()
+    for member in members:
+        member.freeze()
+        run("cp", "-a", "--sparse=always", member.data, member.data.with_name("copy"))
+        member.thaw()
+    if rng.random() < 0.4:
+        _hand_over(world, rng.choice(world.voters()))
+    time.sleep(rng.choice((0, 0.3, 2)))
 
 
-def _resume(world, member):
+def _resume(world, member, is_emptied=False):
     shutil.rmtree(member.data)
-    member.data.with_name("copy").rename(member.data)
-    run("sync", "--file-system", member.data)
+    if not is_emptied:
+        member.data.with_name("copy").rename(member.data)
+    run("sync", "--file-system", member.data.parent)
     world.start(member)
 
 
 @fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
 def minority_rolled_back(world, rng):
     """Before they start, all other voters have applied a later write. So every majority has a member that knows more than they
-    have ever promised."""
-    victims = _pick(world, rng, world.members, rng.randint(1, (len(world.voters()) - 1) // 2))
-    for victim in victims:
-        _copy(world, victim)
-    yield f"copies of {victims}"
-    world.recover()
+    have ever promised. An empty directory is the oldest copy."""
+    victims, is_emptied = _pick(world, rng, world.members, rng.randint(1, (len(world.voters()) - 1) // 2)), rng.random() < 0.25
+    survivors = [voter for voter in world.voters() if voter not in victims]
+    if not is_emptied:
+        _copies(world, rng, victims)
     world.kill(*victims)
-    if rng.random() < 0.5:  # the leader that they have acknowledged to is gone
-        _hand_over(world, rng.choice([voter for voter in world.voters() if voter not in victims]))
-    world.spread_write([voter for voter in world.voters() if voter not in victims])
-    world.tell(f"  {victims} start from their copies")
+    world.spread_write(survivors)
     for victim in victims:
-        _resume(world, victim)
-    world.recover()
+        _resume(world, victim, is_emptied)
+    if is_emptied:  # a member that finds no cluster to join ends, as etcd does
+        for victim in victims:
+            world.wait(f"{victim} joins again", lambda victim=victim: victim.patient(TIMEOUT).status_())
+    yield f"{victims}{', emptied' * is_emptied}"
 
 
 @fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
 def majority_rolled_back(world, rng):
-    """All but the leader, which has every committed entry. Until they have caught up, they reach only this leader, so nobody is
-    elected without its vote. It is paused meanwhile, or runs on and may step down."""
-    for member in world.members:
-        _copy(world, member)
-    yield "copies of all"
-    world.recover()
+    """All but the leader, which has every committed entry, if only in its memory; it is paused meanwhile, or may step down. They
+    reach only this member, so nobody is elected without its vote, until a majority has stored a new write."""
+    _copies(world, rng, world.members)
     leader, calm = _settle(world)
     victims = world.others(leader)
     with world.network.under(Partition(_between(victims, victims), is_silent=False)):
         with world.network.under(Partition(_between([leader], victims), is_silent=False)), contextlib.ExitStack() as paused:
-            if rng.random() < 0.7:
+            if is_paused := rng.random() < 0.7:
                 leader.freeze()
                 paused.callback(leader.thaw)
             terms = [status.raftTerm for status in world.statuses(victims).values()]
-            if terms == [calm.term] * len(victims):  # else there may have been a later leader
+            if is_latest := terms == [calm.term] * len(victims):
                 world.kill(*victims)
-                world.tell(f"  {victims} start from their copies; {leader} leads{', paused' * leader.frozen}")
                 for victim in victims:
                     _resume(world, victim)
                 time.sleep(rng.choice((0, 0.3, 1.5)) * world.schedule.election_timeout)
-        world.spread_write([leader, *(voter for voter in world.voters() if voter is not leader)])
+        if is_latest:
+            leader.is_taken = True
+            yield f"all but {leader}{', which was paused' * is_paused}"
+            leader.is_taken = False
+            world.network.mend()
+            world.write(leader)
     for member in world.members:
         shutil.rmtree(member.data.with_name("copy"), ignore_errors=True)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 class Rules(NamedTuple):
     """What this cluster is held to."""
     election_timeout: float
-    repeating: tuple = ()          # the releases that may apply a write twice if it is sent to them
+    repeats_writes: bool = False   # some member may send a proposal twice
     leases_by_clock: bool = False  # some leader may renew leases without asking a quorum
 
 
@@ -43,7 +43,6 @@ class Request(NamedTuple):
 class Call(NamedTuple):
     id: int
     member: str
-    release: str
     request: Request
     began: float
     ended: float

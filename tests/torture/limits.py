@@ -7,7 +7,7 @@ from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, LAST_RELEASE
 class Limit(enum.Flag):
     NONE = 0
     NO_ROLLBACKS = enum.auto()     # no member is resumed from an older copy
-    REPEATS_WRITES = enum.auto()   # a write that is sent to such a member may be applied twice
+    REPEATS_WRITES = enum.auto()   # a write may be applied twice
     ELECTS_EARLY = enum.auto()     # while one is a member, a reset or a refusal may cause an election at once
     LEASES_BY_CLOCK = enum.auto()  # only renewals in a history.Calm are binding
     MAY_EXIT = enum.auto()         # it is started again, as a supervisor would do
@@ -21,7 +21,7 @@ KNOWN = (
     (ETCD, Limit.LEASES_BY_CLOCK, "as a leader it renews leases until it notices that it is deposed, however late that is"),
     (ETCD, Limit.MAY_EXIT, "its crashes are not our subject"),
     (EARLIER, Limit.NO_ROLLBACKS, "it fences a member that is behind"),
-    (EARLIER, Limit.REPEATS_WRITES, "it sends a proposal again if a reused connection closes without an answer"),
+    (EARLIER, Limit.REPEATS_WRITES, "it sends a proposal again, its own or one that it passes on, if a reused connection closes without an answer"),
     (EARLIER, Limit.ELECTS_EARLY, "it campaigns whenever the leader's port rejects it, and no option stops that"),
 )
 

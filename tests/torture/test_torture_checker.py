@@ -17,11 +17,11 @@ def failed(*records, rules=RULES):
 
 
 def put(id, began, revision, found=None, key="a", lease=0, guard=None, **fields):
-    return Call(id, "m1", "ours", Request(key, (Change(key, str(id), lease),), guard), began, began + 1, revision, found, **fields)
+    return Call(id, "m1", Request(key, (Change(key, str(id), lease),), guard), began, began + 1, revision, found, **fields)
 
 
 def get(began, revision, found, serializable=False):
-    return Call(99, "m2", "ours", Request("a", serializable=serializable), began, began + 1, revision, found)
+    return Call(99, "m2", Request("a", serializable=serializable), began, began + 1, revision, found)
 
 
 def event(version):
@@ -41,8 +41,7 @@ TWO_PUTS = put(1, 0, 2), put(2, 2, 3, ONE), watch(ONE, TWO)
 def test_a_write_that_is_applied_twice_is_found(revision):
     records = put(1, 0, revision), watch(ONE, TWO._replace(value="1"))
     assert failed(*records) == {"at_most_once"}
-    assert failed(*records, rules=RULES._replace(repeating=("another",))) == {"at_most_once"}
-    assert failed(*records, rules=RULES._replace(repeating=("ours",))) == set()
+    assert failed(*records, rules=RULES._replace(repeats_writes=True)) == set()
 
 
 def test_a_failed_write_may_be_applied_however_late_unless_it_was_refused():

@@ -51,7 +51,7 @@ class World:
         self.sandbox, self.schedule, self.has_disks = sandbox, schedule, has_disks
         self.began = time.monotonic()
         limits = limits_of(schedule.partner)
-        self.history = [Rules(schedule.election_timeout, repeating=(schedule.partner.name,) * (Limit.REPEATS_WRITES in limits),
+        self.history = [Rules(schedule.election_timeout, repeats_writes=Limit.REPEATS_WRITES in limits,
                               leases_by_clock=Limit.LEASES_BY_CLOCK in limits)]
         self.story = [str(schedule)]
         self.recorder = Recorder(self.history, self.now)
