@@ -17,7 +17,7 @@ static struct view *pager_of(struct app *app)
 static void clear_page(struct app *app)
 {
     view_pager_start(pager_of(app), app->run.job.title, true);
-    if (!app->run.has_page) view_pager_mark_changes(pager_of(app));
+    if (!app->run.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
 }
 
 static const char *kept(struct arena *arena, const char *text)

@@ -130,8 +130,11 @@ static void layout_buttons(struct app *app)
     for (size_t i = 0; i < sizeof(of_lists) / sizeof(of_lists[0]); i++)
         add_key(app, binding_of(app, of_lists[i]), &room);
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
+    int blanks = (int)app->button_count + 1; /* the last ones must not crowd the others */
+    room -= blanks;
     for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
         add_key(app, binding_of(app, at_last[i]), &room);
+    room += blanks;
     /* Where there is room, a second blank shows which label belongs to which key. */
     int gap = room >= (int)app->button_count - 1 ? 2 : 1, end = app->width - 1;
     for (size_t i = 0; i < app->button_count; i++) {

@@ -198,8 +198,9 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
 
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
-/* Colours the lines that begin with + and -, until the next start. */
-void view_pager_mark_changes(struct view *view);
+/* For changes that must be read whole: until the next start, breaks lines at this width, and colours those that begin
+ * with + and -. */
+void view_pager_show_changes(struct view *view, size_t width);
 /* Valid until the text changes. */
 struct bytes view_pager_text(const struct view *view);
 /* Whether the command waits for the answer to a question. */

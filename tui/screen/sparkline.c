@@ -32,7 +32,7 @@ void sparkline_draw(struct canvas *canvas, int x, int y, int columns, int rows, 
             int level = levels[i] - (rows - 1 - row) * GLYPHS_LEVELS;
             if (level >= GLYPHS_LEVELS) level = GLYPHS_LEVELS - 1;
             const char *glyph = level < 0 ? canvas->glyphs->gap : canvas->glyphs->levels[level];
-            canvas_text(canvas, x + i, y + row, STYLE_GRAPH, glyph);
+            canvas_text(canvas, x + i, y + row, STYLE_AREA, glyph);
         }
     }
 }

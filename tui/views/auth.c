@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "triage/units.h"
-#include "tui/app/field.h"
+#include "tui/views/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 

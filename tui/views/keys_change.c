@@ -2,9 +2,8 @@
  * still as the user has seen them. */
 #include "tui/views/keys_internal.h"
 
-#include "shell/base/shell.h"
 #include "triage/units.h"
-#include "tui/app/field.h"
+#include "tui/views/field.h"
 
 #include <inttypes.h>
 
@@ -42,7 +41,7 @@ static void run_transaction(struct app *app, const char *text, struct app_job jo
 static void select_changed(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
-    if (outcome->status == SHELL_OK) view_keys_show(view, buf_bytes(&keys_of(view)->change_key));
+    if (outcome->status == 0) view_keys_show(view, buf_bytes(&keys_of(view)->change_key));
 }
 
 /* ---- Adding ---- */

@@ -1,11 +1,10 @@
-/* The leases with their remaining time and their keys. A lease is requested when it first becomes visible,
+/* The leases with their remaining time and their keys. A lease is requested now and then while it is visible,
  * and the selected one at every refresh. */
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "shell/base/shell.h"
 #include "triage/units.h"
-#include "tui/app/field.h"
+#include "tui/views/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 
@@ -123,8 +122,11 @@ static void answer(struct view *view, const struct key_answer *answer)
 
 static void tick(struct view *view, struct app *app)
 {
-    (void)app;
-    leases_of(view)->refresh = true;
+    struct leases *leases = leases_of(view);
+    leases->refresh = true;
+    /* Their clients may have renewed them. */
+    for (size_t i = 0; i < leases->known_count; i++)
+        if (app_model(app)->now - leases->known[i].at > MODEL_LEASES_SECONDS * SECOND) leases->known[i].asked = false;
 }
 
 /* ---- the page ---- */
@@ -297,7 +299,7 @@ static void select_granted(struct view *view, struct app *app, const struct app_
     (void)app;
     buf_append_bytes(&text, outcome->output);
     const char *id = strchr(buf_string(&text), ' '); /* etcd's format: "lease ID granted ..." */
-    if (outcome->status == SHELL_OK && id != NULL) {
+    if (outcome->status == 0 && id != NULL) {
         leases_of(view)->wanted = (int64_t)strtoull(id, NULL, 16);
         view_set_filter(view, "");
     }

@@ -93,14 +93,14 @@ static void say_all(struct page *page, const struct model *model, const struct m
     page_join(page);
     if (panel_fits_below(page)) return; /* charts show the rest */
     page_heading(page, "history");
-    page_graph(page, "read latency", &member->read_history, 0.001,
+    page_graph(page, "read latency", &member->read_history, 0.01,
                units_seconds(member->experience.read_last).text);
-    page_graph(page, "write latency p99", &member->write_history, 0.001,
+    page_graph(page, "write latency p99", &member->write_history, 0.01,
                isnan(member->experience.write_p99) ? none : units_seconds(member->experience.write_p99).text);
-    page_graph(page, "round trip", &member->round_trip_history, 0.001, units_seconds(round_trip).text);
-    page_graph(page, "WAL fsync p99", &member->fsync_history, 0.001,
+    page_graph(page, "round trip", &member->round_trip_history, 0.01, units_seconds(round_trip).text);
+    page_graph(page, "WAL fsync p99", &member->fsync_history, 0.01,
                isnan(member->fsync) ? none : units_seconds(member->fsync).text);
-    page_graph(page, "commit p99", &member->commit_history, 0.001,
+    page_graph(page, "commit p99", &member->commit_history, 0.01,
                isnan(member->commit) ? none : units_seconds(member->commit).text);
 }
 

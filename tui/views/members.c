@@ -1,7 +1,7 @@
 /* The members in the cluster's own list, and commands that change it. Each change is an etcdctl command that
  * needs confirmation. */
 #include "triage/units.h"
-#include "tui/app/field.h"
+#include "tui/views/field.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 

@@ -19,7 +19,8 @@ struct pager {
     size_t side; /* number of columns scrolled to the right */
     bool follow;
     bool is_full;
-    bool is_asking, marks_changes;
+    bool is_asking;
+    size_t changes_width; /* 0: the text is no list of changes */
 };
 
 static struct pager *pager_of(struct view *view)
@@ -67,13 +68,14 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     buf_clear(&pager->text);
     pager->line_count = pager->shown_count = pager->top = pager->side = 0;
     pager->follow = follow;
-    pager->is_full = pager->is_asking = pager->marks_changes = false;
+    pager->is_full = pager->is_asking = false;
+    pager->changes_width = 0;
     pager->view.filter[0] = 0;
 }
 
-void view_pager_mark_changes(struct view *view)
+void view_pager_show_changes(struct view *view, size_t width)
 {
-    pager_of(view)->marks_changes = true;
+    pager_of(view)->changes_width = width;
 }
 
 struct bytes view_pager_text(const struct view *view)
@@ -95,6 +97,8 @@ void view_pager_append(struct view *view, struct bytes text)
     if (pager->is_full) text = bytes_of(full, sizeof(full) - 1);
     for (size_t i = 0; i < text.size; i++) {
         bool starts = pager->text.size == 0 || pager->text.data[pager->text.size - 1] == '\n';
+        if (!starts && pager->changes_width > 0 && text.data[i] != '\n' && (text.data[i] & 0xc0) != 0x80)
+            starts = pager->text.size - pager->starts[pager->line_count - 1] >= pager->changes_width;
         if (starts) add_line(pager, pager->text.size);
         buf_append_byte(&pager->text, text.data[i]);
     }
@@ -126,12 +130,13 @@ static void pager_layout(struct view *view, const struct model *model, int width
     if (pager->follow || pager->top > last_top(pager)) pager->top = last_top(pager);
 }
 
-static enum style style_of(const struct pager *pager, struct bytes line)
+static enum style style_of(const struct pager *pager, size_t line)
 {
-    size_t at = 0;
-    while (at < line.size && line.data[at] == ' ') at++;
-    if (!pager->marks_changes || at == line.size) return STYLE_NORMAL;
-    return line.data[at] == '+' ? STYLE_GOOD : line.data[at] == '-' ? STYLE_BAD : STYLE_NORMAL;
+    if (pager->changes_width == 0) return STYLE_NORMAL;
+    while (line > 0 && pager->text.data[pager->starts[line] - 1] != '\n') line--;
+    size_t at = pager->starts[line];
+    while (at + 1 < pager->text.size && pager->text.data[at] == ' ') at++;
+    return pager->text.data[at] == '+' ? STYLE_GOOD : pager->text.data[at] == '-' ? STYLE_BAD : STYLE_NORMAL;
 }
 
 static void pager_draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -156,7 +161,7 @@ static void pager_draw(const struct view *view, const struct model *model, struc
         while (cut < line.size && canvas_text_width(canvas, bytes_of(line.data, cut)) < (int)pager->side)
             cut++;
         while (cut > 0 && cut < line.size && (line.data[cut] & 0xc0) == 0x80) cut++;
-        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1, style_of(pager, line),
+        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1, style_of(pager, pager->shown[pager->top + i]),
                    bytes_of(line.data + cut, line.size - cut));
     }
 }

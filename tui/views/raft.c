@@ -322,10 +322,10 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     if (panel_fits_below(page)) return; /* charts show the rest */
     page_heading(page, "proposals");
     const char *none = page->glyphs->none;
-    page_graph(page, "committed/s", &model->proposal_history, 1, units_count(model->proposal_rate).text);
-    page_graph(page, "worst WAL fsync p99", &model->fsync_history, 0.001,
+    page_graph(page, "committed/s", &model->proposal_history, 1, units_whole(model->proposal_rate).text);
+    page_graph(page, "worst WAL fsync p99", &model->fsync_history, 0.01,
                isnan(model->fsync_worst) ? none : units_seconds(model->fsync_worst).text);
-    page_graph(page, "backend commit p99", &model->commit_history, 0.001,
+    page_graph(page, "backend commit p99", &model->commit_history, 0.01,
                isnan(model->commit) ? none : units_seconds(model->commit).text);
 }
 

@@ -167,7 +167,7 @@ static void write_load(struct page *page, const struct model *model)
         int x = page->x + 2;
         canvas_left(page->canvas, x, y, 16, STYLE_ACCENT, model_member_label(member).text);
         canvas_printf(page->canvas, x + 17, y, STYLE_NORMAL,
-                      "%5s/s sent %5s %-8s %5s behind %4s new leases/s", units_bytes(member->sent_rate).text,
+                      "%5s/s sent %5s %-8s %5s behind %4s new leases/s", units_bytes(ring_at(&member->sent_history, 0)).text,
                       units_count(scrape->watchers).text, scrape->watchers == 1 ? "watcher" : "watchers",
                       units_count(scrape->slow_watchers).text, units_count(member->grant_rate).text);
         canvas_live(page->canvas, x + 17, y, page->width - 19);

@@ -1,4 +1,4 @@
-#include "tui/app/field.h"
+#include "tui/views/field.h"
 
 #include "base/text.h"
 #include "shell/present/value_text.h"

@@ -1,7 +1,7 @@
-/* field: turns what the user has typed into a field (app.h) into bytes, and bytes into words of a command. Any key or
+/* field: turns what the user has typed into a field (tui/app/app.h) into bytes, and bytes into words of a command. Any key or
  * value can be typed: a text that begins with " is a Go literal. */
-#ifndef TUI_APP_FIELD_H
-#define TUI_APP_FIELD_H
+#ifndef TUI_VIEWS_FIELD_H
+#define TUI_VIEWS_FIELD_H
 
 #include "base/arena.h"
 #include "base/bytes.h"
