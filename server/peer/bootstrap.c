@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "cluster/json_reader.h"
 #include "net/address.h"
+#include "net/lookup.h"
 #include "server/peer/peer_internal.h"
 
 #include <assert.h>
@@ -494,9 +495,9 @@ static char *look_up(const char *host, const char *port)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_INET}, *found = NULL;
     struct sockaddr_storage address = {0};
-    if (getaddrinfo(host, port, &hints, &found) != 0) {
+    if (lookup_host(host, port, &hints, &found) != 0) {
         hints.ai_family = AF_UNSPEC;
-        if (getaddrinfo(host, port, &hints, &found) != 0) return NULL;
+        if (lookup_host(host, port, &hints, &found) != 0) return NULL;
     }
     socklen_t size = found->ai_addrlen;
     memcpy(&address, found->ai_addr, size);

@@ -1,6 +1,7 @@
 #include "client/endpoint.h"
 
 #include "base/memory.h"
+#include "base/url_host.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -37,11 +38,11 @@ static char *string_of(struct bytes text)
     return mem_printf("%.*s", (int)text.size, (const char *)text.data);
 }
 
-/* Returns the host in "host:port" or "[v6]:port". */
+/* Returns the host in "host:port" or "[v6%zone]:port", without the zone. */
 static struct bytes host_of(struct bytes address)
 {
     if (address.size > 0 && address.data[0] == '[')
-        return up_to(bytes_of(address.data + 1, address.size - 1), "]");
+        return up_to(bytes_of(address.data + 1, address.size - 1), "]%");
     return up_to(address, ":");
 }
 
@@ -94,8 +95,8 @@ bool endpoint_parse(const char *text, struct endpoint *endpoint)
     else if (found.tls != ENDPOINT_TLS_IF_CONFIGURED)
         rest = authority_of(rest);
     *endpoint = (struct endpoint){.text = string_of(whole), .tls = found.tls};
-    endpoint->address =
-        found.is_unix ? mem_printf("unix:%.*s", (int)rest.size, (const char *)rest.data) : string_of(rest);
+    endpoint->address = found.is_unix ? mem_printf("unix:%.*s", (int)rest.size, (const char *)rest.data)
+                                      : url_host_unescape(rest);
     endpoint->server_name = string_of(host_of(found.is_unix ? last_element(rest) : rest));
     return true;
 }

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/url_host.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -260,11 +261,9 @@ char *cluster_url_address(const struct cluster_url *url)
     if (cluster_url_is_socket(url)) return socket_address(url->socket);
     if (find(host, ':') == host.size)
         return mem_printf("%.*s:%.*s", (int)host.size, host.data, (int)port.size, port.data);
-    /* In a URL, "%25" precedes the zone of an IPv6 address. */
-    size_t zone = find(host, '%');
-    size_t behind = zone + 3 <= host.size && memcmp(host.data + zone, "%25", 3) == 0 ? zone + 3 : zone;
-    return mem_printf("[%.*s%s%.*s]:%.*s", (int)zone, host.data, behind > zone ? "%" : "",
-                      (int)(host.size - behind), host.data + behind, (int)port.size, port.data);
+    char *name = url_host_unescape(host), *address = mem_printf("[%s]:%.*s", name, (int)port.size, port.data);
+    free(name);
+    return address;
 }
 
 /* ---- checking lists ---- */

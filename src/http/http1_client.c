@@ -485,6 +485,7 @@ struct http1_client *http1_client_new(struct loop *loop, const struct http1_clie
         char *host = NULL, *port = NULL;
         struct error *error = local ? NULL : address_split(config->address, &host, &port);
         error_free(error);
+        if (host != NULL) host[strcspn(host, "%")] = 0; /* a certificate names no zone */
         client->server_name = host != NULL ? host : mem_strdup("localhost");
         free(port);
     }

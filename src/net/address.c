@@ -118,6 +118,8 @@ bool address_numeric(const char *host, const char *port, struct sockaddr_storage
     address->sin6_port = number;
     address->sin6_addr = v6;
     if (zone != NULL) address->sin6_scope_id = if_nametoindex(zone + 1);
+    if (zone != NULL && address->sin6_scope_id == 0)
+        address->sin6_scope_id = (uint32_t)strtoul(zone + 1, NULL, 10);
     *size = sizeof(*address);
     return true;
 }

@@ -90,6 +90,28 @@ static void start_thread(struct question *question)
 
 /* ---- on a thread of its own ---- */
 
+/* libuv converts the name, whatever the locale is. Without a callback it asks on this thread, but it needs a loop. */
+static bool find_as_punycode(const char *host, const char *port, const struct addrinfo *hints,
+                             struct addrinfo **found)
+{
+    uv_loop_t loop;
+    uv_getaddrinfo_t request;
+    if (uv_loop_init(&loop) != 0) return false;
+    bool is_found = uv_getaddrinfo(&loop, &request, NULL, host, port, hints) == 0;
+    if (is_found) *found = request.addrinfo;
+    uv_loop_close(&loop);
+    return is_found;
+}
+
+int lookup_host(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **found)
+{
+    bool is_ascii = true;
+    for (const char *at = host; *at != 0; at++) is_ascii = is_ascii && (unsigned char)*at < 0x80;
+    /* /etc/hosts may have the name as it is. */
+    return !is_ascii && find_as_punycode(host, port, hints, found) ? 0
+                                                                   : getaddrinfo(host, port, hints, found);
+}
+
 static void *thread_main(void *argument)
 {
     pthread_setname_np(pthread_self(), "lookup");

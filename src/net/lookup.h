@@ -23,6 +23,9 @@ struct lookup_answer {
     struct arena *arena;
 };
 
+/* getaddrinfo, which also finds a name that is not ASCII by its punycode. It blocks. */
+int lookup_host(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **found);
+
 /* Asks the resolver and fills in an answer that is empty but for its arena. Runs on another thread. */
 typedef void lookup_function(const char *subject, struct lookup_answer *answer);
 

@@ -253,7 +253,7 @@ static void resolve(const char *address, struct lookup_answer *answer)
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char *host = NULL, *port = NULL;
     error_free(address_split(address, &host, &port));
-    answer->status = getaddrinfo(host, port, &hints, &answer->addresses);
+    answer->status = lookup_host(host, port, &hints, &answer->addresses);
     free(host);
     free(port);
 }

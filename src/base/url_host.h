@@ -1,0 +1,11 @@
+/* url_host: the host of a URL, as the network's functions take it. */
+#ifndef BASE_URL_HOST_H
+#define BASE_URL_HOST_H
+
+#include "base/bytes.h"
+
+/* Returns a new string for a host or "host:port". In a URL, "%25" precedes the zone of an IPv6 address: it becomes "%".
+ * A bare "%" is accepted too. */
+char *url_host_unescape(struct bytes host) __attribute__((returns_nonnull, warn_unused_result));
+
+#endif
