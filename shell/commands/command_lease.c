@@ -117,6 +117,30 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
                       &(struct lease_detail){.lease = request.id, .keys = request.keys});
 }
 
+/* Each lease takes a call, so only the first ones are looked at, and for no longer than a command may take. */
+static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesResponse *list)
+{
+    enum { LOOKED_AT_MAX = 1000 };
+    ProtobufCMessage **leases = arena_zalloc(shell->arena, list->n_leases * sizeof(*leases));
+    int64_t deadline = client_now() + shell->command_timeout;
+    size_t known = 0;
+    for (size_t i = 0; i < list->n_leases && i < LOOKED_AT_MAX && client_now() < deadline; i++) {
+        Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+        request.id = list->leases[i]->id;
+        request.keys = true;
+        struct client_error *error =
+            shell_call(shell, CLIENT_LEASE_TIME_TO_LIVE, &request.base, SHELL_BOUNDED, NULL, &leases[i]);
+        if (error != NULL) leases[i] = NULL;
+        known += error == NULL;
+        client_error_free(error);
+    }
+    int status = shell_show(shell, &present_lease_table, list, leases);
+    if (known < list->n_leases)
+        shell_note(shell, "%zu of %zu leases were not read; lease timetolive --keys ID shows one",
+                   list->n_leases - known, list->n_leases);
+    return status;
+}
+
 static int run_list(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
@@ -126,7 +150,12 @@ static int run_list(struct shell *shell, const struct invocation *line)
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_LEASES, &request.base, SHELL_PATIENT, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
-    return shell_show(shell, &present_lease_list, response, NULL);
+    const Etcdserverpb__LeaseLeasesResponse *list = (const Etcdserverpb__LeaseLeasesResponse *)response;
+    enum output_format format = shell->style.format;
+    if (!shell->style.on_terminal || list->n_leases == 0 ||
+        (format != OUTPUT_SIMPLE && format != OUTPUT_TABLE))
+        return shell_show(shell, &present_lease_list, response, NULL);
+    return show_leases(shell, list);
 }
 
 /* ---- keep-alive ---- */
@@ -199,11 +228,12 @@ static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .run = run_time_to_live,
                                                   .takes = {WORD_LEASE},
                                                   .properties = COMMAND_ONLY_READS};
-static const struct command lease_list = {.name = "list",
-                                          .usage = "",
-                                          .summary = "Prints the id of each lease",
-                                          .run = run_list,
-                                          .properties = COMMAND_ONLY_READS};
+static const struct command lease_list = {
+    .name = "list",
+    .usage = "",
+    .summary = "Prints the id of each lease; in the shell also its time and keys",
+    .run = run_list,
+    .properties = COMMAND_ONLY_READS};
 static const struct command lease_keep_alive = {.name = "keep-alive",
                                                 .usage = "[options] <leaseID>",
                                                 .summary = "Renews a lease until interrupted",
@@ -222,4 +252,5 @@ const struct command command_lease = {
     .usage = "<subcommand>",
     .summary = "Manages leases, which delete their keys when they end",
     .children = lease_children,
+    .properties = COMMAND_HELPS,
 };

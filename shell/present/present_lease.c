@@ -1,7 +1,9 @@
 #include "shell/present/present_lease.h"
 
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/text.h"
+#include "shell/present/value_text.h"
 
 /* Go's client wraps these responses in structs that contain the header's members directly. As protobuf they
  * are just the header. */
@@ -170,6 +172,51 @@ static void list_protobuf(struct print_target *target, const void *message, cons
 }
 
 const struct presentation present_lease_list = {{list_simple, list_fields, list_json, list_protobuf, NULL}};
+
+static const char *seconds_text(int64_t seconds, struct arena *arena)
+{
+    struct buf text = {0};
+    text_go_duration(&text, seconds * SECOND);
+    const char *copy = seconds < 0 ? "ended" : arena_string(arena, buf_bytes(&text));
+    buf_deinit(&text);
+    return copy;
+}
+
+static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
+{
+    if (lease->n_keys == 0) return "";
+    const ProtobufCBinaryData *first = &lease->keys[0];
+    for (size_t i = 1; i < lease->n_keys; i++)
+        if (bytes_compare(message_bytes(lease->keys[i]), message_bytes(*first)) < 0) first = &lease->keys[i];
+    struct buf text = {0};
+    value_format_line(message_bytes(*first), &text);
+    if (lease->n_keys > 1) buf_printf(&text, " and %zu more", lease->n_keys - 1);
+    const char *copy = arena_string(arena, buf_bytes(&text));
+    buf_deinit(&text);
+    return copy;
+}
+
+static void list_table(struct print_target *target, const void *message, const void *detail)
+{
+    static const char *const header[] = {"ID", "LEFT", "TTL", "KEYS"};
+    enum { COLUMNS = sizeof(header) / sizeof(header[0]) };
+    const Etcdserverpb__LeaseLeasesResponse *response = message;
+    const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = detail;
+    struct arena *arena = arena_new();
+    const char **cells = arena_alloc(arena, (response->n_leases + 1) * COLUMNS * sizeof(*cells));
+    for (size_t i = 0; i < response->n_leases; i++) {
+        const char **row = cells + i * COLUMNS;
+        row[0] = arena_printf(arena, "%016llx", (unsigned long long)response->leases[i]->id);
+        row[1] = leases[i] != NULL ? seconds_text(leases[i]->ttl, arena) : "?";
+        row[2] = leases[i] != NULL ? seconds_text(leases[i]->grantedttl, arena) : "?";
+        row[3] = leases[i] != NULL ? keys_text(leases[i], arena) : "?";
+    }
+    print_table(target, COLUMNS, header, cells, response->n_leases);
+    arena_free(arena);
+}
+
+const struct presentation present_lease_table = {
+    {list_table, list_fields, list_json, list_protobuf, list_table}};
 
 /* ---- keep-alive ---- */
 

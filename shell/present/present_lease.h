@@ -15,4 +15,7 @@ struct lease_detail {
 extern const struct presentation present_lease_grant, present_lease_revoke, present_lease_time_to_live,
     present_lease_list, present_lease_keep_alive;
 
+/* For a LeaseLeasesResponse on a terminal. detail: for each lease its LeaseTimeToLiveResponse, or NULL. */
+extern const struct presentation present_lease_table;
+
 #endif

@@ -97,3 +97,10 @@ def test_history_is_whole_although_it_comes_in_parts(shell, server):
         server.client.put(b"tale", b"%d" % server.client.revision())
         server.client.fill([(b"noise", b"x")] * noise)
     assert re.findall(r"version (\d)", shell.run("\\history tale")) == ["4", "3", "2", "1"]
+
+
+def test_leases_are_listed_with_their_times_and_keys_but_not_for_programs(shell, server):
+    shell.run("id=$(lease grant 1h); put /b x --lease=$id; put /a x --lease=$id")
+    lease = f"{server.client.leases()[0]:016x}"
+    assert re.search(rf"\| {lease} \| +(59m\d+s|1h0m0s) \| 1h0m0s \| /a and 1 more \|", shell.run("lease list"))
+    assert shell.run("lease list | cat") == server.ctl("lease", "list").stdout == f"found 1 leases\n{lease}\n"
