@@ -1,5 +1,6 @@
 /* import: makes the keys of the cluster equal to those of a file, by a plan (transfer/plan.h). */
 #include "api/keys.h"
+#include "base/text.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
@@ -93,6 +94,17 @@ static struct error *require_leases(struct plan *plan)
     return NULL;
 }
 
+static struct error *refuse_erasing(struct bytes key)
+{
+    struct buf name = {0};
+    text_go_quote(&name, key);
+    struct error *error =
+        error_new(ERROR_INVALID, "the record of %s has no value, but the key has one; write \"\" to empty it",
+                  buf_string(&name));
+    buf_deinit(&name);
+    return error;
+}
+
 static struct error *make_plan(struct import *import)
 {
     struct plan *plan = &import->plan;
@@ -104,6 +116,9 @@ static struct error *make_plan(struct import *import)
             import->same++;
         else if (import->keeps && change->before != NULL && change->after != NULL)
             import->kept++;
+        else if (change->after != NULL && change->after->lacks_value && change->before != NULL &&
+                 change->before->value.size > 0)
+            return refuse_erasing(change->key);
         else
             plan->changes[count++] = *change;
     }

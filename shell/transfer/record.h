@@ -23,6 +23,7 @@ struct record {
     int64_t lease; /* 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
+    bool lacks_value;            /* in its file, so it is empty */
     const struct value *decoded; /* written instead of `value`; NULL: none */
 };
 

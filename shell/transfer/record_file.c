@@ -57,6 +57,7 @@ struct reader {
     size_t of_get_count;
     enum record_encoding encoding;
     size_t first_line, encoded_count; /* of the other records; how many look like those of get */
+    size_t open_line;                 /* of the last record, if that has no value; else 0 */
 };
 
 static struct error *wrong(const struct reader *reader, size_t line, const char *what)
@@ -196,9 +197,8 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         reader->of_get[reader->of_get_count++] = *draft;
         return NULL;
     }
-    if (!has(draft, MEMBER_VALUE))
-        return wrong(reader, draft->line,
-                     "the record has no value: is the file cut short? An empty value is written \"\"");
+    draft->record.lacks_value = !has(draft, MEMBER_VALUE);
+    reader->open_line = draft->record.lacks_value ? draft->line : 0;
     if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
         return wrong(reader, draft->line,
                      "ttl is the time of a lease, but the record has none; add an id, as in lease: \"1a\"");
@@ -588,6 +588,10 @@ struct error *record_file_parse(const char *name, struct bytes text, enum record
         return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
                          name);
     TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
+    /* In JSON, the closing brace shows that a record is whole. */
+    if (!is_json(start) && reader.open_line > 0)
+        return wrong(&reader, reader.open_line,
+                     "the record has no value: is the file cut short? An empty value is written \"\"");
     if (encoding == RECORD_DETECT && reader.encoded_count > 0 && reader.encoded_count == file->records.count)
         return wrong(&reader, reader.first_line,
                      "all keys and values seem to be in base64, as get -w json prints them: import takes "

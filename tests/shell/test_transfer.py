@@ -134,6 +134,13 @@ def test_import_names_the_line_and_writes_nothing(server, text, reason):
     assert server.client.everything().count == 0
 
 
+def test_a_record_without_a_value_makes_an_empty_key_but_erases_nothing(server):
+    server.ctl("import", "-", input='{"key":"a"}\n')
+    server.ctl("import", "-", input="- key: b\n- key: c\n  value: 1\n")
+    assert 'the record of "c" has no value' in server.ctl("import", "-", input='{"key":"d"}{"key":"c"}', status=1).stderr
+    assert [(kv.key, kv.value) for kv in server.client.everything().kvs] == [(b"a", b""), (b"b", b""), (b"c", b"1")]
+
+
 def test_import_reads_the_output_of_get_for_what_it_is(server):
     lease = server.client.grant(600).ID
     server.client.fill([(b"/g/empty", b""), (b"/g/text", b"true")])
