@@ -20,7 +20,10 @@ static struct shell *signaled_shell;
 
 static void interrupt_shell(int number)
 {
-    (void)number;
+    if (signaled_shell->is_connecting) {
+        signal(number, SIG_DFL);
+        raise(number);
+    }
     shell_interrupt(signaled_shell);
 }
 

@@ -6,17 +6,19 @@
 
 const struct command *command_child(const struct command *parent, struct bytes name)
 {
-    const struct command *found = NULL;
-    size_t matches = 0;
+    const struct command *found[2] = {NULL, NULL};
+    size_t matches[2] = {0, 0};
     for (size_t i = 0; parent->children != NULL && parent->children[i] != NULL; i++) {
         const struct command *child = parent->children[i];
         struct bytes full = bytes_from_string(child->name);
         if (bytes_equal(full, name)) return child;
         if (!bytes_starts_with(full, name) || (child->properties & COMMAND_WHOLE_NAME) != 0) continue;
-        found = child;
-        matches++;
+        size_t rank = (child->properties & COMMAND_GIVES_WAY) != 0;
+        found[rank] = child;
+        matches[rank]++;
     }
-    return matches == 1 && name.size > 0 ? found : NULL;
+    size_t rank = matches[0] == 0;
+    return matches[rank] == 1 && name.size > 0 ? found[rank] : NULL;
 }
 
 /* Whether the word is a flag whose value is the next word. Assumed for unknown flags. */

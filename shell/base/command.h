@@ -41,6 +41,9 @@ enum command_property {
     COMMAND_CHANGES_CLUSTER = 512, /* in a session, the following commands go to the context that it names */
     COMMAND_NEEDS_JOURNAL = 1024,  /* a file with this command must remember its changes */
     COMMAND_ASKS = 2048, /* on a terminal also as a one-shot command, which those of etcd never do */
+    COMMAND_GIVES_WAY =
+        4096, /* etcd 3.6 lacks it, so an abbreviation that also fits another command means that one */
+    COMMAND_HELPS = 8192, /* a group of etcd's, which without a known command prints its help and succeeds */
 };
 
 /* What one line does. */
@@ -124,7 +127,7 @@ bool command_find(const struct command *root, const struct words *words, struct 
                   struct command_path *path, struct words *rest, struct bytes *unknown);
 /* Finds the command and parses its flags. Returns false, with line->command NULL, unless the words run a command. */
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line);
-/* The child with this name, or the only one whose name begins with it. NULL if there is none. */
+/* The child with this name, or the only one that it abbreviates. NULL if there is none. */
 const struct command *command_child(const struct command *parent, struct bytes name);
 /* `unknown command "x" for "etcdctl"` with suggestions. */
 void command_explain_unknown(struct buf *out, const struct command *root, struct bytes name);

@@ -74,15 +74,16 @@ static int refuse_flag(struct shell *shell, const struct command_path *path, con
     return SHELL_FAILED;
 }
 
-/* etcdctl shows a group's help and succeeds. */
-static int run_group(struct shell *shell, const struct command_path *path, const struct invocation *line)
+bool shell_refuses_group(struct shell *shell, const struct command_path *path, const struct invocation *line)
 {
-    if (shell->streams.manner == SHELL_ONE_SHOT || path->depth == 1) return shell_show_help(shell, path);
+    bool helps =
+        shell->streams.manner == SHELL_ONE_SHOT && (command_of(path)->properties & COMMAND_HELPS) != 0;
+    if (helps || path->depth == 1) return false;
     struct buf advice = {0};
     advice_on_group(&advice, path, line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY, shell->arena);
     shell_fail(shell, SHELL_FAILED, "%s", buf_string(&advice));
     buf_deinit(&advice);
-    return SHELL_FAILED;
+    return true;
 }
 
 static int run_found(struct shell *shell, const struct command_path *path, const struct words *rest,
@@ -100,7 +101,8 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     case FLAG_PARSED:
         break;
     }
-    if (command->run == NULL) return run_group(shell, path, &line);
+    if (command->run == NULL)
+        return shell_refuses_group(shell, path, &line) ? SHELL_FAILED : shell_show_help(shell, path);
     const struct flag_value *readable = flag_find(&line.flags, "readable");
     if (readable != NULL && readable->boolean) shell->style.readable = true;
     const struct flag_value *decode = flag_find(&line.flags, "decode");

@@ -153,6 +153,8 @@ struct shell {
 
     struct blocking_client *volatile interruptible;
     volatile sig_atomic_t interrupted;
+    /* A command that cleans up has nothing to clean up yet, so a signal may end a one-shot process. */
+    volatile sig_atomic_t is_connecting;
 };
 
 void shell_init(struct shell *shell, struct shell_streams streams, char **environment);
@@ -224,6 +226,9 @@ void shell_hint(struct shell *shell, const char *hint);
  * error and returns SHELL_BAD_FEATURE. */
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,
                const void *detail);
+/* For a line that names a group but none of its commands. Prints the error, or returns false if etcd's programs
+ * print the help and succeed. */
+bool shell_refuses_group(struct shell *shell, const struct command_path *path, const struct invocation *line);
 /* Prints the help page of a command; a shorter one in the interactive shell. */
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -153,6 +153,7 @@ const struct command command_auth = {
     .usage = "<enable or disable>",
     .summary = "Turns logins and permissions on or off",
     .children = auth_children,
+    .properties = COMMAND_HELPS,
 };
 
 /* ---- user ---- */
@@ -422,6 +423,7 @@ const struct command command_user = {
     .usage = "<subcommand>",
     .summary = "Manages users, their passwords and their roles",
     .children = user_children,
+    .properties = COMMAND_HELPS,
 };
 
 /* ---- role ---- */
@@ -606,4 +608,5 @@ const struct command command_role = {
     .usage = "<subcommand>",
     .summary = "Manages roles and what they permit",
     .children = role_children,
+    .properties = COMMAND_HELPS,
 };

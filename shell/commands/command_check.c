@@ -261,4 +261,5 @@ const struct command command_check = {
     .usage = "<subcommand>",
     .summary = "Puts a test load on the cluster",
     .children = check_children,
+    .properties = COMMAND_HELPS,
 };

@@ -273,4 +273,5 @@ const struct command command_endpoint = {
     .summary = "Asks each endpoint about itself",
     .inherited = endpoint_flags,
     .children = endpoint_children,
+    .properties = COMMAND_HELPS,
 };

@@ -22,6 +22,17 @@ static int show_hold(struct shell *shell, const struct recipe_hold *hold)
     return shell_show(shell, &present_get, response, NULL);
 }
 
+/* As in etcd, a signal simply ends the process until the cluster has answered. */
+static int open_session(struct shell *shell, const struct invocation *line, int64_t ttl,
+                        struct recipe_session **session)
+{
+    shell->is_connecting = true;
+    int status = shell_open(shell, line);
+    struct client_error *error = status == SHELL_OK ? recipe_session_new(shell->client, ttl, session) : NULL;
+    shell->is_connecting = false;
+    return error != NULL ? shell_fail_call(shell, SHELL_FAILED, error) : status;
+}
+
 /* ---- lock ---- */
 
 static const struct flag lock_flags[] = {
@@ -77,11 +88,9 @@ static int run_lock(struct shell *shell, const struct invocation *line)
     if (line->words.count == 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "lock takes a lock name argument and an optional command to execute");
-    int status = shell_open(shell, line);
+    struct recipe_session *session = NULL;
+    int status = open_session(shell, line, flag_int(&line->flags, "ttl"), &session);
     if (status != SHELL_OK) return status;
-    struct recipe_session *session;
-    struct client_error *error = recipe_session_new(shell->client, flag_int(&line->flags, "ttl"), &session);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     status = lock_and_hold(shell, line, session);
     recipe_session_free(session);
     return status;
@@ -120,8 +129,19 @@ static bool show_leader(void *context, const Etcdserverpb__RangeResponse *respon
     return observation->status == SHELL_OK;
 }
 
-static int observe(struct shell *shell, const char *election)
+/* An observer needs no session, but a signal ends it in the same way. */
+static int observe(struct shell *shell, const struct invocation *line)
 {
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    ProtobufCMessage *response;
+    shell->is_connecting = true;
+    int status = shell_open(shell, line);
+    if (status == SHELL_OK)
+        client_error_free(
+            shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_PATIENT, NULL, &response));
+    shell->is_connecting = false;
+    if (status != SHELL_OK) return status;
+    const char *election = word_string(&line->words, 0);
     struct observation observation = {.shell = shell};
     struct client_error *error = recipe_observe(shell->client, election, show_leader, &observation);
     bool interrupted = blocking_is_interrupted(shell->client);
@@ -133,12 +153,12 @@ static int observe(struct shell *shell, const char *election)
 
 static int campaign(struct shell *shell, const struct invocation *line)
 {
-    struct recipe_session *session;
-    struct client_error *error = recipe_session_new(shell->client, ELECT_TTL, &session);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    struct recipe_session *session = NULL;
+    int status = open_session(shell, line, ELECT_TTL, &session);
+    if (status != SHELL_OK) return status;
     struct recipe_hold hold = {0};
-    error = recipe_campaign(session, word_string(&line->words, 0), line->words.items[1], &hold);
-    int status;
+    struct client_error *error =
+        recipe_campaign(session, word_string(&line->words, 0), line->words.items[1], &hold);
     if (error != NULL) {
         status = shell_fail_call(shell, SHELL_FAILED, error);
     } else {
@@ -168,9 +188,7 @@ static int run_elect(struct shell *shell, const struct invocation *line)
                 ? "no proposal argument but -l not set"
                 : "elect needs a value to propose: elect NAME VALUE; elect -l NAME shows who leads");
     if (count == 2 && listens) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "proposal given but -l is set");
-    int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-    return listens ? observe(shell, word_string(&line->words, 0)) : campaign(shell, line);
+    return listens ? observe(shell, line) : campaign(shell, line);
 }
 
 const struct command command_elect = {

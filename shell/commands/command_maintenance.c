@@ -65,6 +65,7 @@ const struct command command_alarm = {
     .usage = "<subcommand>",
     .summary = "Shows and clears the alarms NOSPACE and CORRUPT",
     .children = alarm_children,
+    .properties = COMMAND_HELPS,
 };
 
 /* ---- defrag ---- */
@@ -272,4 +273,5 @@ const struct command command_downgrade = {
     .usage = "<TARGET_VERSION>",
     .summary = "Takes the cluster back to the previous minor version",
     .children = downgrade_children,
+    .properties = COMMAND_HELPS,
 };

@@ -295,4 +295,5 @@ const struct command command_member = {
     .usage = "<subcommand>",
     .summary = "Shows and changes who belongs to the cluster",
     .children = member_children,
+    .properties = COMMAND_HELPS,
 };

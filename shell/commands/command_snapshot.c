@@ -286,7 +286,7 @@ static const struct command snapshot_status = {
     .summary = "Deprecated name of etcdutl snapshot status",
     .run = run_status,
     .takes = {WORD_FILE},
-    .properties = COMMAND_ONLY_READS,
+    .properties = COMMAND_ONLY_READS | COMMAND_GIVES_WAY,
 };
 
 static int run_restore(struct shell *shell, const struct invocation *line)
@@ -312,4 +312,5 @@ const struct command command_snapshot = {
     .usage = "<subcommand>",
     .summary = "Works with snapshots, the backups of a cluster",
     .children = snapshot_children,
+    .properties = COMMAND_HELPS,
 };

@@ -149,7 +149,8 @@ int watch_handle(struct shell *shell, struct watch_request *request, const struc
     const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event->response;
     if (!response->canceled) return show_response(shell, request, response);
     buf_clear(&request->canceled);
-    message_pack(&request->canceled, event->response);
+    /* Of a watch that was refused, etcd prints an empty response. */
+    if (!response->created) message_pack(&request->canceled, event->response);
     return SHELL_OK;
 }
 

@@ -227,8 +227,10 @@ static int run_found(struct shell *shell, const struct command_path *path, const
         status = misuse(shell, path, buf_string(&reason));
     else if (outcome == FLAG_PARSED && line.command == &root && flag_bool(&line.flags, "version"))
         shell_print(shell, "%s", help_version(&root, true, shell->arena));
-    else if (outcome == FLAG_HELP || line.command->run == NULL)
+    else if (outcome == FLAG_HELP)
         status = show_help(shell, path);
+    else if (line.command->run == NULL)
+        status = shell_refuses_group(shell, path, &line) ? SHELL_FAILED : show_help(shell, path);
     else
         status = line.command->run(shell, &line);
     buf_deinit(&reason);

@@ -315,4 +315,5 @@ const struct command etcdutl_snapshot = {
     .usage = "<subcommand>",
     .summary = "Works with snapshots, the backups of a cluster",
     .children = snapshot_children,
+    .properties = COMMAND_HELPS,
 };

@@ -247,20 +247,22 @@ static void watch_json(struct print_target *target, const void *message, const v
     buf_append_string(out, "{\"Header\":");
     enum json_dialect dialect = target->style.readable ? JSON_READABLE : JSON_GO;
     json_write(out, header_of(response->header), dialect);
-    buf_append_string(out, ",\"Events\":[");
+    /* Without a header it is no response of the server, and Go has no list at all. */
+    buf_append_string(out, response->header != NULL ? ",\"Events\":[" : ",\"Events\":null");
     for (size_t i = 0; i < response->n_events; i++) {
         if (i > 0) buf_append_byte(out, ',');
         event_json(target, response->events[i], dialect);
     }
-    buf_printf(out, "],\"CompactRevision\":%lld,\"Canceled\":%s,\"Created\":%s}\n",
-               (long long)response->compact_revision, response->canceled ? "true" : "false",
-               response->created ? "true" : "false");
+    buf_printf(out, "%s,\"CompactRevision\":%lld,\"Canceled\":%s,\"Created\":%s}\n",
+               response->header != NULL ? "]" : "", (long long)response->compact_revision,
+               response->canceled ? "true" : "false", response->created ? "true" : "false");
 }
 
 static void watch_protobuf(struct print_target *target, const void *message, const void *detail)
 {
     Etcdserverpb__WatchResponse response = *(const Etcdserverpb__WatchResponse *)message;
     /* etcdctl does not print the fields that only matter for the stream. */
+    response.header = (Etcdserverpb__ResponseHeader *)(uintptr_t)header_of(response.header);
     response.watch_id = 0;
     response.fragment = false;
     response.cancel_reason = (char *)(uintptr_t)protobuf_c_empty_string;

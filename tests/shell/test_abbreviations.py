@@ -1,12 +1,16 @@
-"""A new command must not make an abbreviation ambiguous that scripts may use."""
+"""A new command must not make an abbreviation ambiguous that scripts may use, and no typo may look like success."""
+import random
+import re
+
 import pytest
-from harness.programs import OURS, run
+from harness.options import first_seed, scale
+from harness.programs import ETCD35, OURS, run
 
 # The shortest that earlier releases take.
 SHORTEST = {
     "etcdctl": "al:arm au:th b:undle ch:eck compa:ction compl:etion def:rag dia:gnose dif:f do:wngrade el:ect en:dpoint ex:port "
                "g:et i:mport le:ase lo:ck ma:ke-mirror me:mber mo:ve-leader o:ptions p:ut r:ole s:napshot t:xn u:ser v:ersion w:atch "
-               "member+a:dd member+l:ist member+p:romote member+r:emove member+u:pdate snapshot+sa:ve",
+               "member+a:dd member+l:ist member+p:romote member+r:emove member+u:pdate snapshot+s:ave snapshot+st:atus",
     "etcdutl": "c:ompletion d:efrag ha:shkv m:igrate s:napshot v:ersion snapshot+r:estore snapshot+s:tatus",
 }
 
@@ -17,3 +21,40 @@ def test_abbreviations_of_earlier_releases_still_name_their_commands(program):
         short, whole = (run(getattr(OURS, program), *words.split("+"), "--help").stdout
                         for words in (name.partition(":")[0], name.replace(":", "")))
         assert short == whole, name
+
+
+def commands_of(program):
+    """All groups and commands, from the headings of the manual page."""
+    return [line.split() for line in re.findall(r"^\.SS ([a-z][a-z -]*?)(?: [<\[\\].*)?$", run(program, "--help-man").stdout.replace("\\-", "-"), re.M)]
+
+
+def damage(chance, words):
+    """Abbreviates, misspells or drops words, and adds some."""
+    def one(word):
+        at = chance.randrange(len(word))
+        return chance.choice([[word], [word], [word[:at + 1]], [word[:at] + word[at + 1:]], [word.upper()], [], [chance.choice(EXTRA), word]])
+    return [new for word in words for new in one(word)] + chance.choice([[], ["x"], ["x", "y"]])
+
+
+EXTRA = ["--", "-", "", "--nope", "-w", "--hex", "x"]
+
+
+@pytest.mark.parametrize("program", SHORTEST)
+def test_no_line_only_prints_help_and_succeeds_unless_it_does_in_etcd(program, sandbox):
+    def only_helps(release, words):
+        # With this option, a command that is found fails before it connects.
+        options = ["--cacert=missing"] * (program == "etcdctl")
+        done = run(getattr(release, program), *options, *words, status=None, input="", cwd=sandbox.folder)
+        return done.returncode == 0 and re.search("usage:", done.stdout + done.stderr, re.I)
+
+    chance = random.Random(first_seed())
+    names = [words for words in commands_of(getattr(OURS, program)) if words[0] != "help"]
+    groups = sorted({words[0] for words in names if len(words) > 1})
+    lines = [[group, *more] for group in groups for more in ([], ["nope"])]
+    lines += [damage(chance, chance.choice(names)) for _ in range(scale(25, in_soak=3000))]
+    assert [words for words in lines if only_helps(OURS, words) and not only_helps(ETCD35, words) and not is_newer(words)] == []
+
+
+def is_newer(words):
+    """Whether it names a group of etcd 3.6 that 3.5 lacks."""
+    return any(len(word) > 1 and "downgrade".startswith(word) for word in words)

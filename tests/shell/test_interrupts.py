@@ -1,9 +1,10 @@
-"""Signals to the one-shot commands that clean up after themselves."""
+"""Signals to the one-shot commands that clean up after themselves, and watches that the server ends."""
 import signal
+import socket
 import time
 
 import pytest
-from harness.programs import OURS
+from harness.programs import ETCD35, OURS
 from harness.waiting import LIMIT
 
 
@@ -17,3 +18,20 @@ def test_signals_until_the_very_end_leave_no_key_and_a_clean_exit(sandbox, membe
             holder.process.send_signal(signal.SIGINT)
         assert holder.ended(0) == 0
         assert not member.client.get(b"name/", range_end=b"name0").kvs
+
+
+@pytest.mark.parametrize("command", ["lock name", "elect name value", "elect -l name"])
+def test_a_signal_ends_the_process_while_it_connects(sandbox, command):
+    for release in OURS, ETCD35:
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            silent.settimeout(LIMIT)
+            waiting = sandbox.spawn(release.etcdctl, f"--endpoints=127.0.0.1:{silent.getsockname()[1]}", *command.split())
+            with silent.accept()[0]:
+                waiting.process.send_signal(signal.SIGINT)
+                assert waiting.process.wait(LIMIT) == -signal.SIGINT
+
+
+@pytest.mark.parametrize("form", ["json", "protobuf", "simple"])
+def test_a_refused_watch_prints_what_etcd_does(server, form):
+    ours, theirs = (server.ctl("watch", "z", "a", "-w", form, release=release, status=5) for release in (OURS, ETCD35))
+    assert (ours.stdout, ours.stderr) == (theirs.stdout, theirs.stderr)
