@@ -40,8 +40,11 @@ size_t http1_server_connections(const struct http1_server *server);
 /* ---- client ---- */
 
 /* A client has at most one connection to one address. It connects when needed, keeps the connection alive,
- * and sends one request at a time. If connecting fails, all waiting requests fail with that error. The client
- * does not retry; callers should pause before they do (net/backoff.h). */
+ * and sends one request at a time. If connecting fails, all waiting requests fail with that error; callers
+ * should pause before they try again (net/backoff.h).
+ *
+ * A POST is sent at most once: when its connection closes unanswered, the server may have carried it out. Only a GET
+ * or HEAD is repeated, once, if that happens on a connection that had been kept alive. */
 struct http1_client;
 struct http1_client_request;
 

@@ -27,7 +27,8 @@ struct http1_client_request {
     bool answered; /* part of a response has arrived */
     bool high;
     bool is_head;
-    int status; /* of the response */
+    bool is_safe; /* its method changes nothing at the server (RFC 9110, 9.2.1) */
+    int status;   /* of the response */
     size_t gather_limit;
     struct buf gathered; /* response body */
     struct loop_timer timer;
@@ -337,8 +338,8 @@ static void on_close(void *context, const struct error *error)
         request = client->open ? current(client) : NULL;
     }
     client->open = false;
-    if (request != NULL && request->reused && !request->answered && !request->stream_body) {
-        request->sent = false; /* the server closed an idle connection; retry once on a new one */
+    if (request != NULL && request->is_safe && request->reused && !request->answered) {
+        request->sent = false; /* the server may have closed the connection as idle: try a new one */
         request->reused = false;
         client->served = 0;
     } else if (request != NULL) {
@@ -583,6 +584,7 @@ struct http1_client_request *http1_client_request(struct http1_client *client,
     request->stream_body = options->stream_body;
     request->gather_limit = options->gather_limit;
     request->is_head = strcmp(options->method, "HEAD") == 0;
+    request->is_safe = (request->is_head || strcmp(options->method, "GET") == 0) && !options->stream_body;
     request->timer.run = on_deadline;
     build_head(request, options);
     if (options->deadline != 0 && options->deadline != INT64_MAX) {

@@ -19,7 +19,7 @@ static struct {
     size_t streamed, pieces;
     struct transport *taken;
     struct buf taken_rest;
-    size_t flood_sent;
+    size_t flood_sent, hung_up;
 } site;
 
 static void hello(struct http_exchange *exchange)
@@ -44,6 +44,12 @@ static void chunks(struct http_exchange *exchange)
 static void hold(struct http_exchange *exchange)
 {
     site.held = http_exchange_ref(exchange);
+}
+
+static void hang_up(struct http_exchange *exchange)
+{
+    site.hung_up++;
+    http_abort(exchange);
 }
 
 static void count_close(struct http_exchange *exchange)
@@ -134,7 +140,9 @@ static const struct http_handler drink_handler = {.on_body = drink, .on_end = te
 static const struct http_handler query_handler = {.on_request = tell_query};
 static const struct http_handler over_handler = {.on_request = take_over, .on_close = count_close};
 static const struct http_handler flood_handler = {.on_request = flood, .on_writable = flood_on};
+static const struct http_handler hang_up_handler = {.on_request = hang_up};
 static const struct http_route routes[] = {
+    {.path = "/hang-up", .handler = &hang_up_handler},
     {.path = "/hello", .handler = &hello_handler},
     {.path = "/echo", .handler = &echo_handler},
     {.path = "/chunks", .handler = &chunks_handler},
@@ -846,6 +854,40 @@ static void the_client_reports_why_it_failed(void **state)
     stop(&f);
 }
 
+/* How often the server gets a request that it never answers, on a connection that was kept alive. */
+static size_t times_received(const char *method)
+{
+    struct fixture f = {0};
+    start(&f);
+    listen_tcp(&f);
+    struct http1_client *client =
+        http1_client_new(f.loop, &(struct http1_client_config){.address = listener_address(f.listener)});
+    struct answer first = {0}, second = {0};
+    struct http1_client_options options = {.method = "GET",
+                                           .target = "/hello",
+                                           .handler = &answer_handler,
+                                           .context = &first};
+    http1_client_request(client, &options);
+    options.method = method;
+    options.target = "/hang-up";
+    options.context = &second;
+    http1_client_request(client, &options);
+    run_until(&f, &second.done);
+    assert_true(!first.failed && second.failed);
+    http1_client_free(client);
+    stop(&f);
+    buf_deinit(&first.body);
+    return site.hung_up;
+}
+
+static void only_a_request_that_changes_nothing_is_repeated(void **state)
+{
+    (void)state;
+    assert_int_equal(times_received("POST"), 1);
+    assert_int_equal(times_received("PUT"), 1);
+    assert_int_equal(times_received("GET"), 2);
+}
+
 static void refuse_handshake(struct transport *transport)
 {
     transport_failed(transport, error_new(ERROR_UNAVAILABLE, "remote error: tls: bad certificate"));
@@ -978,6 +1020,7 @@ int main(void)
         cmocka_unit_test(without_a_handler_the_body_is_collected_up_to_a_limit),
         cmocka_unit_test(a_streamed_body_is_told_when_to_continue),
         cmocka_unit_test(the_client_reports_why_it_failed),
+        cmocka_unit_test(only_a_request_that_changes_nothing_is_repeated),
         cmocka_unit_test(a_refused_handshake_is_not_tried_again),
         cmocka_unit_test(an_address_in_use_is_reported_with_gos_text),
         cmocka_unit_test(connections_beyond_the_limit_wait_for_one_to_close),
