@@ -1,10 +1,13 @@
 #include "net/dns.h"
 
+#include <arpa/inet.h>
 #include <arpa/nameser.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <resolv.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { ANSWER_MAX = 64 * 1024 };
 
@@ -130,4 +133,35 @@ struct error *dns_find_names(struct arena *arena, const struct sockaddr_storage 
     struct name_list list = {arena, names};
     *names = (struct dns_names){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*names->items))};
     return look_up(arena, reverse(arena, address), ns_t_ptr, res_query, take_name, &list);
+}
+
+static bool is_address(const char *text, const struct sockaddr_storage *address)
+{
+    struct in6_addr parsed;
+    if (text == NULL || inet_pton(address->ss_family, text, &parsed) != 1) return false;
+    if (address->ss_family == AF_INET)
+        return memcmp(&parsed, &((const struct sockaddr_in *)address)->sin_addr, sizeof(struct in_addr)) == 0;
+    return memcmp(&parsed, &((const struct sockaddr_in6 *)address)->sin6_addr, sizeof(parsed)) == 0;
+}
+
+void dns_find_local_names(struct arena *arena, const struct sockaddr_storage *address,
+                          struct dns_names *names)
+{
+    static const char spaces[] = " \t\r\n";
+    char *line = NULL, *rest, *name;
+    size_t capacity = 0;
+    *names = (struct dns_names){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*names->items))};
+    FILE *file = fopen(_PATH_HOSTS, "re");
+    if (file == NULL) return;
+    while (getline(&line, &capacity, file) > 0) {
+        line[strcspn(line, "#")] = '\0';
+        if (!is_address(strtok_r(line, spaces, &rest), address)) continue;
+        while (names->count < DNS_RECORDS_MAX && (name = strtok_r(NULL, spaces, &rest)) != NULL) {
+            size_t size = strlen(name);
+            names->items[names->count++] =
+                arena_string(arena, bytes_of(name, size - (name[size - 1] == '.')));
+        }
+    }
+    free(line);
+    fclose(file);
 }

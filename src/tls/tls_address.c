@@ -46,7 +46,7 @@ static void find_addresses(const char *name, struct lookup_answer *answer)
     answer->status = getaddrinfo(name, NULL, &hints, &answer->addresses);
 }
 
-/* Finds the name of an address, followed by its aliases. */
+/* Finds the names of an address in /etc/hosts, or else the resolver's name for it and its aliases. */
 static void find_names(const char *numeric, struct lookup_answer *answer)
 {
     struct sockaddr_storage address;
@@ -56,6 +56,8 @@ static void find_names(const char *numeric, struct lookup_answer *answer)
     struct hostent host, *found = NULL;
     int failure;
     if (!address_numeric(numeric, "0", &address, &size)) return;
+    dns_find_local_names(answer->arena, &address, &answer->names);
+    if (answer->names.count > 0) return;
     bool v4 = address.ss_family == AF_INET;
     const void *bytes = v4 ? (const void *)&((const struct sockaddr_in *)&address)->sin_addr
                            : &((const struct sockaddr_in6 *)&address)->sin6_addr;

@@ -100,14 +100,22 @@ def test_etcdctl_tries_the_second_address_if_the_first_neither_accepts_nor_refus
         assert run(*dns.wrapper, OURS.etcdctl, f"--endpoints=http://two.{DOMAIN}:{member.port}", "put", "a", "b").stdout == "OK\n"
 
 
+@pytest.mark.parametrize("source", ["dns", "hosts"])
 @pytest.mark.parametrize("release", [OURS, ETCD35])
-def test_a_peers_certificate_is_compared_with_all_names_of_its_address(sandbox, dns, certificates, release):
-    dns.table["9.1.0.127.in-addr.arpa", POINTER] = [encoded(f"first.{DOMAIN}"), encoded(f"second.{DOMAIN}")]
+def test_a_peers_certificate_is_compared_with_all_names_of_its_address(sandbox, dns, certificates, release, source):
+    hosts = sandbox.path("hosts")
+    hosts.write_text("127.0.0.1 localhost\n")
+    if source == "dns":
+        dns.table["9.1.0.127.in-addr.arpa", POINTER] = [encoded(f"m.first.{DOMAIN}"), encoded(f"m.second.{DOMAIN}")]
+    else:
+        hosts.write_text(f"127.0.1.9 m.first.{DOMAIN} # m.third.{DOMAIN}\n127.0.1.90 m.third.{DOMAIN}\n"
+                         f"\n 127.0.1.9\tm m.second.{DOMAIN}\r\n")
+    wrapper = [*dns.wrapper, "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', hosts]
     # etcd's releases use Go's resolver; that of the C library returns only one name.
-    member = sandbox.member(release=release, security=certificates.security(clients=False, peers=True), wrapper=dns.wrapper,
+    member = sandbox.member(release=release, security=certificates.security(clients=False, peers=True), wrapper=wrapper,
                             env={"GODEBUG": "netdns=go"}).start()
     for name, fits in ("second", True), ("third", False):
-        pair = certificates.authority.issue(name, names=f"DNS:{name}.{DOMAIN}")
+        pair = certificates.authority.issue(name, names=f"DNS:*.{name}.{DOMAIN}")
         done = run(installed("curl"), "-sS", "-m", "30", "--http1.1", "--interface", "127.0.1.9", "--cert", pair.certificate,
                    "--key", pair.key, "--cacert", certificates.authority.certificate, f"{member.peer_url}/version", status=None)
         assert ("etcdserver" in done.stdout) == fits
