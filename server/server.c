@@ -93,6 +93,7 @@ static void configure_node(struct server *server)
         .election_ticks = (unsigned)(options->election_timeout / options->heartbeat_interval),
         .pre_vote = options->pre_vote,
         .shortcuts = true,
+        .fast_election = options->fast_election,
         .asks_witnesses = true,
         .calls_roll = true,
         .snapshot_count = options->snapshot_count,
@@ -346,6 +347,7 @@ static struct error *make_engine(struct server *server)
     struct engine_config config = {
         .node = &server->node_config,
         .recovery = server->member.recovery,
+        .member = &server->member,
         .fs = fs_real(),
         .wal = server->member.wal,
         .snap_metrics = &server->snap_metrics,

@@ -744,6 +744,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->tasks_here_max = choose_tasks_here_max();
     engine->backend = config->recovery.backend;
     engine->log = (struct member_log){
+        .member = config->member,
         .wal = config->wal,
         .snap = {.fs = config->fs,
                  .logger = config->logger,

@@ -39,6 +39,7 @@
 struct crew;
 struct engine;
 struct loop;
+struct member;
 
 /* A task for the node; embed it in a larger struct. The engine does not use it after calling run. When run is
  * called, mail.next is the task that follows, or NULL. */
@@ -53,6 +54,7 @@ struct engine_task {
 struct engine_config {
     const struct node_config *node; /* copied */
     struct node_recovery recovery;  /* the engine takes over its log and keys */
+    const struct member *member;    /* borrowed */
     struct fs *fs;
     struct wal *wal; /* owned by the engine */
     struct snap_metrics *snap_metrics;

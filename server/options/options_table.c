@@ -268,6 +268,10 @@ const struct option option_table[] = {
          "Reject membership changes that would cause the loss of quorum."),
     LIVE("pre-vote", OPTION_BOOL, pre_vote, "true",
          "Hold a pre-vote before an election, so that a member that rejoins does not disrupt the leader."),
+    OURS(
+        "fast-election", OPTION_BOOL, fast_election, "true",
+        "Elect a new leader at once when the leader's process has ended, instead of waiting for the election "
+        "timeout. If false, this member neither does that nor allows it while it leads."),
     OURS("max-cluster-version", OPTION_STRING, max_cluster_version, "",
          "Highest cluster version that this member proposes as leader, from 3.5 to 3.7. If empty, a new "
          "cluster starts at the lowest version of its members, at most 3.6, and a cluster at 3.5 stays "

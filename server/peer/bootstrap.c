@@ -427,7 +427,7 @@ struct error *bootstrap_find_running(void *context, const struct cluster_initial
     bootstrap->cluster_id = running->cluster_id = members.cluster_id;
     running->origin = members.origin;
     TRY(match(&members, running->ids, &members.id));
-    if (members.id == members.published) return cluster_refuse_published(members.id);
+    running->has_started = members.id == members.published;
     TRY(check_versions(bootstrap, members.id));
     return check_learners(bootstrap);
 }

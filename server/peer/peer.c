@@ -149,9 +149,21 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
     return share_of(peers->batch, id);
 }
 
+bool peers_must_lie_low(const struct peers *peers)
+{
+    const struct peer *peer;
+    if (peers->engine == NULL || metric_gauge_read(&engine_node_metrics(peers->engine)->is_healing) == 0)
+        return false;
+    LIST_FOREACH (peer, &peers->list, link)
+        if (peer->writers[PEER_STREAM_MESSAGE].exchange != NULL) return false;
+    return peers->posted_at == 0 ||
+           loop_now(peers->config.loop) - peers->posted_at > peers->config.read_timeout;
+}
+
 void peer_receive(struct peer *peer, struct raft_message *message)
 {
     struct peers *peers = peer->peers;
+    if (peers_must_lie_low(peers)) return;
     uint64_t size = raft_entries_payload_size(message->entries.items, message->entries.count);
     if (peer->receiving >= PEER_RECEIVE_MAX || peers->receiving_bytes + size > PEER_RECEIVE_BYTES_MAX) {
         metric_add(&peer->metrics->received_failures, 1);
@@ -401,6 +413,7 @@ static void stop_peer(struct peer *peer)
     peer_pipeline_stop(peer);
     peer_prober_stop(peer);
     peer_witness_stop(peer);
+    peer_pulse_stop(peer);
     peer_conditions_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);

@@ -213,6 +213,7 @@ static void serve_message(struct http_exchange *exchange)
         (peers->cluster != NULL && cluster_is_removed(peers->cluster, message.from))) {
         refuse(exchange, 500, "error processing raft message");
     } else {
+        peers->posted_at = loop_now(peers->config.loop);
         if (peer != NULL) {
             metric_add(&peer->metrics->received_bytes, http_body(exchange).size);
             peer_receive(peer, &message);

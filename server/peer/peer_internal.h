@@ -2,6 +2,7 @@
  *
  *   peer.c            the members and their URLs; distributes messages and passes received ones to the node
  *   peer_stream.c     writers (their GETs to us) and readers (our GETs to them)
+ *   peer_pulse.c      whether the process of a leader whose streams have broken still runs
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
  *   peer_conditions.c the state of each link; exchanges reports of troubles
@@ -144,6 +145,14 @@ struct peer_witness {
     int64_t first_failure_at;
 };
 
+struct peer_pulse {
+    enum { PEER_PULSE_UNKNOWN, PEER_PULSE_POSSIBLE, PEER_PULSE_NONE } state;
+    char *address;
+    struct transport_connect *dialing;
+    struct transport *transport;
+    bool has_redialed;
+};
+
 /* One of the other members. */
 struct peer {
     struct peers *peers;
@@ -160,6 +169,7 @@ struct peer {
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
     struct peer_witness witness;
+    struct peer_pulse pulse;
     struct peer_link link_state;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
@@ -215,6 +225,7 @@ struct peers {
 
     struct loop_timer alive, conditions;
     _Atomic(struct peer_metrics_entry *) metrics;
+    int64_t posted_at; /* when another member last sent a message in a POST; 0: never */
     bool closed;
     bool told_removed;
 };
@@ -222,6 +233,9 @@ struct peers {
 /* ---- peer.c ---- */
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
+/* Whether this process heals, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So it
+ * hears nobody, and does not take the streams away from that one. */
+bool peers_must_lie_low(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
 void peer_became_active(struct peer *peer, const char *why);
@@ -266,6 +280,17 @@ void peer_writer_closed(struct http_exchange *exchange);
 void peer_writer_writable(struct http_exchange *exchange);
 /* Sends keepalives and closes dead connections. */
 void peer_streams_tick(struct peer *peer, int64_t now);
+
+/* Tells the node if the member's streams, its peer port and its pulse all say that its process has ended. */
+void peer_streams_judge(struct peer *peer);
+
+/* ---- peer_pulse.c ---- */
+
+/* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_judge when the
+ * state has become PEER_PULSE_NONE, perhaps before it returns. */
+void peer_pulse_take(struct peer *peer);
+/* Forgets the result. */
+void peer_pulse_stop(struct peer *peer);
 
 /* ---- peer_pipeline.c ---- */
 

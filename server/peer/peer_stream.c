@@ -19,11 +19,11 @@ static const char *const stream_paths[PEER_STREAMS] = {
     [PEER_STREAM_APPEND] = "/raft/stream/msgapp/",
 };
 
-/* A member that rejects connections may still run, and only its port or a relay in front of it has failed. Then the
- * streams that it has opened stay, and its messages come in POSTs. */
-static void report_if_gone(struct peer *peer)
+/* A member that rejects connections may still run, and only its port or a proxy in front of it has failed. Then the
+ * streams that it has opened stay, and its messages come in POSTs. If those pass a proxy too, it still has a pulse. */
+void peer_streams_judge(struct peer *peer)
 {
-    if (!peer->rejects) return;
+    if (!peer->rejects || peer->pulse.state != PEER_PULSE_NONE) return;
     for (size_t i = 0; i < PEER_STREAMS; i++)
         if (peer->readers[i].attached || peer->writers[i].exchange != NULL) return;
     peer->rejects = false;
@@ -83,7 +83,7 @@ static void writer_lost(struct peer_writer *writer, const char *why)
              LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why));
     peer_became_inactive(peer, why);
     peer_report_unreachable(peer);
-    report_if_gone(peer);
+    peer_streams_judge(peer);
 }
 
 void peer_writer_closed(struct http_exchange *exchange)
@@ -199,6 +199,7 @@ static void reader_attached(struct peer_reader *reader)
     struct peer *peer = reader->peer;
     reader->attached = true;
     peer->rejects = false;
+    peer_pulse_stop(peer);
     if (reader->stream == PEER_STREAM_MESSAGE)
         peer->link_state.dial_error[0] = peer->link_state.move_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
@@ -305,7 +306,8 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer->rejects = true;
     reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
-    report_if_gone(peer);
+    if (is_lost) peer_pulse_take(peer);
+    peer_streams_judge(peer);
     free(reader->why);
     reader->why = NULL;
     http1_client_free(reader->client);
@@ -326,6 +328,10 @@ static void dial(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
     struct http_header headers[PEER_HEADERS_MAX];
+    if (peers_must_lie_low(peer->peers)) {
+        dial_later(reader);
+        return;
+    }
     reader->url = peer->url;
     reader->client = peer_client(peer, reader->url);
     if (reader->client == NULL) {

@@ -31,14 +31,15 @@ static void tell_node(struct engine *engine, struct node *node, struct engine_ta
     free(answer);
 }
 
-static void report(const struct peer *peer, bool is_silent, bool has_started)
+/* `testimony` is NULL if the member did not answer. */
+static void report(const struct peer *peer, const struct node_testimony *testimony)
 {
     if (peer->peers->closed) return;
     struct answer *answer = mem_alloc(sizeof(*answer));
     *answer = (struct answer){.task = {.run = tell_node, .stand_in = engine_task_stands_in},
                               .id = peer->id,
-                              .is_silent = is_silent,
-                              .testimony = {.has_started = has_started, .origin = peer->witness.origin}};
+                              .is_silent = testimony == NULL};
+    if (testimony != NULL) answer->testimony = *testimony;
     engine_post(peer->peers->engine, &answer->task);
 }
 
@@ -56,7 +57,7 @@ static void fail(struct peer *peer, const char *why)
                             "this one's past"
                           : "failed to ask a member about this one's past",
                  LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
-    report(peer, !gives_up, false);
+    report(peer, gives_up ? &(const struct node_testimony){0} : NULL);
 }
 
 int64_t peer_witness_origin(const struct http_header *headers, size_t count)
@@ -78,24 +79,22 @@ static void on_response(struct http1_client_request *request, int status, const 
     peer->witness.origin = peer_witness_origin(headers, count);
 }
 
-static bool is_listed_as_started(struct bytes body, uint64_t id)
+static void succeed(struct peer *peer, struct bytes body)
 {
+    struct node_testimony testimony = {.origin = peer->witness.origin};
     struct cluster_member *members = NULL;
     size_t count = 0;
-    bool has_started = false;
     error_free(cluster_members_parse(body, &members, &count));
     for (size_t i = 0; i < count; i++) {
-        has_started = has_started || (members[i].id == id && cluster_member_is_published(&members[i]));
+        if (members[i].id == peer->peers->config.member_id)
+            testimony.has_started = cluster_member_is_published(&members[i]);
+        if (!members[i].is_learner && testimony.voter_count < CLUSTER_MEMBERS_MAX)
+            testimony.voters[testimony.voter_count++] = members[i].id;
         cluster_member_deinit(&members[i]);
     }
     free(members);
-    return has_started;
-}
-
-static void succeed(struct peer *peer, struct bytes body)
-{
     peer->witness.failures = 0;
-    report(peer, false, is_listed_as_started(body, peer->peers->config.member_id));
+    report(peer, &testimony);
 }
 
 /* A proxy between the members that does not pass on this path will never tell more. */

@@ -1,5 +1,6 @@
 #include "member/log.h"
 
+#include "member/past.h"
 #include "node/node.h"
 
 /* If the file exists, this is the member's own snapshot. What follows it in the log does not depend on it. */
@@ -11,6 +12,12 @@ static struct error *save_snapshot(struct member_log *log, const struct node_log
     return write->has_snapshot_file ? NULL : wal_sync(log->wal);
 }
 
+static struct error *change_fence(struct member_log *log, const struct node_log_write *write)
+{
+    TRY(wal_sync(log->wal));
+    return write->fence == NODE_FENCE_RAISE ? past_raise_fence(log->member) : past_lift_fence(log->member);
+}
+
 struct error *member_log_write(struct member_log *log, const struct mail *writes)
 {
     bool must_sync = false;
@@ -18,6 +25,7 @@ struct error *member_log_write(struct member_log *log, const struct mail *writes
     for (const struct mail *mail = writes; mail != NULL; mail = mail->next) {
         const struct node_log_write *write = (const struct node_log_write *)(const void *)mail;
         must_sync = must_sync || write->must_sync;
+        if (write->fence != NODE_FENCE_SAME) TRY(change_fence(log, write));
         if (write->snapshot != NULL) {
             TRY(save_snapshot(log, write));
             snapshot_index = write->snapshot->index;

@@ -12,7 +12,10 @@
 #include "wal/snap.h"
 #include "wal/wal.h"
 
+struct member;
+
 struct member_log {
+    const struct member *member; /* whose fence is raised and lifted (past.h) */
     struct wal *wal;
     struct snap_options snap;
     const char *snap_directory;

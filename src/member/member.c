@@ -140,7 +140,7 @@ static struct error *found_cluster(const struct member_options *options, struct 
 }
 
 static struct error *join_cluster(const struct member_options *options, struct member *member,
-                                  const struct cluster_initial *initial)
+                                  const struct cluster_initial *initial, bool *has_started)
 {
     const struct member_bootstrap *bootstrap = options->bootstrap;
     struct member_running running = {0};
@@ -149,6 +149,7 @@ static struct error *join_cluster(const struct member_options *options, struct m
     member->cluster_id = running.cluster_id;
     member->id = running.ids[cluster_initial_find(initial, options->name) - initial->items];
     member->recovery.origin = running.origin;
+    *has_started = running.has_started;
     return error;
 }
 
@@ -177,17 +178,19 @@ static struct error *refuse_emptied(const struct member_options *options, struct
 static struct error *start_new(const struct member_options *options, struct member *member)
 {
     struct cluster_initial initial = {0};
+    bool has_started = false;
     TRY(datadir_check_not_restoring(&member->directory, options->fs));
     struct cluster *first = cluster_new(&(const struct cluster_options){.logger = options->logger});
     struct error *error = cluster_initial_parse(options->initial_cluster, &initial);
     if (error != NULL) error = error_wrap(error, "error setting up initial cluster");
     if (error == NULL)
-        error = options->initial_cluster_exists ? join_cluster(options, member, &initial)
+        error = options->initial_cluster_exists ? join_cluster(options, member, &initial, &has_started)
                                                 : found_cluster(options, member, &initial, first);
     if (error_is(error, ERROR_FENCED)) error = refuse_emptied(options, member, error);
-    if (error == NULL) error = past_check_fence(member);
     if (error == NULL) error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
+    if (error == NULL && has_started) error = past_raise_fence(member);
+    if (error == NULL) error = past_load_fence(member, 0);
     if (error == NULL && options->initial_cluster_exists) error = past_save_origin(member);
     if (error == NULL) error = write_first_log(first, member);
     if (error == NULL)
@@ -422,7 +425,9 @@ static struct error *load_log(const struct member_options *options, struct membe
     TRY(wal_open(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &member->wal,
                  content));
     TRY(take_metadata(member, buf_bytes(&content->metadata)));
-    if (!options->force_new_cluster) TRY(past_check_fence(member));
+    const struct raft_entries *entries = &content->entries;
+    uint64_t last_term = entries->count > 0 ? entries->items[entries->count - 1].term : snapshot->term;
+    if (!options->force_new_cluster) TRY(past_load_fence(member, last_term));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
     if (applied_index(member) < snapshot->index) {

@@ -29,6 +29,7 @@ struct member_running {
     uint64_t cluster_id;
     uint64_t ids[CLUSTER_MEMBERS_MAX]; /* of the members, in the order of the initial cluster */
     int64_t origin;                    /* node_recovery.origin of a member that knows the new one */
+    bool has_started;                  /* a member lists it as published: its directory was emptied */
 };
 
 /* Questions to other members on a first or forced start. The caller provides these functions, which may wait for
@@ -37,8 +38,7 @@ struct member_bootstrap {
     /* In a new cluster: returns ERROR_FENCED if another member reports that `id` has run before. */
     struct error *(*check_new)(void *context, const struct cluster_initial *initial, const char *name,
                                uint64_t id);
-    /* In a running cluster: fills in `running`. If this member has run before, does so too, but returns
-     * ERROR_FENCED. */
+    /* In a running cluster: fills in `running`. */
     struct error *(*find_running)(void *context, const struct cluster_initial *initial, const char *name,
                                   struct member_running *running);
     /* Before --force-new-cluster: fails if the other members of `cluster` work without `id`. May be NULL. */

@@ -7,8 +7,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define ORIGIN_HEAD "origin 1\nrevision "
-#define FENCED_HEAD "fenced 1\nmember "
+#define ORIGIN_HEAD    "origin 1\nrevision "
+#define UNTIL_HEALED   "until healed\n"
+#define UNTIL_REPLACED "until replaced\n"
+/* How version 1 begins its reason for a member that is merely behind. */
+#define BEHIND_IN_VERSION_1 "it has lost entries that it had acknowledged"
 
 enum { FILE_MAX = 8192 };
 
@@ -101,18 +104,35 @@ static struct error *refusal(const struct member *member, const char *reason)
         ERROR_FENCED,
         "member %" PRIx64 " must take no part in cluster %" PRIx64 ": %s. If %s is not its own data "
         "directory, start it with that one. If it is a mere copy of a member that runs elsewhere, only stop "
-        "and delete the copy. Otherwise replace it: run \"etcdctl member remove %" PRIx64
-        "\" and \"etcdctl member add\" at another member, move %s away, and start it with the settings "
-        "that \"member add\" prints",
-        member->id, member->cluster_id, reason, member->directory.root, member->id, member->directory.root);
+        "and delete the copy. Otherwise move %s away, and start it with --initial-cluster-state=existing and "
+        "all "
+        "members in --initial-cluster: it then gets the data from the others, even if they have no quorum. "
+        "If no "
+        "other member is left, start it with --force-new-cluster instead, or restore a backup",
+        member->id, member->cluster_id, reason, member->directory.root, member->directory.root);
+}
+
+static struct error *save_fence(const struct member *member, const char *until, const char *reason)
+{
+    return save(member, "fenced",
+                mem_printf("fenced 2\nmember %" PRIx64 "\ncluster %" PRIx64 "\n%s%s\n", member->id,
+                           member->cluster_id, until, reason));
+}
+
+struct error *past_raise_fence(const struct member *member)
+{
+    return save_fence(member, UNTIL_HEALED, "it has lost its log, or the end of it");
+}
+
+struct error *past_lift_fence(const struct member *member)
+{
+    return forget(member, "fenced");
 }
 
 struct error *past_fence(const struct member *member, const char *reason)
 {
     struct error *result = refusal(member, reason);
-    struct error *error = save(member, "fenced",
-                               mem_printf(FENCED_HEAD "%" PRIx64 "\ncluster %" PRIx64 "\n%s\n", member->id,
-                                          member->cluster_id, reason));
+    struct error *error = save_fence(member, UNTIL_REPLACED, reason);
     if (error != NULL)
         result = error_wrap(result, "do not start it again as it is, because it cannot remember this (%s)",
                             error->text);
@@ -120,26 +140,54 @@ struct error *past_fence(const struct member *member, const char *reason)
     return result;
 }
 
-/* Returns the reason, or NULL if the file is about another member. One that cannot be read counts. */
-static const char *find_reason(const struct member *member, const char *text)
+static bool skip(const char **text, const char *start)
 {
-    static const char cluster[] = "\ncluster ", unknown[] = "the reason cannot be read";
-    char *end = NULL;
-    if (strncmp(text, FENCED_HEAD, strlen(FENCED_HEAD)) != 0) return unknown;
-    uint64_t id = strtoull(text + strlen(FENCED_HEAD), &end, 16);
-    if (strncmp(end, cluster, strlen(cluster)) != 0) return unknown;
-    uint64_t cluster_id = strtoull(end + strlen(cluster), &end, 16);
-    if (*end != '\n') return unknown;
-    return id == member->id && cluster_id == member->cluster_id ? end + 1 : NULL;
+    if (strncmp(*text, start, strlen(start)) != 0) return false;
+    *text += strlen(start);
+    return true;
 }
 
-struct error *past_check_fence(const struct member *member)
+static bool skip_id(const char **text, const char *name, uint64_t *id)
+{
+    char *end = NULL;
+    if (!skip(text, name)) return false;
+    *id = strtoull(*text, &end, 16);
+    *text = end;
+    return skip(text, "\n");
+}
+
+struct fence {
+    enum { FENCE_NONE, FENCE_UNTIL_HEALED, FENCE_UNTIL_REPLACED } kind;
+    const char *reason;
+};
+
+/* A file that cannot be read counts as the worst. */
+static struct fence parse_fence(const struct member *member, const char *text)
+{
+    const struct fence unreadable = {FENCE_UNTIL_REPLACED, "the reason cannot be read"};
+    uint64_t id = 0, cluster_id = 0;
+    bool is_version_1 = skip(&text, "fenced 1\n");
+    if (!is_version_1 && !skip(&text, "fenced 2\n")) return unreadable;
+    if (!skip_id(&text, "member ", &id) || !skip_id(&text, "cluster ", &cluster_id)) return unreadable;
+    if (id != member->id || cluster_id != member->cluster_id) return (struct fence){FENCE_NONE, text};
+    if (skip(&text, is_version_1 ? BEHIND_IN_VERSION_1 : UNTIL_HEALED))
+        return (struct fence){FENCE_UNTIL_HEALED, text};
+    if (!is_version_1 && !skip(&text, UNTIL_REPLACED)) return unreadable;
+    return (struct fence){FENCE_UNTIL_REPLACED, text};
+}
+
+struct error *past_load_fence(struct member *member, uint64_t last_term)
 {
     struct buf content = {0};
+    struct fence fence = {FENCE_NONE, NULL};
     struct error *error = load(member, "fenced", &content);
-    const char *reason = error == NULL && content.size > 0 ? find_reason(member, buf_string(&content)) : NULL;
-    if (reason != NULL) {
-        char *text = mem_printf("%.*s (noted in %s/fenced)", (int)strcspn(reason, "\n"), reason,
+    if (error == NULL && content.size > 0) fence = parse_fence(member, buf_string(&content));
+    /* One that was restored has promised nothing with these data, and never heals. */
+    if (fence.kind != FENCE_NONE && last_term <= CLUSTER_FIRST_TERM)
+        fence.kind = member->recovery.snapshot_index > 0 ? FENCE_NONE : FENCE_UNTIL_HEALED;
+    member->recovery.is_fenced = fence.kind == FENCE_UNTIL_HEALED;
+    if (fence.kind == FENCE_UNTIL_REPLACED) {
+        char *text = mem_printf("%.*s (noted in %s/fenced)", (int)strcspn(fence.reason, "\n"), fence.reason,
                                 member->directory.member);
         error = refusal(member, text);
         free(text);
@@ -152,6 +200,6 @@ struct error *past_check_fence(const struct member *member)
 
 struct error *past_begin(const struct member *member)
 {
-    TRY(forget(member, "fenced"));
+    if (!member->recovery.is_fenced) TRY(past_lift_fence(member));
     return member->unsaved.has_origin ? past_save_origin(member) : NULL;
 }

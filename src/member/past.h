@@ -1,13 +1,17 @@
-/* past: two small files that keep a member out of a cluster whose past it does not share (node/fence.c). etcd
- * ignores them, and either may be missing. Their first line has the version of their format.
+/* past: two small files that keep a member from deciding with data that its cluster does not rely on (node/fence.c).
+ * etcd ignores them, and either may be missing. Their first line has the version of their format.
  *
  *     member/origin    origin 1                        the revision of the data with which its cluster began: 1, or
  *                      revision 1234                   that of the snapshot that the cluster was restored from
  *
- *     member/fenced    fenced 1                        this member of this cluster must not start again; the
- *                      member 8e9e05c52164694d         remaining lines say why. A member that is added in its
- *                      cluster cdf818194e3a8c32        place has another id, and removes the file
- *                      it has lost entries ...
+ *     member/fenced    fenced 2                        about this member of this cluster. A member that is added in
+ *                      member 8e9e05c52164694d         its place has another id, and removes the file
+ *                      cluster cdf818194e3a8c32
+ *                      until healed                    it starts, and heals (node/healing.c); or "until replaced": it
+ *                      it has lost entries ...         does not start. The last line says why
+ *
+ * A member whose log has no entry from a leader starts in any case, because it asks the others about its past again.
+ * Version 1 has no line "until".
  */
 #ifndef MEMBER_PAST_H
 #define MEMBER_PAST_H
@@ -23,13 +27,19 @@ struct error *past_load_origin(struct member *member) __attribute__((warn_unused
 /* Sets *origin to what the file says, if it says anything. */
 struct error *past_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
-/* Returns ERROR_FENCED, with reason and advice, if this member was fenced. Its ids must be known. */
-struct error *past_check_fence(const struct member *member) __attribute__((warn_unused_result));
-/* The member starts: saves an origin that is not in the file, and removes the fence of an earlier member. */
+/* Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise sets
+ * member->recovery.is_fenced. Its ids and recovery.snapshot_index must be known; `last_term` is that of its log. */
+struct error *past_load_fence(struct member *member, uint64_t last_term) __attribute__((warn_unused_result));
+/* The member starts: saves an origin that is not in the file, and removes a fence that does not apply. */
 struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
 
-/* Saves the reason durably, and returns the ERROR_FENCED to report, with the advice. If the file cannot be
- * written, the error says that, too. Any thread. */
+/* Any thread may call the following ones. */
+
+/* Both are durable when they return. */
+struct error *past_raise_fence(const struct member *member) __attribute__((warn_unused_result));
+struct error *past_lift_fence(const struct member *member) __attribute__((warn_unused_result));
+/* Fences the member until it is replaced, and returns the ERROR_FENCED to report, with the advice. If the file cannot
+ * be written, the error says that, too. */
 struct error *past_fence(const struct member *member, const char *reason)
     __attribute__((returns_nonnull, warn_unused_result));
 

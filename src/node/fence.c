@@ -1,16 +1,18 @@
-/* Keeps a member out of a cluster whose past it does not share: its directory was emptied, rolled back to an old
- * copy, or restored alone. Every message from a peer passes through here, and three things can give it away:
+/* Keeps a member from deciding with data that are not what its cluster relies on: its directory was emptied, rolled
+ * back to an old copy, or restored alone. Every message from a peer passes through here, and three things can give it
+ * away:
  *
  * - A witness. A member publishes itself only when an entry from a leader is on its disk. So while it has none,
- *   it cannot be known as started. Until a peer has confirmed that, and that both began with the same data, the
- *   peer's messages wait.
+ *   it should not be known as started. Until a peer has answered that, and whether both began with the same data,
+ *   the peer's messages wait.
  * - A leader that knows more of this member's log than is there (raft/history.c).
  * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
  *
+ * If its data are an earlier state of the cluster's, it heals (healing.c). If they belong to another history, or may,
+ * the node does nothing more, and node_run or node_stand_in_end returns the reason.
+ *
  * A member of a restored cluster asks at every start with which data its peers began. One that was left out of the
  * restore has the same ids and a higher term: it would be elected, and undo the restore.
- *
- * A fenced node does nothing more, and node_run or node_stand_in_end returns the reason.
  */
 #include "node/node_internal.h"
 
@@ -82,12 +84,14 @@ void node_fence_deinit(struct node *node)
 
 /* ---- messages ---- */
 
-/* Nobody can join a cluster of one voter without an entry in that voter's log. */
+/* Nobody can join a cluster of one voter without an entry in that voter's log. A member that heals may be replaying the
+ * time when it was alone. */
 static bool is_from_stranger(struct node *node, const struct raft_message *message)
 {
     const struct cluster_member *own = cluster_local_member(node->cluster);
     if (own == NULL || own->is_learner || cluster_voter_count(node->cluster) != 1) return false;
     if (cluster_is_removed(node->cluster, message->from)) return false; /* it may be handing over */
+    if (node_is_healing(node)) return false;
     if (cluster_member(node->cluster, message->from) != NULL &&
         !raft_message_type_is_from_leader(message->type))
         return false;
@@ -110,12 +114,7 @@ static struct error *step(struct node *node, const struct raft_message *message)
 {
     enum raft_result result = raft_step_from_peer(node->raft, message);
     if (result == RAFT_LOG_LOST)
-        fence(node,
-              error_new(ERROR_FENCED,
-                        "it has lost entries that it had acknowledged to the leader %" PRIx64
-                        ": the data directory was emptied, replaced by an old copy or restored from a "
-                        "snapshot, the disk has lost synced writes, or a copy of the member runs elsewhere",
-                        message->from));
+        node_healing_begin(node, "the leader counts on entries that the log does not have");
     else if (result == RAFT_LOG_DIVERGED)
         fence(node,
               error_new(ERROR_FENCED,
@@ -143,6 +142,8 @@ struct error *node_message(struct node *node, const struct raft_message *message
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
     if (node_needs_witness(node, message->from))
         hold(node, message);
+    else if (node_healing_asks(node))
+        node_healing_hear(node, message);
     else if (is_from_stranger(node, message))
         meet_stranger(node, message);
     else
@@ -155,7 +156,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
 bool node_needs_witness(const struct node *node, uint64_t id)
 {
     bool was_restored = node->fence.origin > 1;
-    return node->config.asks_witnesses && (was_restored || !node_has_past(node)) &&
+    return node->config.asks_witnesses && (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
            !raft_ids_contain(&node->fence.witnesses, id);
 }
 
@@ -172,7 +173,8 @@ static void meet_other_origin(struct node *node, const struct raft_message *mess
         fence(node, error_new(ERROR_FENCED,
                               "it begins with the data of revision %" PRId64 ", but the leader %" PRIx64
                               " began with those of revision %" PRId64
-                              ": the members were not all restored from the same snapshot",
+                              ": the members were not all restored from the same snapshot. It can start "
+                              "again once they are",
                               node->fence.origin, message->from, origin));
     else if (!raft_message_type_is_response(message->type)) /* there is one for each heartbeat */
         log_warn(node->logger,
@@ -194,18 +196,32 @@ static void release(struct node *node, const struct raft_message *message,
         meet_other_origin(node, message, testimony->origin);
 }
 
+/* The witness knows this member as started, although no leader has written to its log. An empty log fits any history,
+ * and the first entries of a founder fit that of a cluster which began with the same data. A restored snapshot may
+ * not, even if its revision is the same. */
+static void meet_past(struct node *node, const struct node_testimony *testimony)
+{
+    bool is_founder =
+        node->snapshot_index == 0 && testimony->origin != 0 && testimony->origin == node->fence.origin;
+    if (raft_memory_storage_last_index(node->log) > 0 && !is_founder)
+        fence(node, cluster_refuse_published(node->config.member_id));
+    else if (!node_is_healing(node))
+        node_healing_begin(node, "the log is empty, but the member has already been bootstrapped");
+}
+
 void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
 {
     struct raft_messages held = node->fence.held;
     node->fence.held = (struct raft_messages){0};
     /* The peer may have moved, which only its messages can tell. */
     static const struct node_testimony nothing_against_it = {0};
-    if (testimony == NULL && node_has_past(node)) testimony = &nothing_against_it;
-    /* With a past, it may have published itself since the question was sent. */
-    if (testimony != NULL && testimony->has_started && !node_has_past(node) && node->fence.reason == NULL)
-        fence(node, cluster_refuse_published(node->config.member_id));
-    else if (testimony != NULL && !has_other_origin(node, testimony))
+    if (testimony == NULL && node_has_past(node) && !node_healing_asks(node)) testimony = &nothing_against_it;
+    if (testimony != NULL && node->fence.reason == NULL && !has_other_origin(node, testimony)) {
+        /* With a past, it may have published itself since the question was sent. */
+        if (testimony->has_started && !node_has_past(node)) meet_past(node, testimony);
+        node_healing_witness(node, id, testimony);
         raft_ids_insert(&node->fence.witnesses, id);
+    }
     for (size_t i = 0; i < held.count; i++) {
         if (held.items[i].from == id)
             release(node, &held.items[i], testimony);

@@ -165,7 +165,8 @@ void node_publish(struct node *node)
     if (node->published || node->stopped || node->removed || node->soft.lead == RAFT_NONE) return;
     if (node->publishing && node->now < node->publish_retry) return;
     /* Or a crash could leave it published without a past, like a member whose directory was emptied. */
-    if (!node_has_past(node)) return;
+    if (!node_has_past(node) && !node->config.imitates_etcd) return;
+    if (node_is_healing(node)) return;
     if (node->applied == 0) return; /* a new member learns the cluster version from the first entries */
     buf_clear(&node->scratch);
     if (cluster_version(node->cluster, &version) && version_compare_minor(version, version_of(3, 5)) < 0)

@@ -32,7 +32,8 @@ struct node_limits node_limits_default(void)
 /* A single voter need not wait for an election timeout. */
 static bool campaigns_alone(const struct node *node)
 {
-    if (node->soft.lead != RAFT_NONE || node->applied != node->committed) return false;
+    if (node->soft.lead != RAFT_NONE || node->applied != node->committed || node_is_healing(node))
+        return false;
     if (raft_progress_count(node->raft) != 1) return false;
     struct raft_progress_status only = raft_progress_at(node->raft, 0);
     return only.voter && only.id == node->config.member_id;
@@ -153,6 +154,7 @@ struct error *node_run(struct node *node)
     TRY(node_check_fence(node));
     node->more = false;
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
+    if (node->healing.has_just_begun) node_healing_start_over(node);
     node_expire_proposals(node);
     if (leads(node) && !node->stopped) {
         node_maintain_leases(node);
@@ -171,7 +173,10 @@ struct error *node_run(struct node *node)
         /* Confirm reads that need no message now instead of in the next run. */
         node_read_advance(node);
     } while (!node->run_is_long && raft_has_ready(node->raft));
-    if (!node->run_is_long) node_answer_transfers(node);
+    if (!node->run_is_long) {
+        node_answer_transfers(node);
+        node_heal(node);
+    }
     if (node_is_installing(node)) {
         node_install_when_due(node);
         return NULL;
@@ -284,6 +289,7 @@ void node_free(struct node *node)
     cluster_free(node->cluster);
     mvcc_close(node->store);
     node_fence_deinit(node);
+    node_healing_deinit(node);
     raft_free(node->raft);
     if (node->log != NULL) raft_memory_storage_deinit(node->log);
     free(node->log);

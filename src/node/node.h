@@ -237,8 +237,13 @@ struct node_config {
     bool is_offline;      /* it only reads stored data: see node_submit_offline */
     bool no_check_quorum; /* for the laboratory, to show why leaders check their quorum */
     /* Saves waiting in ways that the Raft paper does not have: raft_config.shortcuts, overlapping rounds of reads,
-     * requests that are repeated for a new leader, and node_peer_gone. */
+     * and requests that are repeated for a new leader. */
     bool shortcuts;
+    bool
+        fast_election; /* with shortcuts: node_peer_gone has an effect, here and at this member's followers */
+    /* For the simulator: as etcd does, it renews leases without asking a majority, and publishes itself before it
+     * has stored anything. */
+    bool imitates_etcd;
     bool asks_witnesses;            /* the caller attends to node_needs_witness; otherwise it is never true */
     uint64_t snapshot_count;        /* applied entries between two snapshots on disk */
     uint64_t catch_up_entries;      /* applied entries kept in memory for slow followers */
@@ -300,6 +305,7 @@ struct node_recovery {
     uint64_t snapshot_index;       /* index of the newest snapshot on disk; 0: none */
     struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
     int64_t origin;                /* the revision with which it founded its cluster; 0: unknown */
+    bool is_fenced;                /* until it has healed: its last NODE_FENCE_RAISE was not lifted */
 };
 
 /* Builds the applied state from the backend and raft from the log. Entries up to the backend's consistent
@@ -360,21 +366,28 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
 /* What another member knows of this one's past. */
 struct node_testimony {
-    bool has_started; /* it lists this member as published */
-    int64_t origin;   /* its own node_recovery.origin */
+    bool has_started;                     /* it lists this member as published */
+    int64_t origin;                       /* its own node_recovery.origin */
+    uint64_t voters[CLUSTER_MEMBERS_MAX]; /* as it lists them */
+    size_t voter_count;                   /* 0: unknown */
 };
 /* Whether messages from this member wait until it has been asked. That is so while this member's log has no
  * entry from a leader: its directory may have been emptied. It is also so if it was restored from a snapshot
- * (fence.c). Call this after passing in that member's messages. */
+ * (fence.c), or is finding out what it has lost (healing.c). Call this after passing in that member's messages. */
 bool node_needs_witness(const struct node *node, uint64_t id);
 /* Its answer; NULL: there was none. Without an entry from a leader, its waiting messages are then dropped. */
 void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
 
+/* Whether this member has found that it forgot what it had promised, and has not made up for that yet. Meanwhile, pass
+ * in messages only if the others reach this very process at the member's address: a copy must not heal. */
+bool node_is_healing(const struct node *node);
+
 /* A message to this member was not delivered. Entries are sent to it one message at a
  * time until it answers again. */
 void node_peer_unreachable(struct node *node, uint64_t id);
-/* The connections to this member were reset, and it takes no new one. If it leads, another one is elected without
- * waiting for the timeout. A false report does no harm while a majority still hears the leader. */
+/* This member's process seems to have ended. If it leads and has offered the fast election, another one is elected
+ * without waiting for the timeout. A false report costs an election at most, and none while a majority still hears
+ * the leader. */
 void node_peer_gone(struct node *node, uint64_t id);
 /* A connection to this member has been up since this time; 0: there is no connection. */
 void node_peer_active(struct node *node, uint64_t id, int64_t since);
@@ -413,7 +426,7 @@ void node_stop(struct node *node);
 
 /* Does the work that is due: raft's readies, applying, one slice each of large ranges, compaction
  * and watches that catch up. After an error the member must stop and send nothing. ERROR_FENCED
- * says that it does not share its cluster's past, and must never start again with these data. */
+ * says that its data belong to another history than its cluster's: pass that to past_fence (member/past.h). */
 struct error *node_run(struct node *node) __attribute__((warn_unused_result));
 /* The same, for a thread that the stand-in would need, because it writes the log or talks to peers. Work that
  * may take long is left to node_run, and node_ready.more is set. */
@@ -434,7 +447,9 @@ struct node_log_write {
      * durable, release older files. `data` is what members of 3.4 to 3.6 expect in the file. */
     struct raft_snapshot *snapshot;
     bool has_snapshot_file; /* it was saved as node_ready.snapshot_file, so only the record is left */
-    void *state;            /* private to the node */
+    /* What node_recovery.is_fenced says at the next start. It changes after all earlier writes are durable. */
+    enum { NODE_FENCE_SAME, NODE_FENCE_RAISE, NODE_FENCE_LIFT } fence;
+    void *state; /* private to the node */
 };
 
 struct node_peer_message {
@@ -557,7 +572,7 @@ struct node_metrics {
     metric_counter alarm_members[2][NODE_ALARMS_SHOWN];   /* ids of these members: [0] NOSPACE, [1] CORRUPT */
     metric_counter learner_promotes, learner_promote_failures[API_ERROR_COUNT];
     metric_counter heartbeat_send_failures;
-    metric_gauge applying_snapshot;
+    metric_gauge applying_snapshot, is_healing;
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;

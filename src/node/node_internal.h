@@ -17,6 +17,7 @@
  *   expiry.c    revokes expired leases
  *   snapshot.c  snapshots: saved, sent and received
  *   fence.c     messages from peers, and whether this member may take part
+ *   healing.c   how a member that has lost a part of its log comes to take part again
  *   members.c   configuration changes, publishing this member
  *   peers.c     the connections to other members, and their releases; a leader that is gone
  *   versions.c  the cluster version and the version of the database schema
@@ -153,6 +154,30 @@ struct node_fence {
     struct raft_ids ignored;   /* members that were removed before it started */
 };
 
+/* What another member has said since this one began to heal. */
+struct node_healing_peer {
+    uint64_t id;
+    struct raft_ids voters; /* as it lists them; empty: unknown */
+    bool has_campaigned;    /* then the next two are from its latest request for a vote */
+    uint64_t term;
+    struct raft_position end;
+};
+
+struct node_healing {
+    enum { NODE_SOUND, NODE_RAISING_FENCE, NODE_ASKING, NODE_CATCHING_UP } stage;
+    bool has_just_begun; /* since the last run */
+    int64_t announce_at, patient_until;
+    /* NODE_ASKING */
+    uint64_t leader;     /* the sender of the latest heartbeat; 0: none came since the last question */
+    uint64_t first_term; /* of the first answer; 0: there was none */
+    uint64_t questions, earlier_questions; /* in this run of the process; before this stage */
+    int64_t ask_at;
+    struct node_healing_peer *peers;
+    size_t peer_count;
+    /* NODE_CATCHING_UP */
+    struct raft_position floor;
+};
+
 struct node {
     struct node_config config;
     const struct logger *logger;
@@ -169,6 +194,7 @@ struct node {
     struct raft *raft;
     struct raft_memory_storage *log;
     struct node_fence fence;
+    struct node_healing healing;
     uint64_t stable_index, stable_term; /* last entry reported to raft as durable */
     uint64_t stable_at;                 /* the term in which it was reported */
     struct raft_soft_state soft;
@@ -368,6 +394,8 @@ void node_begin_response(struct node *node);
 
 /* ---- ready.c ---- */
 void node_take_ready(struct node *node);
+/* Hands out a message that is no RAFT_SNAP, and takes ownership of it. */
+void node_send(struct node *node, struct raft_message message);
 /* The two halves of taking a ready. The stand-in does the second, and leaves the first for later. */
 void node_take_states(struct node *node, const struct raft_ready *ready);
 void node_route_messages(struct node *node, struct raft_messages *messages);
@@ -412,6 +440,8 @@ void node_expire_proposals(struct node *node);
 void node_repeat_proposals(struct node *node);
 /* The same for those of earlier epochs, once the log is applied up to the beginning of the present one. */
 void node_repeat_late_proposals(struct node *node);
+/* Fails all writes that wait, and never uses their ids or the following ones again. */
+void node_abandon_proposals(struct node *node);
 /* Entries were skipped, so any proposal may have been applied. */
 void node_doubt_proposals(struct node *node);
 
@@ -617,6 +647,23 @@ void node_fence_deinit(struct node *node);
 struct error *node_check_fence(const struct node *node) __attribute__((warn_unused_result));
 /* Whether an entry from a leader is durable here. */
 bool node_has_past(const struct node *node);
+
+/* ---- healing.c ---- */
+/* The member has found that it has lost what `evidence` says. */
+void node_healing_begin(struct node *node, const char *evidence);
+/* For a member that was healing when it stopped. Call this once raft exists. */
+void node_healing_resume(struct node *node);
+void node_healing_deinit(struct node *node);
+/* Whether it does not know yet what it may have promised. Then messages go to node_healing_hear, and not to raft. */
+bool node_healing_asks(const struct node *node);
+void node_healing_hear(struct node *node, const struct raft_message *message);
+void node_healing_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
+/* The part of beginning that the stand-in cannot do. */
+void node_healing_start_over(struct node *node);
+/* A write with NODE_FENCE_RAISE is durable. */
+void node_healing_fenced(struct node *node);
+/* Sends the questions that are due, and lifts the fence. Raft must have nothing ready. */
+void node_heal(struct node *node);
 
 /* ---- members.c ---- */
 struct error *node_apply_conf_change(struct node *node, const struct raft_entry *entry)

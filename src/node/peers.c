@@ -73,7 +73,8 @@ static void advance_initial_ticks(struct node *node)
         active += node_connected_for(node, cluster_member_at(node->cluster, i)->id) >= 0;
     if (active < 2) return;
     node->may_advance_ticks = false;
-    unsigned ticks = node->config.election_ticks - 2;
+    unsigned most = node->config.election_ticks - 2, elapsed = raft_status(node->raft).election_elapsed;
+    unsigned ticks = elapsed < most ? most - elapsed : 0;
     log_info(node->logger, "initialized peer connections; fast-forwarding election ticks",
              LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("forward-ticks", ticks),
              LOG_DURATION("forward-duration", (int64_t)ticks * node->config.tick),
@@ -114,8 +115,7 @@ void node_peer_active(struct node *node, uint64_t id, int64_t since)
 void node_peer_gone(struct node *node, uint64_t id)
 {
     struct raft_status status = raft_status(node->raft);
-    if (!node->config.shortcuts || !node->config.pre_vote) return;
-    if (status.soft_state.role != RAFT_FOLLOWER || status.soft_state.lead != id) return;
+    if (status.soft_state.lead != id || !raft_may_elect_fast(node->raft)) return;
     (void)raft_forget_leader(node->raft);
     node->expects_leader_until = node->now + node->config.tick * node->config.election_ticks;
     if (status.is_learner) return;

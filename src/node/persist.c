@@ -83,9 +83,7 @@ void node_deliver(struct node *node, struct raft_messages *responses)
             /* A removed member's own acknowledgements do not count any more. */
             assert(result == RAFT_OK || result == RAFT_STEP_PEER_NOT_FOUND);
         } else {
-            struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
-            out->message = raft_message_take(response);
-            node_outbox_put(&node->peer_messages, &out->mail);
+            node_send(node, raft_message_take(response));
         }
     }
 }
@@ -118,8 +116,10 @@ void node_log_persisted(struct node *node, struct node_log_write *write)
         take_write(node, message);
         raft_message_deinit(message);
         free(message);
-    } else {
+    } else if (write->snapshot != NULL) {
         node_snapshot_saved(node, write->snapshot->index);
+    } else if (write->fence == NODE_FENCE_RAISE) {
+        node_healing_fenced(node);
     }
     free(write);
 }

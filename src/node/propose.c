@@ -23,6 +23,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* More than a machine can have used between a snapshot of it and its return to that. */
+#define ABANDONED_IDS (UINT64_C(1) << 36)
+
 enum {
     HEADER_ID_FIELD = 1,
     HEADER_USER_FIELD = 2,
@@ -495,15 +498,27 @@ bool node_withdraw(struct node *node, struct node_request *request)
     return withdraw(node, id);
 }
 
+static void fail(struct node *node, struct node_request *request, enum api_error error)
+{
+    (void)node_withdraw(node, request);
+    metric_add(&node->metrics.proposals_failed, 1);
+    node_reply(node, request, error);
+}
+
 static void fail_doubtful(struct node *node, struct node_request_queue *queue)
 {
     for (struct node_request *request = TAILQ_FIRST(queue), *next; request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
-        if (!is_of_earlier_term(node, request)) continue;
-        (void)node_withdraw(node, request);
-        metric_add(&node->metrics.proposals_failed, 1);
-        node_reply(node, request, API_ERROR_TIMEOUT_LEADER_FAIL);
+        if (is_of_earlier_term(node, request)) fail(node, request, API_ERROR_TIMEOUT_LEADER_FAIL);
     }
+}
+
+void node_abandon_proposals(struct node *node)
+{
+    struct node_request *request;
+    while ((request = TAILQ_FIRST(&node->proposed)) != NULL) fail(node, request, API_ERROR_TIMEOUT);
+    while ((request = TAILQ_FIRST(&node->member_changes)) != NULL) fail(node, request, API_ERROR_TIMEOUT);
+    node->next_id += ABANDONED_IDS;
 }
 
 void node_expire_proposals(struct node *node)

@@ -24,6 +24,8 @@ static bool needs_round(const struct node *node, const struct node_request *requ
     if (node->config.is_offline) return false;
     switch (request->operation) {
     case NODE_LEASE_KEEP_ALIVE:
+        if (node->config.imitates_etcd && lessor_is_primary(node->lessor)) return false;
+        /* fall through */
     case NODE_LEASE_TIME_TO_LIVE:
         return node->soft.role == RAFT_LEADER;
     case NODE_RANGE:

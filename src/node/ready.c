@@ -70,6 +70,13 @@ void node_take_states(struct node *node, const struct raft_ready *ready)
     for (size_t i = 0; i < ready->read_states.count; i++) node_read_state(node, &ready->read_states.items[i]);
 }
 
+void node_send(struct node *node, struct raft_message message)
+{
+    struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
+    out->message = message;
+    node_outbox_put(&node->peer_messages, &out->mail);
+}
+
 /* Distributes the messages to the outputs and to the queue of entries to apply. */
 void node_route_messages(struct node *node, struct raft_messages *messages)
 {

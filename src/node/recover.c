@@ -186,6 +186,7 @@ static struct error *build_raft(struct node *node)
         .pace_probes = true,
         .checks_history = true,
         .shortcuts = node->config.shortcuts,
+        .fast_election = node->config.fast_election,
         .seed = rng_next(&node->rng),
         .logger = &node->raft_logger,
     };
@@ -267,6 +268,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
         return error;
     }
     node_fence_init(node, recovery->origin);
+    if (recovery->is_fenced) node_healing_resume(node);
     node_log_version(node);
     node_observe_position(node, NODE_STARTED);
     *result = node;

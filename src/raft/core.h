@@ -37,6 +37,7 @@ struct raft_history {
 /* In the present term. */
 struct raft_shortcuts {
     bool are_offered;          /* follower: by its leader */
+    bool offers_fast_election; /* follower: its leader does */
     bool gives_way;            /* it has granted a pre-vote since its last turn to campaign */
     uint64_t leader_has;       /* the highest index that the leader has announced */
     struct raft_epoch epoch;   /* follower: the latest that it has heard of */
@@ -55,6 +56,7 @@ struct raft {
     uint64_t vote;
     struct raft_log log;
     struct raft_history history;
+    struct raft_position floor; /* raft_set_floor */
 
     enum raft_role role;
     uint64_t lead;
@@ -110,8 +112,8 @@ bool raft_maybe_commit(struct raft *raft);
 void raft_switch_members(struct raft *raft, struct raft_members *members);
 struct raft_hard_state raft_hard_state_now(const struct raft *raft);
 struct raft_soft_state raft_soft_state_now(const struct raft *raft);
-/* Whether this member may campaign: it must be a voter and must not be waiting for a snapshot to be
- * stored. */
+/* Whether this member may campaign: it must be a voter, must have reached its floor, and must not be waiting for a
+ * snapshot to be stored. */
 bool raft_is_promotable(const struct raft *raft);
 void raft_add_read_state(struct raft *raft, uint64_t index, struct blob *context);
 
@@ -150,6 +152,7 @@ void raft_history_init(struct raft *raft);
 void raft_history_acknowledge(struct raft *raft, uint64_t index);
 /* Examines a peer's message before it is stepped. Unless the result is RAFT_OK, it must not be. */
 enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message);
+bool raft_history_is_below_floor(const struct raft *raft);
 /* How much of a heartbeat's commit index may be believed. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit);
 

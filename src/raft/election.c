@@ -110,6 +110,8 @@ void raft_handle_vote_request(struct raft *raft, const struct raft_message *mess
     bool can_vote = raft->vote == message->from || (raft->vote == RAFT_NONE && raft->lead == RAFT_NONE) ||
                     (message->type == RAFT_PRE_VOTE && message->term > raft->term);
     bool grant = can_vote && raft_log_is_up_to_date(&raft->log, message->log_term, message->index);
+    if (raft_position_is_before((struct raft_position){message->log_term, message->index}, raft->floor))
+        grant = false;
     note_info(raft->logger,
               HEX " [logterm: " DEC ", index: " DEC ", vote: " HEX "] %s %s %s " HEX " [logterm: " DEC
                   ", index: " DEC "] at term " DEC,

@@ -34,6 +34,24 @@ void raft_history_acknowledge(struct raft *raft, uint64_t index)
     if (history->matched < index) history->matched = index;
 }
 
+void raft_set_floor(struct raft *raft, uint64_t term, struct raft_position floor)
+{
+    raft_become_follower(raft, term > raft->term ? term : raft->term, RAFT_NONE);
+    if (raft->vote == RAFT_NONE && raft->term != 0) raft->vote = raft->id;
+    raft->floor = floor;
+}
+
+void raft_remove_floor(struct raft *raft)
+{
+    raft->floor = (struct raft_position){0};
+}
+
+bool raft_history_is_below_floor(const struct raft *raft)
+{
+    struct raft_position end = {raft_log_last_term(&raft->log), raft_log_last_index(&raft->log)};
+    return raft_position_is_before(end, raft->floor);
+}
+
 /* An old copy of the log may be long enough, and still hold entries that the leader has replaced since. So it
  * commits nothing before an append has shown that it matches. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit)
@@ -46,7 +64,8 @@ static enum raft_result check_heartbeat(struct raft *raft, const struct raft_mes
     struct raft_history *history = &raft->history;
     uint64_t last = raft_log_last_index(&raft->log), most = last;
     bool is_stale = message->term < raft->term;
-    if (!raft->config.checks_history && is_stale) return RAFT_OK;
+    /* Below its floor, a former leader can tell it nothing new. */
+    if (is_stale && (!raft->config.checks_history || raft_history_is_below_floor(raft))) return RAFT_OK;
     if (raft->config.checks_history && !is_stale)
         most = message->term == history->term ? history->acknowledged : 0;
     if (message->commit > smaller(most, last)) {

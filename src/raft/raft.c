@@ -155,7 +155,8 @@ struct raft_soft_state raft_soft_state_now(const struct raft *raft)
 bool raft_is_promotable(const struct raft *raft)
 {
     const struct raft_progress *own = raft_members_find(&raft->members, raft->id);
-    return own != NULL && !own->is_learner && !raft->log.unstable.has_snapshot;
+    return own != NULL && !own->is_learner && !raft->log.unstable.has_snapshot &&
+           !raft_history_is_below_floor(raft);
 }
 
 /* ---- Timers ---- */

@@ -75,7 +75,7 @@ enum raft_result {
     RAFT_STEP_LOCAL_MESSAGE,  /* a peer sent a message of a local type */
     RAFT_STEP_PEER_NOT_FOUND, /* a response from a node that is not in the configuration */
     RAFT_INVALID_MESSAGE,     /* malformed or contradictory; it was ignored, and the reason logged */
-    /* This member has lost entries that it had acknowledged to the leader. It must stop. */
+    /* This member has lost entries that it had acknowledged to the leader. It must stop, or get a floor. */
     RAFT_LOG_LOST,
     /* This member and the leader have committed different entries at the same index. It must stop. */
     RAFT_LOG_DIVERGED,
@@ -101,6 +101,17 @@ struct raft_entry {
     uint64_t index;
     struct blob *data; /* counted reference; NULL: none */
 };
+
+/* The end of a log. */
+struct raft_position {
+    uint64_t term, index;
+};
+
+/* The order in which voters compare logs (Raft paper, 5.4.1). */
+static inline bool raft_position_is_before(struct raft_position a, struct raft_position b)
+{
+    return a.term < b.term || (a.term == b.term && a.index < b.index);
+}
 
 /* An array of entries that holds a reference to the data of each. Appending and dropping from the front are
  * O(1). */
@@ -384,6 +395,7 @@ struct raft_config {
     /* Save round trips between members that both have this, and bind proposals to a term (shortcuts.c). A read
      * index may then never be committed: ask again when the term changes. */
     bool shortcuts;
+    bool fast_election; /* with shortcuts: offer it as leader, and take the offer as follower */
     uint64_t seed;
     const struct logger *logger; /* borrowed; NULL: no logging. Messages have no fields */
 };
@@ -410,6 +422,9 @@ struct error *raft_bootstrap(struct raft *raft, const struct raft_peer *peers, s
 void raft_tick(struct raft *raft);
 /* Starts an election now. */
 enum raft_result raft_campaign(struct raft *raft);
+/* Whether this member follows a leader that may be replaced before an election timeout has passed. Any other leader
+ * may rely on that time, as etcd does when it renews leases. */
+bool raft_may_elect_fast(const struct raft *raft);
 /* For members that campaign one after the other. One that has just granted a pre-vote skips its turn. */
 void raft_campaign_in_turn(struct raft *raft);
 /* Proposes `count` (> 0) normal entries with this data, in order and in one batch. Takes its own
@@ -436,6 +451,8 @@ struct error *raft_apply_conf_change(struct raft *raft, const struct raft_conf_c
 
 /* Processes a message that arrived from another member, after checking all of it. */
 enum raft_result raft_step_from_peer(struct raft *raft, const struct raft_message *message);
+/* Whether a peer's message passes those of these checks that do not depend on the log. */
+bool raft_accepts_message(const struct raft *raft, const struct raft_message *message);
 /* Processes a message from the caller's own storage threads, or one that this member sent to itself. The
  * latter returns RAFT_STEP_PEER_NOT_FOUND if this member has been removed in the meantime; that is
  * harmless. */
@@ -446,6 +463,11 @@ void raft_report_unreachable(struct raft *raft, uint64_t id);
 void raft_report_reconnected(struct raft *raft, uint64_t id);
 /* The caller must report the outcome of every RAFT_SNAP that it was given to send. */
 void raft_report_snapshot(struct raft *raft, uint64_t id, bool success);
+/* For a member that has forgotten promises. It becomes a follower without a leader, in `term` unless its own is
+ * higher, and has no vote left in that term. Until its log reaches `floor` it does not campaign, and votes only for a
+ * log that does. The floor is not stored. */
+void raft_set_floor(struct raft *raft, uint64_t term, struct raft_position floor);
+void raft_remove_floor(struct raft *raft);
 void raft_transfer_leader(struct raft *raft, uint64_t transferee);
 enum raft_result raft_forget_leader(struct raft *raft);
 /* Asks for an index from which reads are linearizable (Raft dissertation, 6.4). The answer is a

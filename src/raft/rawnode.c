@@ -99,6 +99,11 @@ enum raft_result raft_step(struct raft *raft, const struct raft_message *message
     return raft_step_message(raft, message);
 }
 
+bool raft_accepts_message(const struct raft *raft, const struct raft_message *message)
+{
+    return message->type < RAFT_MESSAGE_TYPES && raft_peer_message_fault(raft, message) == NULL;
+}
+
 enum raft_result raft_step_from_peer(struct raft *raft, const struct raft_message *message)
 {
     if (message->type >= RAFT_MESSAGE_TYPES) return RAFT_INVALID_MESSAGE;

@@ -3,6 +3,10 @@
  * The offer. Such a leader repeats its term in the log_term of its heartbeats, which etcd ignores. Only a follower
  * that has seen this in the present term uses what follows, and the leader only towards one that has used it.
  *
+ * The fast election. Followers that see their leader's process end need not wait for an election timeout
+ * (node/peers.c). They may be mistaken, so this is only for a leader that confirms every answer with a majority. The
+ * offer says that it does, unless `reject` is set in the same heartbeat.
+ *
  * Bound messages. A follower's own proposals and requests for a read index carry its term, so only the leader of
  * that term takes them, and nobody passes them on. They have their own type on the wire (codec.h), so this holds
  * even if that leader has been restarted as an etcd. A bound proposal therefore enters the log with that term or not at
@@ -58,6 +62,7 @@ void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, str
         progress->has_reconnected = false;
     }
     heartbeat->log_term = raft->term;
+    heartbeat->reject = !raft->config.fast_election;
     heartbeat->reject_hint = progress->epoch.number;
     heartbeat->vote = progress->epoch.after;
 }
@@ -146,7 +151,10 @@ bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat
     raft->shortcuts.are_offered = true;
     if (heartbeat->reject_hint > raft->shortcuts.epoch.number)
         raft->shortcuts.epoch = (struct raft_epoch){heartbeat->reject_hint, heartbeat->vote};
-    if (heartbeat->index == 0) return false;
+    if (heartbeat->index == 0) {
+        raft->shortcuts.offers_fast_election = !heartbeat->reject;
+        return false;
+    }
     if (heartbeat->index > raft->shortcuts.leader_has) raft->shortcuts.leader_has = heartbeat->index;
     raft_shortcuts_commit(raft);
     return true;
@@ -173,6 +181,12 @@ struct raft_epoch raft_epoch(const struct raft *raft)
  *
  * Two members that grant each other a pre-vote both become candidates, and split the vote. That is likely when all
  * learn at once that their leader is gone. So one of them gives way. */
+
+bool raft_may_elect_fast(const struct raft *raft)
+{
+    return raft->config.fast_election && raft->config.pre_vote && raft->role == RAFT_FOLLOWER &&
+           raft->shortcuts.offers_fast_election;
+}
 
 void raft_shortcuts_give_way(struct raft *raft, uint64_t candidate)
 {

@@ -199,7 +199,9 @@ static struct error *find_running(void *context, const struct cluster_initial *i
             if (strcmp(member->peer_urls.items[0], url) != 0) continue;
             *found = (struct member_running){.cluster_id = sim_member_cluster_id(running),
                                              .ids = {member->id},
-                                             .origin = sim_member_origin(running)};
+                                             .origin = sim_member_origin(running),
+                                             .has_started = cluster_member_is_published(member) &&
+                                                            !cluster->options.never_heals};
             return NULL;
         }
     }
@@ -243,6 +245,8 @@ static void make_member(struct place *place, const char *initial_cluster,
         .long_one_in = options->long_one_in,
         .shortcuts = options->shortcuts,
         .plain_one_in = options->plain_one_in,
+        .imitates_etcd = options->imitates_etcd,
+        .never_heals = options->never_heals,
         .logger = options->logger,
         .on_reply = on_reply,
         .on_watch = on_watch,
@@ -374,12 +378,14 @@ static void ask_witness(struct sim_cluster *cluster, struct sim_member *asker, u
         return;
     }
     struct sim_member *witness = cluster->places[number].member;
-    const struct cluster_member *listed =
-        cluster_member(node_cluster(sim_member_node(witness)), sim_member_id(asker));
-    node_witness(node, id,
-                 &(const struct node_testimony){.has_started =
-                                                    listed != NULL && cluster_member_is_published(listed),
-                                                .origin = sim_member_origin(witness)});
+    const struct cluster *known = node_cluster(sim_member_node(witness));
+    struct node_testimony testimony = {.origin = sim_member_origin(witness)};
+    for (size_t i = 0; i < cluster_member_count(known); i++) {
+        const struct cluster_member *listed = cluster_member_at(known, i);
+        if (listed->id == sim_member_id(asker)) testimony.has_started = cluster_member_is_published(listed);
+        if (!listed->is_learner) testimony.voters[testimony.voter_count++] = listed->id;
+    }
+    node_witness(node, id, &testimony);
 }
 
 void sim_cluster_pass(struct sim_cluster *cluster, struct sim_member *receiver,

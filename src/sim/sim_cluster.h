@@ -75,10 +75,11 @@ struct sim_cluster_options {
     const struct node_limits *limits;
     int64_t watch_progress_interval;
     int64_t write_time, read_time, install_time;
-    uint64_t evicts_one_in; /* fs_sim_evict, for all disks */
-    uint64_t long_one_in;   /* see sim_member_options */
-    uint64_t plain_one_in;  /* the same */
-    bool shortcuts;         /* the same; members are then also told when a connection is refused */
+    uint64_t evicts_one_in;          /* fs_sim_evict, for all disks */
+    uint64_t long_one_in;            /* see sim_member_options */
+    uint64_t plain_one_in;           /* the same */
+    bool imitates_etcd, never_heals; /* the same */
+    bool shortcuts;                  /* the same; members are then also told when a connection is refused */
     uint64_t
         reconnects_one_in; /* of so many proposals, one is under way when its connection is replaced; 0: none */
     const struct logger *logger;

@@ -129,6 +129,11 @@ const struct sim_member_options *sim_member_options(const struct sim_member *mem
     return &member->options;
 }
 
+bool sim_member_imitates_etcd(const struct sim_member *member)
+{
+    return member->config.imitates_etcd;
+}
+
 bool sim_member_is_removed(const struct sim_member *member)
 {
     return member->node != NULL && member->ready.removed;
@@ -263,6 +268,8 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     uint64_t plain_one_in = member->options.plain_one_in;
     member->config.shortcuts =
         member->options.shortcuts && (plain_one_in == 0 || !rng_chance(&member->rng, 1, plain_one_in));
+    member->config.fast_election = member->config.shortcuts;
+    member->config.imitates_etcd = member->options.imitates_etcd && !member->config.shortcuts;
     member->now = now;
     struct error *error =
         node_new(&member->config, &member->member.recovery, now, wall_ms(now), &member->node);
@@ -274,6 +281,7 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
         return error;
     }
     member->log = (struct member_log){
+        .member = &member->member,
         .wal = member->member.wal,
         .snap = {.fs = fs, .logger = member->options.logger},
         .snap_directory = member->member.directory.snap,
@@ -690,6 +698,8 @@ int64_t sim_member_next(const struct sim_member *member)
 
 static struct error *run(struct sim_member *member)
 {
+    if (member->options.never_heals && node_is_healing(member->node))
+        return error_new(ERROR_FENCED, "it has lost entries that it had acknowledged");
     if (member->busy_until > member->now) return stand_in(member);
     if (member->busy_until != 0)
         TRY(end_long_run(member));

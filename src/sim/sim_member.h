@@ -56,6 +56,8 @@ struct sim_member_options {
     uint64_t long_one_in;
     bool shortcuts;        /* as in node_config */
     uint64_t plain_one_in; /* at one of this many starts it has none after all, like an etcd; 0: never */
+    bool imitates_etcd;    /* at those starts, as in node_config */
+    bool never_heals;      /* it fails with ERROR_FENCED instead, as the laboratory teaches */
     const struct logger *logger;
     const struct node_observer *observer; /* borrowed; may be NULL. To it, nothing takes any time */
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */
@@ -90,7 +92,8 @@ struct node *sim_member_node(struct sim_member *member);
 struct backend *sim_member_backend(struct sim_member *member);
 uint64_t sim_member_id(const struct sim_member *member); /* 0 before the first start */
 uint64_t sim_member_cluster_id(const struct sim_member *member);
-int64_t sim_member_origin(const struct sim_member *member); /* it must be up */
+int64_t sim_member_origin(const struct sim_member *member);     /* it must be up */
+bool sim_member_imitates_etcd(const struct sim_member *member); /* since its last start */
 /* Whether it knows that it was removed from the cluster and must be stopped. */
 bool sim_member_is_removed(const struct sim_member *member);
 /* The same, even if it is down. */

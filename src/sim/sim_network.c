@@ -198,11 +198,12 @@ bool sim_network_duplicate(struct sim_network *network, uint64_t number)
     return true;
 }
 
-void sim_network_lose(struct sim_network *network, size_t from)
+/* SIZE_MAX stands for no member. */
+static void lose(struct sim_network *network, size_t from, size_t to)
 {
     for (size_t i = 0; i < network->flights.count;) {
         struct flight *flight = (struct flight *)(void *)network->flights.nodes[i];
-        if (flight->packet.from != from || flight->packet.image != NULL) {
+        if ((flight->packet.from != from && flight->packet.to != to) || flight->packet.image != NULL) {
             i++;
             continue;
         }
@@ -212,6 +213,16 @@ void sim_network_lose(struct sim_network *network, size_t from)
         free(flight);
         i = 0;
     }
+}
+
+void sim_network_lose(struct sim_network *network, size_t from)
+{
+    lose(network, from, SIZE_MAX);
+}
+
+void sim_network_disconnect(struct sim_network *network, size_t member)
+{
+    lose(network, member, member);
 }
 
 size_t sim_network_count(const struct sim_network *network)

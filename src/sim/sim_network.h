@@ -66,6 +66,8 @@ void sim_network_cut(struct sim_network *network, size_t a, size_t b, bool cut);
 /* Loses all messages from this member that have not arrived, except for images. This simulates a power
  * failure before they left the machine. */
 void sim_network_lose(struct sim_network *network, size_t from);
+/* Loses those to this member, too: its connections have ended. */
+void sim_network_disconnect(struct sim_network *network, size_t member);
 /* Restores all links that are cut. */
 void sim_network_heal(struct sim_network *network);
 

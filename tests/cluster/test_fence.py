@@ -1,18 +1,20 @@
-"""A member whose past is gone takes no part: it says why, stays down, and its advice mends the cluster.
+"""A member whose past is gone heals if it is merely behind. Otherwise it stops, and its advice works.
 
-The simulator makes these mistakes at all moments (tests/sim/mistakes.h). Here they meet what it lacks: the questions to
-real peers, the exit of the process, and the commands.
+The simulator makes these mistakes at all moments (tests/sim/mistakes.h). Here they meet what it lacks: real peers, the
+questions to them, the exit of the process, and the commands.
 """
+import re
 import shutil
 
 import pytest
 from harness.certificates import Authority
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD35, LAST_RELEASE, OURS, run
 from harness.waiting import wait_for
 from restoring import restore, save
 
 FLAGS = ["--strict-reconfig-check=false"]  # or each change would wait five seconds
 PUBLISHED = "has already been bootstrapped"
+LOST, HEALED, STUCK = "this member has lost its log, or the end", "votes again", "cannot catch up"
 
 
 @pytest.fixture
@@ -31,11 +33,191 @@ def kill_all(cluster):
 
 
 def check_refused(member, why):
+    """Returns the flag with which the message says to start it on a new directory."""
     assert member.ended() == 1
     last = member.log().splitlines()[-1]
     assert why in last
-    assert "etcdctl member remove" in last
-    assert "a mere copy" in last
+    return re.search(r"away, and start it with (--\S+)", last)[1]
+
+
+def start_anew(cluster, member, flag):
+    shutil.rmtree(member.data)
+    member.initial_cluster = cluster.initial_cluster()
+    return member.start(flag)
+
+
+def copy_of(member):
+    """As a snapshot of its volume takes it."""
+    member.freeze()
+    copy = member.sandbox.path(f"{member}.copy")
+    run("cp", "-a", "--sparse=always", member.data, copy)
+    member.thaw()
+    return copy
+
+
+def put_at_all(cluster, leader, key):
+    """The second round shows that the leader has the acknowledgements of the first."""
+    for _ in range(2):
+        leader.client.put(key)
+        cluster.catch_up()
+
+
+def check_healed(cluster, *members):
+    for member in members:
+        member.wait_for_log(HEALED)
+        wait_for("the fence is gone", lambda member=member: not (member.data / "member/fenced").exists())
+    for member in cluster.running():
+        member.wait_until_ready()
+    put(cluster, b"healed")
+    assert all(member.client.get(b"newest").count == 1 for member in cluster.running())
+
+
+@pytest.mark.parametrize("behind", [1, 2])
+@pytest.mark.parametrize("release", [OURS, ETCD35, LAST_RELEASE])
+def test_followers_that_come_back_from_older_copies_heal(sandbox, release, behind):
+    cluster = sandbox.cluster([release, OURS, OURS], "--election-timeout=2000").start()
+    leader, victims = cluster[0], cluster[1:1 + behind]
+    copies = [copy_of(victim) for victim in victims]
+    cluster.move_leader(leader)
+    put_at_all(cluster, leader, b"newest")
+    for member in cluster:
+        member.freeze()  # the leader keeps its place, however long the others take to start
+    for victim, copy in zip(victims, copies, strict=True):
+        victim.kill()
+        victim.data = copy
+    first, *others = victims
+    first.spawn()
+    wait_for("it runs", lambda: first.listens(first.peer_port))
+    for member in cluster.others(*victims):
+        member.thaw()
+    first.wait_for_log(LOST)
+    for victim in others:  # only now, because two that do not know yet could elect each other
+        victim.spawn()
+    check_healed(cluster, first)
+
+
+@pytest.mark.quick
+def test_an_emptied_founder_is_refused_as_by_etcd_and_heals_as_advised(cluster):
+    put(cluster, b"newest")
+    victim = cluster[2]
+    victim_id = victim.id()
+    victim.kill()
+    shutil.rmtree(victim.data)
+    start_anew(cluster, victim, check_refused(victim.spawn(), PUBLISHED))
+    check_healed(cluster, victim)
+    assert victim.id() == victim_id
+
+
+def test_the_advice_works_without_a_quorum(sandbox):
+    cluster = sandbox.cluster(2).start()
+    put(cluster, b"newest")
+    victim = cluster[1]
+    victim.kill()
+    shutil.rmtree(victim.data)
+    start_anew(cluster, victim, check_refused(victim.spawn(), PUBLISHED))
+    check_healed(cluster, victim)
+
+
+@pytest.mark.parametrize("absent", ["returns", "is gone"])
+def test_it_waits_for_a_member_that_may_have_newer_writes_and_says_so(sandbox, absent):
+    cluster = sandbox.cluster(3, "--heartbeat-interval=30", "--election-timeout=300").start()
+    third, stale, victim = cluster
+    third_id = third.id()
+    put(cluster, b"older")
+    stale.stop()
+    cluster.change(lambda client: client.put(b"newest"), on=third)
+    kill_all(cluster)
+    shutil.rmtree(victim.data)
+    victim.spawn()
+    wait_for("it runs without having asked anybody", (victim.data / "member/origin").exists)
+    stale.spawn()  # this one would need its vote
+    victim.wait_for_log(LOST)
+    wait_for("its fence", (victim.data / "member/fenced").exists)
+    victim.kill()
+    victim.spawn().wait_for_log(STUCK)
+    warning = victim.records(STUCK)[-1]
+    assert f"{third_id:x}" in warning["not-heard-from"]
+    if absent == "returns":
+        third.spawn()
+        check_healed(cluster, victim)
+        return
+    kill_all(cluster)
+    doctor, flag = re.search(r'"etcdutl (\w+)".* with (--\S+)', warning["advice"]).groups()
+    assert f'"furthest":"{stale.data}"' in run(OURS.etcdutl, doctor, "-w", "json", stale.data, victim.data).stdout
+    assert stale.start(flag).client.get(b"older").count == 1
+
+
+def test_a_copy_that_runs_elsewhere_leaves_the_member_alone(sandbox, cluster):
+    original, twin = cluster[2], sandbox.member("--heartbeat-interval=20", "--election-timeout=200", name="twin")
+    twin.data = copy_of(original)
+    cluster.move_leader(cluster[0])
+    put_at_all(cluster, cluster[0], b"newest")
+    twin.spawn().wait_for_log(STUCK)
+    put(cluster, b"later")
+    assert not twin.records(HEALED)
+    assert not original.records(LOST)
+    twin.kill()
+
+
+@pytest.mark.parametrize(("reason", "heals"), [
+    ("it has lost entries that it had acknowledged to the leader 1: the data directory was emptied", True),
+    ("it has committed other entries than the leader 1: one of the two has data that were emptied", False)])
+def test_the_fence_of_an_earlier_release_is_lifted_or_has_a_way_out(cluster, reason, heals):
+    put(cluster, b"newest")
+    victim = cluster[2]
+    header = victim.status().header
+    victim.stop()
+    (victim.data / "member/fenced").write_text(f"fenced 1\nmember {header.member_id:x}\ncluster {header.cluster_id:x}\n{reason}\n")
+    victim.spawn()
+    if not heals:
+        start_anew(cluster, victim, check_refused(victim, reason))
+    check_healed(cluster, victim)
+
+
+def test_an_emptied_founder_whose_flags_name_only_itself_is_refused(sandbox):
+    cluster = sandbox.cluster(1, *FLAGS).start()  # as with kubeadm
+    founder = cluster[0]
+    cluster.join()
+    cluster.join()
+    put(cluster, b"newest")
+    founder.kill()
+    shutil.rmtree(founder.data)
+    start_anew(cluster, founder, check_refused(founder.spawn(), "must take no part"))
+    check_healed(cluster, founder)
+
+
+@pytest.mark.parametrize("others", [OURS, ETCD35])
+@pytest.mark.parametrize("way_out", ["joins again", "is forced"])
+def test_a_member_that_alone_was_restored_is_refused(sandbox, others, way_out):
+    cluster = sandbox.cluster([others, others, OURS], *FLAGS).start()
+    put(cluster, b"newest")
+    victim = cluster[2]
+    file = save(victim)
+    victim.kill()
+    cluster.move_leader(cluster[0])
+    cluster.move_leader(cluster[1])  # a new leader does not know what it had
+    restore(victim, file)
+    flag = check_refused(victim.spawn(), "must take no part")
+    if way_out == "joins again":
+        check_healed(cluster, start_anew(cluster, victim, flag))
+        return
+    assert "has a quorum without it" in victim.start_refused("--force-new-cluster")
+    kill_all(cluster)
+    assert victim.start("--force-new-cluster").client.get(b"newest").count == 1
+
+
+@pytest.mark.parametrize("others", [OURS, ETCD35])
+def test_members_can_be_restored_one_after_the_other(sandbox, others):
+    """The first is refused while the old cluster runs. It has lost nothing, and starts once that is gone."""
+    cluster = sandbox.cluster([OURS, others, others], *FLAGS).start()
+    put(cluster, b"saved")
+    first, second, _ = cluster
+    file = save(first)
+    first.kill()
+    check_refused(restore(first, file).spawn(), "must take no part")
+    kill_all(cluster)
+    restore(second, file).spawn()
+    assert first.start().client.get(b"saved").count == 1
 
 
 def add_again(cluster, member, member_id):
@@ -44,78 +226,6 @@ def add_again(cluster, member, member_id):
     member.data.rename(f"{member.data}.{member_id:x}")
     member.initial_cluster = cluster.initial_cluster()
     member.flags.append("--initial-cluster-state=existing")
-
-
-@pytest.mark.quick
-def test_an_emptied_member_is_refused_however_it_starts_and_the_advice_mends_it(cluster):
-    put(cluster, b"k")
-    first, second, victim = cluster
-    victim_id = victim.id()
-    victim.kill()
-    for state in "new", "existing":
-        shutil.rmtree(victim.data)
-        check_refused(victim.spawn(f"--initial-cluster-state={state}"), PUBLISHED)
-    kill_all(cluster)
-    check_refused(victim.spawn(), PUBLISHED)  # from its own note: nobody can be asked
-    shutil.rmtree(victim.data)
-    victim.spawn()
-    wait_for("it runs without having asked anybody", (victim.data / "member/origin").exists)
-    first.spawn()  # this one would need its vote
-    check_refused(victim, PUBLISHED)
-    second.start()
-    add_again(cluster, victim, victim_id)
-    victim.start()
-    put(cluster, b"mended")
-
-
-def test_an_emptied_founder_whose_flags_name_only_itself_is_refused(sandbox):
-    cluster = sandbox.cluster(1, *FLAGS).start()  # as with kubeadm
-    founder, founder_id = cluster[0], cluster[0].id()
-    cluster.join()
-    cluster.join()
-    put(cluster, b"k")
-    founder.kill()
-    shutil.rmtree(founder.data)
-    check_refused(founder.spawn(), "must take no part")
-    add_again(cluster, founder, founder_id)
-    founder.start()
-    put(cluster, b"mended")
-
-
-def test_an_older_copy_of_a_directory_is_refused_and_the_members_own_still_serves(sandbox):
-    cluster = sandbox.cluster(3, "--election-timeout=3000").start()  # only this leader knows what the member had
-    victim = cluster[2]
-    victim_id, own = victim.id(), victim.data
-    victim.stop()
-    copy = shutil.copytree(own, sandbox.path("copy"))
-    victim.start()
-    cluster.move_leader(cluster[0])
-    cluster[1].freeze()  # so that the leader needs the victim's acknowledgement
-    cluster[0].client.put(b"k")
-    cluster[1].thaw()
-    victim.kill()
-    victim.data = copy
-    for _ in range(2):
-        check_refused(victim.spawn(), "it has lost entries")
-    victim.data = own
-    assert victim.start().id() == victim_id
-    put(cluster, b"again")
-
-
-@pytest.mark.parametrize("others", [OURS, ETCD35])
-def test_a_member_that_alone_was_restored_is_refused_and_can_be_forced_only_when_the_others_are_gone(sandbox, others):
-    cluster = sandbox.cluster([others, others, OURS], *FLAGS).start()
-    put(cluster, b"k")
-    victim = cluster[2]
-    file = save(victim)
-    victim.kill()
-    cluster.move_leader(cluster[0])
-    cluster.move_leader(cluster[1])  # a new leader does not know what it had
-    restore(victim, file)
-    check_refused(victim.spawn(), PUBLISHED)
-    assert "has a quorum without it" in victim.start_refused("--force-new-cluster")
-    kill_all(cluster)
-    assert victim.start("--force-new-cluster").client.get(b"k").count == 1
 
 
 def test_a_new_member_that_cannot_ask_the_others_takes_part_as_in_etcd(sandbox, certificates):

@@ -1,9 +1,11 @@
 """When the leader's process ends, the clients of the other members notice nothing."""
 import itertools
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from harness.programs import ETCD35, OURS
 from harness.waiting import wait_for
 
 
@@ -74,6 +76,49 @@ def test_a_leader_keeps_its_place_when_only_the_relay_in_front_of_it_fails(sandb
     assert leader.status().raftTerm == term
     for member in cluster:
         member.kill()
+
+
+def behind_relays(sandbox, cluster):
+    """All connections between the members pass one."""
+    relays = [sandbox.relay(member.peer_port, deaf=False) for member in cluster]
+    for member, relay in zip(cluster, relays, strict=True):
+        member.flags.append(f"--initial-advertise-peer-urls={relay.url}")
+        for other in cluster:
+            other.initial_cluster = other.initial_cluster.replace(member.peer_url, relay.url)
+    return relays
+
+
+def test_a_proxy_that_restarts_is_told_from_a_leader_that_dies_behind_it(sandbox):
+    cluster = sandbox.cluster(3, "--election-timeout=5000")
+    relays = behind_relays(sandbox, cluster)
+    leader = make_patient(cluster.start())
+    followers = cluster.followers()
+    for relay in relays:
+        relay.lead_to(sandbox.port())
+    time.sleep(0.5)  # the proxy's gap
+    for member, relay in zip(cluster, relays, strict=True):
+        relay.lead_to(member.peer_port)
+    for member in followers:
+        cluster.change(lambda client: client.put(b"key"), on=member)
+        assert not member.records("forgetting leader")
+    leader.kill()
+    followers[0].connect(timeout=30).put(b"key")
+    for member in cluster:
+        member.kill()
+
+
+@pytest.mark.parametrize(("release", "leader_flags", "follower_flags"), [
+    (ETCD35, [], []), (OURS, ["--fast-election=false"], []), (OURS, [], ["--fast-election=false"])])
+def test_without_the_offer_or_the_wish_followers_wait_for_the_election_timeout(sandbox, release, leader_flags, follower_flags):
+    cluster = sandbox.cluster([release, OURS, OURS])
+    leader, *followers = cluster
+    leader.flags += leader_flags
+    for member in followers:
+        member.flags += follower_flags
+    cluster.start().move_leader(leader)
+    leader.kill()
+    cluster.leader()
+    assert not any(member.records("forgetting leader") for member in followers)
 
 
 def test_a_removed_leader_that_fails_to_hand_over_is_replaced(sandbox):

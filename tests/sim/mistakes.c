@@ -2,6 +2,7 @@
 
 #include "backend/backend.h"
 #include "base/duration.h"
+#include "node/node_internal.h"
 #include "world.h"
 
 #include <stdio.h>
@@ -40,6 +41,11 @@ static struct raft_status status_of(struct sim_member *member)
 static const struct cluster *seen_by(struct sim_member *member)
 {
     return node_cluster(sim_member_node(member));
+}
+
+static bool is_healing(struct sim_member *member)
+{
+    return sim_member_is_up(member) && node_is_healing(sim_member_node(member));
 }
 
 /* NULL if no such member is up. */
@@ -83,9 +89,8 @@ static bool shows(const struct world *world, struct sim_member *receiver, const 
     const struct cluster *own = seen_by(receiver);
     struct sim_member *sender = find_up(world, message->from);
     if (status.last_term <= CLUSTER_FIRST_TERM) {
-        if (sender != NULL && sim_member_origin(receiver) > 1 &&
-            raft_message_type_is_from_leader(message->type))
-            return true;
+        if (sim_member_origin(receiver) > 1)
+            return sender != NULL && raft_message_type_is_from_leader(message->type);
         const struct cluster_member *listed =
             sender == NULL ? NULL : cluster_member(seen_by(sender), status.id);
         return is_first && listed != NULL && cluster_member_is_published(listed);
@@ -106,14 +111,15 @@ static void learn(const struct world *world, struct mistake_knowledge *known, st
     if (sim_cluster_is_up(world->cluster, sender)) known->has_heard[sender] = true;
 }
 
-/* After a power failure, too. */
+/* After a power failure, too. One without a past may start, because it asks the others again. */
 static void check_stays_down(struct world *world, struct sim_member *member)
 {
     sim_member_crash(member, FS_SIM_LOSE_ALL);
     fs_sim_clear_faults(sim_member_disk(member));
     struct error *error = sim_member_start(member, sim_member_now(member));
-    if (!error_is(error, ERROR_FENCED))
+    if (error == NULL ? node_has_past(sim_member_node(member)) : !error_is(error, ERROR_FENCED))
         world_give_up(world, "a fenced member starts again: %s", error == NULL ? "no error" : error->text);
+    if (error == NULL) sim_member_crash(member, FS_SIM_LOSE_ALL);
     error_free(error);
 }
 
@@ -198,7 +204,7 @@ static void run_stray(struct world *world)
     struct mistakes *mistakes = &world->mistakes;
     struct error *error = sim_member_run(mistakes->stray, now_of(world));
     if (error == NULL) {
-        if (mistakes->stray_known.is_shown)
+        if (mistakes->stray_known.is_shown && !is_healing(mistakes->stray))
             world_give_up(world, "the stray goes on, although its past is gone");
         if (mistakes->kind == MISTAKE_COPY) mistakes->other = status_of(mistakes->stray);
         check_stray_state(world);
@@ -217,13 +223,15 @@ static bool reaches_stray(const struct world *world, const struct raft_message *
 {
     const struct mistakes *mistakes = &world->mistakes;
     if (mistakes->stray == NULL || message->type == RAFT_SNAP) return false;
+    if (is_healing(mistakes->stray)) return false; /* as node_is_healing asks of its caller */
     return mistakes->kind != MISTAKE_COPY || ((uint64_t)(now_of(world) / FLAP) + message->from) % 3 == 0;
 }
 
 bool mistakes_intercept(struct world *world, size_t to, const struct raft_message *message)
 {
     struct mistakes *mistakes = &world->mistakes;
-    if (mistakes->other.id == message->from && breaks_promise(world, message, &mistakes->other)) {
+    if (mistakes->other.id == message->from && !mistakes->is_aware &&
+        breaks_promise(world, message, &mistakes->other)) {
         mistakes->counts.broken_promises++;
         return true;
     }
@@ -256,17 +264,38 @@ static bool takes_fence(struct world *world, const struct sim_event *event)
     return true;
 }
 
+static void watch_suspect(struct world *world, const struct sim_event *event)
+{
+    struct mistakes *mistakes = &world->mistakes;
+    struct sim_member *member = member_of(world, event->member);
+    /* It may have crashed before it could note what it had learned. */
+    if (event->kind == SIM_EVENT_START) mistakes->known = (struct mistake_knowledge){0};
+    if (event->kind == SIM_EVENT_START && mistakes->has_fence && !is_healing(member))
+        world_give_up(world, "m%zu has forgotten that it heals", event->member);
+    if (event->kind == SIM_EVENT_DELIVER && !mistakes->is_aware)
+        learn(world, &mistakes->known, member, event->message);
+    if (event->kind != SIM_EVENT_RUN) return;
+    if (mistakes->known.is_shown && !is_healing(member))
+        world_give_up(world, "m%zu goes on, although it was shown that its past is gone", event->member);
+    mistakes->known.is_shown = false;
+    mistakes->has_fence = sim_member_node(member)->healing.stage >= NODE_ASKING;
+    /* A copy goes on making promises, which nothing can make up for. */
+    if (mistakes->is_aware || mistakes->kind == MISTAKE_COPY || !mistakes->has_fence) return;
+    world_tell(world, "m%zu has raised its fence", event->member);
+    mistakes->is_aware = true;
+}
+
 bool mistakes_event(struct world *world, const struct sim_event *event)
 {
     struct mistakes *mistakes = &world->mistakes;
+    struct sim_member *member = member_of(world, event->member);
     if (event->kind == SIM_EVENT_FAIL) return takes_fence(world, event);
-    if (!is_suspect(mistakes, event->member)) return false;
-    /* It may have crashed before it could note what it had learned. */
-    if (event->kind == SIM_EVENT_START) mistakes->known = (struct mistake_knowledge){0};
-    if (event->kind == SIM_EVENT_DELIVER)
-        learn(world, &mistakes->known, member_of(world, event->member), event->message);
-    if (event->kind == SIM_EVENT_RUN && mistakes->known.is_shown)
-        world_give_up(world, "m%zu goes on, although it was shown that its past is gone", event->member);
+    if (event->kind == SIM_EVENT_START && sim_member_imitates_etcd(member))
+        raft_ids_insert(&mistakes->may_heal, sim_member_id(member));
+    if (event->kind == SIM_EVENT_RUN && is_healing(member) &&
+        !raft_ids_contain(&mistakes->may_heal, sim_member_id(member)))
+        world_give_up(world, "m%zu heals, although it has lost nothing", event->member);
+    if (is_suspect(mistakes, event->member)) watch_suspect(world, event);
     return false;
 }
 
@@ -311,6 +340,7 @@ static void come_back(struct world *world, struct fs_sim *disk, bool as_stray)
         if (error != NULL) world_give_up(world, "restore: %s", error->text);
     }
     take_down(world, mistakes->member);
+    sim_network_disconnect(sim_cluster_network(world->cluster), mistakes->member);
     mistakes->is_fenced = as_stray;
     if (as_stray)
         start_stray(world);
@@ -346,8 +376,9 @@ static void make(struct world *world)
     mistakes->stage = MISTAKES_MADE;
     mistakes->until = later(world, 10 * SECOND);
     mistakes->other = mistakes->kind == MISTAKE_SWAP ? (struct raft_status){0} : status_of(member);
-    mistakes->is_fenced = false;
+    mistakes->is_fenced = mistakes->has_fence = mistakes->is_aware = false;
     mistakes->known = (struct mistake_knowledge){0};
+    if (mistakes->kind != MISTAKE_SWAP) raft_ids_insert(&mistakes->may_heal, sim_member_id(member));
     if (mistakes->kind == MISTAKE_SWAP) {
         swap(world);
     } else if (mistakes->kind == MISTAKE_COPY) {
@@ -394,7 +425,9 @@ static bool can_spare_one(const struct world *world)
         return false;
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
         if (operator_has_removed(world, i)) continue;
-        if (world->mistakes.knows[i] != sim_cluster_members(world->cluster)) return false;
+        if (world->mistakes.knows[i] != sim_cluster_members(world->cluster) ||
+            is_healing(member_of(world, i)))
+            return false;
         voters++;
     }
     return voters >= VOTERS_MIN;
@@ -429,13 +462,19 @@ static void choose(struct world *world)
 static bool has_recovered(const struct world *world)
 {
     const struct mistakes *mistakes = &world->mistakes;
-    if (mistakes->is_fenced || mistakes->known.is_shown ||
-        !sim_cluster_is_up(world->cluster, mistakes->member))
-        return false;
     struct sim_member *member = member_of(world, mistakes->member);
+    if (mistakes->is_fenced || mistakes->known.is_shown || !sim_member_is_up(member) || is_healing(member))
+        return false;
     struct raft_status status = status_of(member);
     uint64_t term = raft_term_at(node_raft(sim_member_node(member)), status.stored_index);
     return term >= mistakes->other.hard_state.term && status.stored_index > mistakes->other.last_index;
+}
+
+static bool has_healed(const struct world *world)
+{
+    struct sim_member *member = member_of(world, world->mistakes.member);
+    return sim_member_is_up(member) && !is_healing(member) &&
+           sim_member_node(member)->log_writes_pending == 0;
 }
 
 static void notice(struct world *world)
@@ -447,8 +486,11 @@ static void notice(struct world *world)
         world_tell(world, "m%zu and m%zu get their directories back", mistakes->member, mistakes->partner);
         swap(world);
         mistakes->stage = MISTAKES_NONE;
-    } else if (has_recovered(world)) {
+    } else if (mistakes->is_aware && !has_healed(world)) {
+        return;
+    } else if (mistakes->is_aware || has_recovered(world)) {
         world_tell(world, "m%zu has recovered", mistakes->member);
+        mistakes->counts.healed += mistakes->is_aware;
         mistakes->other.id = RAFT_NONE;
         mistakes->stage = MISTAKES_NONE;
     } else {
@@ -514,6 +556,7 @@ void mistakes_free(struct world *world)
 {
     end_stray(world);
     drop_copy(&world->mistakes);
+    raft_ids_deinit(&world->mistakes.may_heal);
 }
 
 void mistakes_print(const struct mistake_counts *counts)
@@ -521,6 +564,7 @@ void mistakes_print(const struct mistake_counts *counts)
     printf("mistakes: ");
     for (size_t kind = 0; kind < MISTAKE_KINDS; kind++)
         printf("%llu %s, ", (unsigned long long)counts->made[kind], names[kind]);
-    printf("%llu fenced; %llu messages that broke a promise were dropped\n",
-           (unsigned long long)counts->fenced, (unsigned long long)counts->broken_promises);
+    printf("%llu healed, %llu fenced; %llu messages that broke a promise were dropped\n",
+           (unsigned long long)counts->healed, (unsigned long long)counts->fenced,
+           (unsigned long long)counts->broken_promises);
 }

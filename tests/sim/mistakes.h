@@ -7,21 +7,21 @@
  *   swap        two members start with each other's directories
  *   force       it starts with --force-new-cluster, while the others go on
  *
- * One mistake is made at a time, in a cluster of at least three voters. Then the operator does what the member
- * advises: removes it and adds a new one.
+ * One mistake is made at a time, in a cluster of at least three voters (test_sim_healing.c rolls back several members
+ * at once). A member that was emptied or rolled back must heal by itself once it knows. The others are replaced.
  *
  * What may be lost. A member that has forgotten cannot know it until a peer's message shows it: a heartbeat with
- * more than its log holds, the first message of a peer that lists it as published while its log has no entry from a
- * leader, the first message of a leader whose cluster began with another revision than its restored data, or a
+ * more than its log holds, the first message of a peer that lists it as published while its log is new,
+ * the first message of a leader whose cluster began with another revision than its restored data, or a
  * leader's message while it believes that it is the only voter. Until then it may break a promise of
  * its other self: send something in a term that the other has left, vote or campaign again in the other's term,
  * or do so for a log that lacks the other's entries. No protocol can prevent that, and acknowledged writes may be
- * lost by it. Exactly these messages are dropped here, and counted. What a second cluster accepts is lost, too.
+ * lost by it. Exactly these messages are dropped here, and counted; none are once it has raised its fence. What a second cluster accepts is lost, too.
  *
  * Here every member knows the revision with which its cluster began. doc/operator.md says when a real one does not.
  *
- * Everything else must hold: all of sim/checker.h; a member that was shown sends nothing more and never starts
- * again; no other member is fenced, nor one that was swapped or forced; and the advice mends the cluster.
+ * Everything else must hold: all of sim/checker.h; a member that was shown heals or stops, and remembers that; no
+ * other member does either, nor one that was swapped or forced; and the cluster becomes whole again.
  *
  * A process whose state is not meant to be the cluster's (a copy, a second cluster, a restored member) is a
  * "stray". It shares its member's place in the network, has no clients, and never leads the others.
@@ -45,7 +45,7 @@ enum mistake_kind {
 };
 
 struct mistake_counts {
-    uint64_t made[MISTAKE_KINDS], fenced, broken_promises;
+    uint64_t made[MISTAKE_KINDS], fenced, healed, broken_promises;
 };
 
 /* What a process has learned since its start. */
@@ -68,6 +68,8 @@ struct mistakes {
     struct fs_sim *old_disk;  /* the copy for a roll-back */
     struct raft_status other; /* what the member's other self has promised */
     bool is_fenced;           /* the member in its place */
+    bool has_fence, is_aware; /* that member's fence is raised; it has been since the mistake */
+    struct raft_ids may_heal; /* they have lost something, or have been published early */
     struct sim_member *stray; /* NULL: none */
     struct mistake_knowledge known, stray_known;
     bool stray_must_live;

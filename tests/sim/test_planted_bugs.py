@@ -1,4 +1,4 @@
-"""The simulators find the known bugs of planted/ and planted_auth/."""
+"""The simulators find the known bugs of planted/ and its sibling folders."""
 import re
 
 import pytest
@@ -14,6 +14,12 @@ BUGS = [pytest.param(simulator, patch, id=patch.stem)
 def test_the_simulator_finds_a_known_bug(simulator, patch):
     run(SOURCE / "tests/sim/planted/run", built(f"tests/sim/{simulator}"), patch.parent, 1000, 1, 1, patch.stem,
         env={"HINTS": "1"}, timeout=None)
+
+
+@pytest.mark.parametrize("patch", sorted((SOURCE / "tests/sim/planted_healing").glob("*.patch")), ids=lambda patch: patch.stem)
+def test_the_tests_of_healing_find_a_known_bug(patch):
+    done = run(built("tests/sim/planted-healing-simulator"), env={"SIM_PLANT": patch.stem, "ASAN_OPTIONS": "detect_leaks=0"}, status=None)
+    assert "[  FAILED  ]" in done.stdout + done.stderr
 
 
 def test_a_failing_seed_shrinks_to_half_of_its_choices_and_fails_in_the_same_way():

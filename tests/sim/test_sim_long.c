@@ -184,8 +184,8 @@ static void a_busy_follower_refers_no_renewal_that_it_cannot_check(void **state)
     assert_int_equal(story->request.error, API_ERROR_INVALID_AUTH_TOKEN);
 }
 
-/* Otherwise it would go on serving after the work, or be killed before it has noted the fence. */
-static void a_busy_follower_stops_as_soon_as_it_is_fenced(void **state)
+/* Otherwise it would go on voting during the work, or be killed before it has raised its fence. */
+static void a_busy_follower_raises_its_fence_at_once(void **state)
 {
     struct story *story = *state;
     size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
@@ -196,10 +196,11 @@ static void a_busy_follower_stops_as_soon_as_it_is_fenced(void **state)
                                                                             .to = status.id,
                                                                             .term = status.hard_state.term,
                                                                             .commit = status.last_index + 1});
-    struct error *error = sim_member_run(member_at(story, busy), sim_member_now(member_at(story, busy)));
-    assert_true(error_is(error, ERROR_FENCED));
-    error_free(error);
-    story_run(story, SECOND);
+    story_run(story, SECOND / 10);
+    assert_true(is_busy(story, &busy));
+    sim_cluster_crash(story->cluster, busy, FS_SIM_LOSE_ALL);
+    must(sim_cluster_start(story->cluster, busy));
+    assert_true(node_is_healing(story_node(story, busy)));
 }
 
 /* Renewals are forwarded to the leader that the metrics name. */
@@ -274,7 +275,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(leases_end_although_one_long_run_follows_the_other, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_renewals_to_the_leader, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
-        cmocka_unit_test_setup_teardown(a_busy_follower_stops_as_soon_as_it_is_fenced, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_raises_its_fence_at_once, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };

@@ -177,10 +177,12 @@ static void take_keep_alive(struct actor *actor, const Etcdserverpb__LeaseKeepAl
     workload->counts.keep_alives++;
     if (response->ttl > 0) {
         actor->ttl = response->ttl;
-        relies_on_lease(actor);
+        if (etcd_peers_keep_renewal(&workload->world->etcd_peers, workload->cluster, actor->member))
+            relies_on_lease(actor);
         return;
     }
-    if (sim_model_has_lease(sim_checker_model(workload->checker), actor->lease))
+    bool may_be_deposed = sim_member_imitates_etcd(sim_cluster_member(workload->cluster, actor->member));
+    if (!may_be_deposed && sim_model_has_lease(sim_checker_model(workload->checker), actor->lease))
         sim_checker_fail(workload->checker, "a keep-alive was told that its lease is gone; it is there");
     actor->lease = 0;
 }

@@ -99,6 +99,7 @@ static void on_event(void *context, const struct sim_event *event)
     if (observer != NULL) observer->on_event(observer->context, event);
     if (world->checker == NULL) return;
     sim_checker_event(world->checker, event);
+    etcd_peers_event(&world->etcd_peers, event);
     workload_event(world->workload, event);
     housekeeping_event(world, event);
     if (!mistakes_event(world, event)) faults_event(world, event);
@@ -268,7 +269,8 @@ static void set_up(struct world *world, struct plan *plan)
         .evicts_one_in = plan->seed % 4 == 0 ? 3 : 0,
         .long_one_in = plan->seed % 4 == 2 ? 200 : 0,
         .shortcuts = plan->seed >= PLAN_SEED_SHORTCUTS,
-        .plain_one_in = 8,
+        .plain_one_in = plan->seed >= PLAN_SEED_ETCD ? 3 : 8,
+        .imitates_etcd = plan->seed >= PLAN_SEED_ETCD,
         .reconnects_one_in = plan->seed >= PLAN_SEED_RECONNECTS ? 8 : 0,
         .logger = &log_discard,
         .on_reply = on_reply,
@@ -302,7 +304,7 @@ uint64_t world_run(struct plan *plan, struct totals *totals)
     run_for(&world, world.is_long ? HOUSEKEEPING_CHAOS_SECONDS : CHAOS_SECONDS);
     faults_end(&world);
     for (int waited = 0; !mistakes_are_mended(&world); waited++) {
-        if (waited == MENDING_SECONDS) world_give_up(&world, "the member cannot be replaced");
+        if (waited == MENDING_SECONDS) world_give_up(&world, "the member neither heals nor can be replaced");
         run_for(&world, 1);
     }
     run_for(&world, world.is_long ? HOUSEKEEPING_LOAD_SECONDS : LOAD_SECONDS);

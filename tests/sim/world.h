@@ -8,6 +8,7 @@
 #ifndef TESTS_SIM_WORLD_H
 #define TESTS_SIM_WORLD_H
 
+#include "etcd_peers.h"
 #include "faults.h"
 #include "housekeeping.h"
 #include "mistakes.h"
@@ -32,6 +33,7 @@ struct world {
     struct faults faults;
     struct operator operator;
     struct mistakes mistakes;
+    struct etcd_peers etcd_peers;
     bool is_long; /* with housekeeping, and much longer than others */
     struct housekeeping housekeeping;
     struct node_limits limits;

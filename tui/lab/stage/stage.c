@@ -136,6 +136,7 @@ struct error *stage_new(const struct stage_options *options, struct stage **made
         .catch_up_entries = options->snapshot_count,
         .wal_segment_size = LOG_SEGMENT,
         .limits = &stage->limits,
+        .never_heals = true,
         .logger = &log_discard,
         .on_reply = stage_on_reply,
         .on_watch = on_watch,

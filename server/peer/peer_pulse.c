@@ -1,0 +1,107 @@
+/* Tells a leader that has died from one whose proxy restarts. At the peer port both look the same: the streams break,
+ * and new ones are rejected. But a process that runs still accepts connections at its client port.
+ *
+ * Only an accepted connection is a pulse. Silence is none, because a firewall may hide that port from the members. A
+ * process that is ending may accept one more connection, so that is kept open, and tried again once if it closes. */
+#include "server/peer/peer_internal.h"
+
+#include "cluster/url.h"
+
+#include <stdlib.h>
+
+static void dial(struct peer *peer);
+
+static void find_none(struct peer *peer)
+{
+    peer->pulse.state = PEER_PULSE_NONE;
+    peer_streams_judge(peer);
+}
+
+static void on_read(void *context, struct bytes bytes)
+{
+    (void)context, (void)bytes;
+}
+
+static void on_close(void *context, const struct error *error)
+{
+    struct peer *peer = context;
+    (void)error;
+    if (peer == NULL) return;
+    peer->pulse.transport = NULL;
+    if (peer->pulse.has_redialed) return;
+    peer->pulse.has_redialed = true;
+    dial(peer);
+}
+
+static const struct transport_handler handler = {.on_read = on_read, .on_close = on_close};
+
+static void on_dialed(void *context, struct transport *transport, struct error *error)
+{
+    struct peer *peer = context;
+    peer->pulse.dialing = NULL;
+    if (error != NULL) {
+        error_free(error);
+        find_none(peer);
+        return;
+    }
+    peer->pulse.transport = transport;
+    transport_set_handler(transport, &handler, peer);
+    transport_start(transport);
+}
+
+static void dial(struct peer *peer)
+{
+    int64_t patience = PEER_RETRY + 2 * peer->prober.smoothed;
+    peer->pulse.dialing =
+        transport_connect(peer->peers->config.loop, peer->pulse.address, patience, on_dialed, peer);
+}
+
+static bool is_also_of_another(const struct cluster *cluster, uint64_t id, const char *url)
+{
+    for (size_t i = 0; i < cluster_member_count(cluster); i++) {
+        const struct cluster_member *other = cluster_member_at(cluster, i);
+        if (other->id != id && cluster_urls_contain(&other->client_urls, url)) return true;
+    }
+    return false;
+}
+
+/* A URL that several members advertise, such as localhost or a load balancer, says nothing about one of them. */
+static char *own_address(const struct cluster *cluster, uint64_t id)
+{
+    const struct cluster_member *member = cluster == NULL ? NULL : cluster_member(cluster, id);
+    for (size_t i = 0; member != NULL && i < member->client_urls.count; i++) {
+        const char *url = member->client_urls.items[i];
+        struct cluster_url parts;
+        struct error *error = cluster_url_parse(bytes_from_string(url), &parts);
+        bool is_usable =
+            error == NULL && !cluster_url_is_socket(&parts) && !is_also_of_another(cluster, id, url);
+        error_free(error);
+        if (is_usable) return cluster_url_address(&parts);
+    }
+    return NULL;
+}
+
+void peer_pulse_take(struct peer *peer)
+{
+    const struct peers *peers = peer->peers;
+    bool leads = (uint64_t)metric_gauge_read(&engine_node_metrics(peers->engine)->leader) == peer->id;
+    if (peer->pulse.state != PEER_PULSE_UNKNOWN || !leads) return;
+    peer->pulse.state = PEER_PULSE_POSSIBLE;
+    peer->pulse.address = own_address(peers->cluster, peer->id);
+    if (peer->pulse.address != NULL)
+        dial(peer);
+    else
+        find_none(peer);
+}
+
+void peer_pulse_stop(struct peer *peer)
+{
+    struct peer_pulse *pulse = &peer->pulse;
+    if (pulse->dialing != NULL) transport_connect_cancel(pulse->dialing);
+    if (pulse->transport != NULL) {
+        transport_set_handler(pulse->transport, &handler, NULL);
+        transport_close(pulse->transport, NULL);
+    }
+    free(pulse->address);
+    *pulse = (struct peer_pulse){0};
+}

@@ -1,0 +1,344 @@
+/* A member that has lost a part of its log takes part again once the others have shown that they hold all that it may
+ * have promised.
+ *
+ *     sound ─▶ raises its fence ─▶ asks ─▶ catches up ─▶ lifts the fence ─▶ sound
+ *
+ * The fence is a file (member/past.h), so a restart begins again with asking. While it asks, raft gets no messages:
+ * the member votes for nobody, and counts for no leader. Either of two proofs gives it a floor (raft_set_floor):
+ *
+ * - A leader was elected since the loss, and has committed an entry without this member. It then has every committed
+ *   entry, and no election that holds a forgotten vote can succeed any more. The member asks for a read index, which a
+ *   majority without it must confirm. It has the first leader that answers elected anew, in one round trip, and takes
+ *   the index of a later term as its floor. That also ends the leader's belief that it has the lost entries.
+ * - Every other voter has asked for votes since the loss. Then none of them leads any more, and their requests show
+ *   where all surviving logs end. The floor is the furthest. Members that heal send such requests, too, without
+ *   counting the answers. So this works even if most members have lost something.
+ *
+ * All of this is in the messages of etcd's raft library, so the others need not know of it. It assumes that no message
+ * from before the loss arrives after it; connections do not outlast a process. tests/model/healing.pml is its model.
+ */
+#include "node/node_internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    QUESTION_SIZE = 16,     /* the seed and a number. Contexts of reads have another size */
+    PATIENCE_ELECTIONS = 8, /* election timeouts without a leader until it warns, or asks again */
+};
+
+static int64_t election_timeout(const struct node *node)
+{
+    return node->config.tick * node->config.election_ticks;
+}
+
+bool node_is_healing(const struct node *node)
+{
+    return node->healing.stage != NODE_SOUND;
+}
+
+bool node_healing_asks(const struct node *node)
+{
+    return node->healing.stage == NODE_RAISING_FENCE || node->healing.stage == NODE_ASKING;
+}
+
+/* ---- the other members ---- */
+
+static struct node_healing_peer *find_peer(const struct node *node, uint64_t id)
+{
+    for (size_t i = 0; i < node->healing.peer_count; i++)
+        if (node->healing.peers[i].id == id) return &node->healing.peers[i];
+    return NULL;
+}
+
+/* Returns NULL if there are too many. */
+static struct node_healing_peer *find_or_add_peer(struct node *node, uint64_t id)
+{
+    struct node_healing *healing = &node->healing;
+    struct node_healing_peer *peer = find_peer(node, id);
+    if (peer != NULL || healing->peer_count == NODE_PEERS_MAX) return peer;
+    healing->peers = mem_realloc(healing->peers, (healing->peer_count + 1) * sizeof(*peer));
+    peer = &healing->peers[healing->peer_count++];
+    *peer = (struct node_healing_peer){.id = id};
+    return peer;
+}
+
+void node_healing_deinit(struct node *node)
+{
+    struct node_healing *healing = &node->healing;
+    for (size_t i = 0; i < healing->peer_count; i++) raft_ids_deinit(&healing->peers[i].voters);
+    free(healing->peers);
+    healing->peers = NULL;
+    healing->peer_count = 0;
+}
+
+void node_healing_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
+{
+    struct node_healing_peer *peer = node_healing_asks(node) ? find_or_add_peer(node, id) : NULL;
+    if (peer == NULL) return;
+    peer->voters.count = 0;
+    for (size_t i = 0; i < testimony->voter_count; i++) raft_ids_insert(&peer->voters, testimony->voters[i]);
+}
+
+static struct raft_position own_end(const struct node *node)
+{
+    struct raft_status status = raft_status(node->raft);
+    return (struct raft_position){status.last_term, status.last_index};
+}
+
+/* The candidate with the furthest log; NULL: none is ahead of this member. */
+static const struct node_healing_peer *find_furthest(const struct node *node)
+{
+    const struct node_healing_peer *furthest = NULL;
+    for (size_t i = 0; i < node->healing.peer_count; i++) {
+        const struct node_healing_peer *peer = &node->healing.peers[i];
+        if (raft_position_is_before(furthest != NULL ? furthest->end : own_end(node), peer->end))
+            furthest = peer;
+    }
+    return furthest;
+}
+
+/* This member's own list may be as old as its log, so that of the furthest one counts. */
+static struct raft_ids other_voters(const struct node *node)
+{
+    const struct node_healing_peer *furthest = find_furthest(node);
+    struct raft_ids voters = {0};
+    if (furthest != NULL && furthest->voters.count > 0) {
+        raft_ids_copy(&voters, &furthest->voters);
+    } else {
+        for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
+            const struct cluster_member *member = cluster_member_at(node->cluster, i);
+            if (!member->is_learner) raft_ids_insert(&voters, member->id);
+        }
+    }
+    raft_ids_remove(&voters, node->config.member_id);
+    return voters;
+}
+
+static bool has_campaigned(const struct node *node, uint64_t id)
+{
+    const struct node_healing_peer *peer = find_peer(node, id);
+    return peer != NULL && peer->has_campaigned;
+}
+
+/* ---- beginning ---- */
+
+static void write_fence(struct node *node, int change)
+{
+    struct node_log_write *write = mem_zalloc(1, sizeof(*write));
+    write->fence = change;
+    node_write_log(node, write);
+}
+
+/* Forgets what it has heard. */
+static void ask_anew(struct node *node)
+{
+    struct node_healing *healing = &node->healing;
+    node_healing_deinit(node);
+    node->fence.witnesses.count = 0;
+    healing->stage = NODE_ASKING;
+    healing->leader = RAFT_NONE;
+    healing->first_term = 0;
+    healing->earlier_questions = healing->questions;
+    healing->announce_at = node->now + election_timeout(node);
+    healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);
+    raft_set_floor(node->raft, 0, (struct raft_position){RAFT_NO_LIMIT, RAFT_NO_LIMIT});
+}
+
+static void begin(struct node *node, const char *evidence)
+{
+    ask_anew(node);
+    node->healing.has_just_begun = true;
+    metric_set(&node->metrics.is_healing, 1);
+    log_warn(node->logger,
+             "this member has lost its log, or the end of it; it does not vote until it has caught up",
+             LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("evidence", evidence),
+             LOG_STRING("advice",
+                        "unless its data directory was emptied or replaced by an old copy on purpose, "
+                        "check that its volume is mounted and that the disk keeps synced writes"));
+}
+
+void node_healing_begin(struct node *node, const char *evidence)
+{
+    begin(node, evidence);
+    node->healing.stage = NODE_RAISING_FENCE;
+    write_fence(node, NODE_FENCE_RAISE);
+}
+
+void node_healing_resume(struct node *node)
+{
+    begin(node, "the file member/fenced in its data directory says so");
+}
+
+/* The entries that it is about to get include its own, which it has forgotten. They must not pass for its present
+ * publication, or for its present writes: a machine that was resumed from a snapshot uses the same ids again. */
+void node_healing_start_over(struct node *node)
+{
+    node->healing.has_just_begun = false;
+    node->recovered_term = node->recovered_index = RAFT_NO_LIMIT;
+    node_abandon_proposals(node);
+}
+
+void node_healing_fenced(struct node *node)
+{
+    if (node->healing.stage == NODE_RAISING_FENCE) node->healing.stage = NODE_ASKING;
+}
+
+/* ---- the two proofs ---- */
+
+static void catch_up(struct node *node, uint64_t term, struct raft_position floor, const char *proof)
+{
+    node->healing.stage = NODE_CATCHING_UP;
+    node->healing.floor = floor;
+    raft_set_floor(node->raft, term, floor);
+    log_info(node->logger, "the other members have all that this one has lost; catching up",
+             LOG_STRING("proof", proof), LOG_UINT("term", floor.term), LOG_UINT("index", floor.index));
+}
+
+static bool is_own_question(const struct node *node, const struct raft_entries *entries)
+{
+    struct bytes question = entries->count == 1 ? blob_bytes(entries->items[0].data) : BYTES_EMPTY;
+    return question.size == QUESTION_SIZE && be64_get(question.data) == node->config.seed &&
+           be64_get(question.data + 8) > node->healing.earlier_questions;
+}
+
+static void hear_read_index(struct node *node, const struct raft_message *answer)
+{
+    struct node_healing *healing = &node->healing;
+    if (!is_own_question(node, &answer->entries)) return;
+    if (healing->first_term == 0) healing->first_term = answer->term;
+    if (answer->term > healing->first_term)
+        catch_up(node, answer->term, (struct raft_position){answer->term, answer->index},
+                 "a new leader has committed without it");
+    else /* the higher term makes the leader a follower, which then campaigns at once */
+        node_send(node, (struct raft_message){.type = RAFT_TIMEOUT_NOW,
+                                              .from = node->config.member_id,
+                                              .to = answer->from,
+                                              .term = answer->term + 1});
+}
+
+static bool all_have_campaigned(const struct node *node)
+{
+    struct raft_ids voters = other_voters(node);
+    bool all = voters.count > 0;
+    for (size_t i = 0; i < voters.count; i++) all = all && has_campaigned(node, voters.items[i]);
+    raft_ids_deinit(&voters);
+    return all;
+}
+
+static void hear_candidate(struct node *node, const struct raft_message *request)
+{
+    struct node_healing_peer *peer = find_or_add_peer(node, request->from);
+    if (peer == NULL) return;
+    uint64_t term = request->term - (request->type == RAFT_PRE_VOTE); /* which asks for the next one */
+    struct raft_position end = {request->log_term, request->index};
+    if (peer->term < term) peer->term = term;
+    if (raft_position_is_before(peer->end, end)) peer->end = end;
+    peer->has_campaigned = true;
+    if (!all_have_campaigned(node)) return;
+    for (size_t i = 0; i < node->healing.peer_count; i++)
+        if (term < node->healing.peers[i].term) term = node->healing.peers[i].term;
+    const struct node_healing_peer *furthest = find_furthest(node);
+    catch_up(node, term, furthest != NULL ? furthest->end : own_end(node), "every voter has shown its log");
+}
+
+void node_healing_hear(struct node *node, const struct raft_message *message)
+{
+    if (node->healing.stage != NODE_ASKING || !raft_accepts_message(node->raft, message)) return;
+    if (message->type == RAFT_HEARTBEAT)
+        node->healing.leader = message->from;
+    else if (message->type == RAFT_READ_INDEX_RESP)
+        hear_read_index(node, message);
+    else if (message->type == RAFT_PRE_VOTE || message->type == RAFT_VOTE)
+        hear_candidate(node, message);
+}
+
+/* ---- what is due in a run ---- */
+
+static void ask_leader(struct node *node)
+{
+    struct node_healing *healing = &node->healing;
+    struct raft_message request = {.type = RAFT_READ_INDEX,
+                                   .from = node->config.member_id,
+                                   .to = healing->leader};
+    struct blob *question = blob_new(QUESTION_SIZE);
+    be64_put(question->data, node->config.seed);
+    be64_put(question->data + 8, ++healing->questions);
+    raft_entries_append_owned(&request.entries, (struct raft_entry){.data = question});
+    node_send(node, request);
+    healing->leader = RAFT_NONE;
+    healing->ask_at = node->now + node->config.tick;
+}
+
+static void announce_log(struct node *node)
+{
+    struct raft_status status = raft_status(node->raft);
+    struct raft_ids voters = other_voters(node);
+    for (size_t i = 0; i < voters.count; i++)
+        node_send(node, (struct raft_message){.type = RAFT_PRE_VOTE,
+                                              .from = status.id,
+                                              .to = voters.items[i],
+                                              .term = status.hard_state.term + 1,
+                                              .log_term = status.last_term,
+                                              .index = status.last_index});
+    raft_ids_deinit(&voters);
+    node->healing.announce_at = node->now + election_timeout(node);
+}
+
+static void warn_of_waiting(struct node *node)
+{
+    struct raft_ids voters = other_voters(node);
+    struct buf silent = {0};
+    for (size_t i = 0; i < voters.count; i++)
+        if (!has_campaigned(node, voters.items[i]))
+            buf_printf(&silent, "%s%" PRIx64, silent.size > 0 ? "," : "", voters.items[i]);
+    log_warn(
+        node->logger,
+        "this member has lost its log, and cannot catch up: other members may have newer writes",
+        LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("not-heard-from", buf_string(&silent)),
+        LOG_STRING(
+            "advice",
+            "start all other members, and check that they reach this one at its peer URL. If this is a "
+            "copy of a member that runs elsewhere, stop and delete it. If members are gone for good and "
+            "there is no leader, stop the rest, let \"etcdutl doctor\" compare their data directories, and "
+            "start the furthest with --force-new-cluster"));
+    buf_deinit(&silent);
+    raft_ids_deinit(&voters);
+}
+
+/* The log is written in order, so the fence goes only after the entries, the term and the spent vote are durable. */
+static void lift_fence(struct node *node)
+{
+    struct raft_position end = own_end(node);
+    node->healing.stage = NODE_SOUND;
+    metric_set(&node->metrics.is_healing, 0);
+    node_healing_deinit(node);
+    raft_remove_floor(node->raft);
+    write_fence(node, NODE_FENCE_LIFT);
+    node->recovered_term = end.term;
+    node->recovered_index = end.index;
+    node->publishing = false;
+    log_info(node->logger, "this member has caught up, and votes again",
+             LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("index", end.index));
+}
+
+void node_heal(struct node *node)
+{
+    struct node_healing *healing = &node->healing;
+    if (healing->stage == NODE_SOUND || healing->stage == NODE_RAISING_FENCE) return;
+    if (healing->stage == NODE_CATCHING_UP && !raft_position_is_before(own_end(node), healing->floor)) {
+        lift_fence(node);
+        return;
+    }
+    bool hears_leader = node->soft.lead != RAFT_NONE &&
+                        raft_status(node->raft).election_elapsed < node->config.election_ticks;
+    if (!hears_leader && node->now >= healing->announce_at) announce_log(node);
+    if (healing->leader != RAFT_NONE && healing->stage == NODE_ASKING && node->now >= healing->ask_at)
+        ask_leader(node);
+    if (!hears_leader && node->now < healing->patient_until) return;
+    healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);
+    if (healing->stage == NODE_ASKING)
+        warn_of_waiting(node);
+    else if (!hears_leader) /* the member that has set the floor may have lost its log since */
+        ask_anew(node);
+}
