@@ -214,10 +214,12 @@ int main(int argc, char **argv)
 {
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     descriptors_prepare();
-    allocator_start();
     set_signals();
-    if (argc > 1 && strcmp(argv[1], "gateway") == 0) return forwarder_command(argc - 2, argv + 2);
-    if (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0) return proxy_command(argc - 2, argv + 2);
+    bool forwards = argc > 1 && strcmp(argv[1], "gateway") == 0;
+    if (forwards || (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0)) {
+        allocator_start(); /* a member does that once it is confined, because it starts a thread */
+        return (forwards ? forwarder_command : proxy_command)(argc - 2, argv + 2);
+    }
     struct options_parsed parsed;
     int signal_number = 0;
     int status = start(&parsed, argc, argv, &signal_number);

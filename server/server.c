@@ -7,9 +7,11 @@
 #include "password/password.h"
 #include "rescue/repair.h"
 #include "server/conditions/conditions.h"
+#include "server/confinement.h"
 #include "server/fatal_signals.h"
 #include "server/http/waiting.h"
 #include "server/peer/discovery.h"
+#include "server/process/allocator.h"
 #include "server/startup.h"
 
 #include <assert.h>
@@ -587,8 +589,11 @@ static struct error *start(struct server *server)
     TRY(ports_bind(server));
     options_log(server->options, server->logger, server->was_initialized);
     TRY(token_provider_init(&server->tokens, server->options->auth_token, server->logger));
-    server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_audit_log(server));
+    confinement_begin(server);
+    allocator_start();
+    TRY(audit_start(server->metrics.audit));
+    server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_member(server));
     TRY(make_peers(server));
     TRY(make_clock(server));
@@ -624,6 +629,8 @@ struct error *server_run(const struct options *options, const struct logger *log
     *failure =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
     if (error != NULL) {
+        confinement_tell(server->logger);
+        confinement_undo_folders();
         vitals_fail_to_start(options, server->security.dial, error);
         return error; /* the process ends, and the operating system cleans up */
     }

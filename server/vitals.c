@@ -1,4 +1,5 @@
 #include "server/vitals.h"
+#include "server/confinement.h"
 
 #include "api/message.h"
 #include "base/cgroup.h"
@@ -304,6 +305,7 @@ static void on_pulse(struct loop *loop, struct loop_timer *timer)
     struct vitals *vitals = &server->vitals;
     int64_t now = clock_monotonic();
     if (now - vitals->pulse_due >= STALL_LEAST) conditions_add_stall(now - vitals->pulse_due);
+    confinement_tell(server->logger);
     if (now - vitals->measured_at >= MEASURE_INTERVAL) vitals_measure(server);
     vitals->pulse_due = clock_monotonic() + PULSE;
     loop_timer_set(loop, timer, vitals->pulse_due);

@@ -132,6 +132,11 @@ struct error *audit_open(const struct audit_options *options, const struct logge
     return error;
 }
 
+struct error *audit_start(struct audit *audit)
+{
+    return audit == NULL ? NULL : audit_file_start(audit->file);
+}
+
 void audit_close(struct audit *audit)
 {
     if (audit == NULL) return;

@@ -31,7 +31,8 @@ struct audit_options {
 /* *audit is NULL if there is no path. */
 struct error *audit_open(const struct audit_options *options, const struct logger *logger,
                          struct audit **audit) __attribute__((warn_unused_result));
-/* NULL is allowed. */
+/* Starts the thread that writes. Both allow NULL. */
+struct error *audit_start(struct audit *audit) __attribute__((warn_unused_result));
 void audit_close(struct audit *audit);
 /* `folder` is the data directory's folder "member". */
 void audit_set_member(struct audit *audit, uint64_t id, const char *folder);

@@ -31,6 +31,7 @@ struct audit_file {
     char *mark_path;  /* NULL: not known yet */
     size_t piece_max; /* bytes of a write, unless a line is longer */
     pthread_t thread;
+    bool is_started;
     metric_counter written, dropped; /* lines */
 
     pthread_mutex_t lock;
@@ -345,15 +346,16 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     if (!is_file) log_rotation_set_limit(output, UINT64_MAX); /* a link or a device must not be renamed */
     pthread_mutex_init(&file->lock, NULL);
     pthread_cond_init(&file->wake, NULL);
-    int failure = pthread_create(&file->thread, NULL, run, file);
-    if (failure != 0) {
-        log_rotation_close(output);
-        free(file);
-        return error_system(failure, "start the thread of the audit log");
-    }
     file->path = is_file ? mem_strdup(path) : NULL;
     *out = file;
     return NULL;
+}
+
+struct error *audit_file_start(struct audit_file *file)
+{
+    int failure = pthread_create(&file->thread, NULL, run, file);
+    file->is_started = failure == 0;
+    return failure == 0 ? NULL : error_system(failure, "start the thread of the audit log");
 }
 
 void audit_file_close(struct audit_file *file, const struct audit_mark *end)
@@ -365,7 +367,7 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end)
     pthread_cond_signal(&file->wake);
     pthread_mutex_unlock(&file->lock);
     const struct timespec limit = {.tv_sec = clock_wall() / SECOND + CLOSE_SECONDS + 1};
-    if (pthread_timedjoin_np(file->thread, NULL, &limit) != 0) {
+    if (file->is_started && pthread_timedjoin_np(file->thread, NULL, &limit) != 0) {
         log_error(file->logger, "the audit log takes no lines; stopping without its last ones");
         pthread_detach(file->thread); /* it keeps the memory until the process ends */
         return;

@@ -42,6 +42,8 @@ struct audit_past {
 /* `path` may also be "stdout", "-" or "stderr". `rotation` is the JSON of log_rotation_parse. */
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **file) __attribute__((warn_unused_result));
+/* Starts the thread. It is a step of its own, because a thread that is older than the confinement escapes it. */
+struct error *audit_file_start(struct audit_file *file) __attribute__((warn_unused_result));
 /* Writes what waits, but gives up after a few seconds. `end`: all lines up to there were added; NULL: that is not
  * known. `file` may be NULL. */
 void audit_file_close(struct audit_file *file, const struct audit_mark *end);

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/parallel.h"
 #include "base/prefetch.h"
+#include "base/thread.h"
 #include "config.h"
 
 #include "member/log.h"
@@ -719,9 +720,8 @@ struct node_metrics *engine_node_metrics(struct engine *engine)
 
 static void start_thread(struct worker *worker, void *(*run)(void *worker), const char *name)
 {
-    int failure = pthread_create(&worker->thread, NULL, run, worker);
+    int failure = thread_start(&worker->thread, name, run, worker);
     if (failure != 0) abort(); /* the system cannot create five threads */
-    pthread_setname_np(worker->thread, name);
 }
 
 static void init_stand_in(struct engine *engine)

@@ -2,6 +2,7 @@
 
 #include "base/background.h"
 #include "base/container.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -84,12 +85,12 @@ void helper_pool_free(struct helper_pool *pool)
 static void start_thread(struct helper_pool *pool)
 {
     if (pool->idle > 0 || pool->thread_count == pool->threads_max) return;
-    int failure = pthread_create(&pool->threads[pool->thread_count], NULL, help, pool);
+    int failure = thread_start(&pool->threads[pool->thread_count], "etcd-helper", help, pool);
     if (failure != 0) {
         if (pool->thread_count == 0) abort(); /* the system cannot create a single thread */
         return;                               /* use the existing threads */
     }
-    pthread_setname_np(pool->threads[pool->thread_count++], "etcd-helper");
+    pool->thread_count++;
 }
 
 bool helper_pool_run(struct helper_pool *pool, struct helper_job *job)

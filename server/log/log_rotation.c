@@ -1,6 +1,7 @@
 #include "server/log/log_rotation.h"
 
 #include "base/buf.h"
+#include "base/denial.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/loop.h"
@@ -283,7 +284,9 @@ static void make_directories(const char *path)
 
 static int open_file(const struct log_rotation *rotation, mode_t mode)
 {
-    return open(rotation->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
+    int file = open(rotation->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
+    if (file < 0) denial_note(errno, rotation->path, true);
+    return file;
 }
 
 /* The new file gets the mode and owner of the old one. */

@@ -141,6 +141,7 @@ struct options {
     bool socket_reuse_port;
     bool discovery_insecure_transport, discovery_insecure_skip_tls_verify;
     bool memory_mlock;
+    bool confine;
     bool auto_disarm_nospace;
     bool enable_grpc_gateway;
     bool enable_pprof;

@@ -141,6 +141,9 @@ const struct option option_table[] = {
     LIVE("memory-mlock", OPTION_BOOL, memory_mlock, "false",
          "Lock the database into RAM so that it is never swapped out, and all other memory too if the "
          "system sets no limit (ulimit -l)."),
+    OURS("confine", OPTION_BOOL, confine, "true",
+         "After the start, write only where the options say, read only what they name and what the system's "
+         "libraries need, and start no programs."),
     LIVE("feature-gates", OPTION_GATES, feature_gates, "",
          "Feature gates to set, as Name=true,Name=false. The gates are AllAlpha, AllBeta, CompactHashCheck, "
          "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, PriorityRequest, "

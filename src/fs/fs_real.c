@@ -1,6 +1,7 @@
 /* Implements fs.h on Linux. */
 #include "fs/fs.h"
 
+#include "base/denial.h"
 #include "base/duration.h"
 #include "base/memory.h"
 
@@ -312,6 +313,7 @@ struct error *fs_real_creation_error(int system, const char *operation, const ch
     struct statvfs status;
     struct error *error = error_system(system, "%s %s", operation, path);
     char *folder = fs_parent(path);
+    denial_note(system, path, true);
     if (system == ENOSPC && statvfs(folder, &status) == 0 && status.f_files > 0 && status.f_favail == 0)
         error = error_wrap(
             error,

@@ -4,6 +4,7 @@
 #include "base/claim.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -203,9 +204,8 @@ struct error *crew_start(struct crew *crew, size_t threads, const char *name)
     assert(crew->thread_count == 0 && threads <= THREADS_MAX);
     while (crew->thread_count < threads) {
         pthread_t *thread = &crew->threads[crew->thread_count];
-        int status = pthread_create(thread, NULL, thread_main, crew);
+        int status = thread_start(thread, name, thread_main, crew);
         if (status != 0) return error_system(status, "start thread %s", name);
-        pthread_setname_np(*thread, name);
         crew->thread_count++;
     }
     return NULL;

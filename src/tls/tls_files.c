@@ -1,6 +1,7 @@
 #include "tls/tls_files.h"
 
 #include "base/buf.h"
+#include "base/denial.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/address.h"
@@ -50,6 +51,7 @@ static struct error *open_failed(const char *path, int system)
     struct error *error =
         error_new(ERROR_NOT_FOUND, "open %s: %s", path, address_error_text(system, text, sizeof(text)));
     error->system = system;
+    denial_note(system, path, false);
     return error;
 }
 

@@ -95,6 +95,12 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     return NULL;
 }
 
+struct error *audit_file_start(struct audit_file *file)
+{
+    (void)file;
+    return NULL;
+}
+
 static void write_some(struct audit_file *file, size_t count)
 {
     for (; count > 0 && json_array_size(file->waiting) > 0; count--) {

@@ -35,7 +35,7 @@ src/client       base api net tls grpc
 src/source       base api raft fs wal backend watch cluster node member archive net grpc
 src/triage       base api net tls http client accounting
 src/host         base net triage
-server/process   base
+server/process   base fs
 server/log       base net
 server/conditions base api net
 server/options   base api cluster tls

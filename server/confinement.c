@@ -1,0 +1,291 @@
+#include "server/confinement.h"
+
+#include "base/denial.h"
+#include "base/memory.h"
+#include "fs/fs.h"
+#include "member/datadir.h"
+#include "net/address.h"
+#include "server/process/call_filter.h"
+#include "server/process/file_rules.h"
+#include "server/server_internal.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <link.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+enum { MADE_MAX = 16 };
+
+/* ---- refusals ---- */
+
+/* They happen in signal handlers, in forked processes and under the log's lock, so they wait in shared memory. */
+static struct refusals {
+    _Atomic(const char *) call;
+    enum { PATH_FREE, PATH_BEING_WRITTEN, PATH_WAITING } _Atomic state;
+    bool is_write;
+    char path[PATH_MAX];
+} * refusals;
+
+static void note_call(const char *name)
+{
+    atomic_store(&refusals->call, name);
+}
+
+/* access() asks the file's permissions, but not Landlock. */
+static bool is_permitted(const char *path, bool is_write)
+{
+    if (access(path, is_write ? W_OK : R_OK) == 0) return true;
+    if (errno != ENOENT || !is_write) return false;
+    char *folder = fs_parent(path);
+    bool is_open = access(folder, W_OK | X_OK) == 0;
+    free(folder);
+    return is_open;
+}
+
+static void note_path(const char *path, bool is_write)
+{
+    __typeof__(atomic_load(&refusals->state)) expected = PATH_FREE;
+    if (!is_permitted(path, is_write) ||
+        !atomic_compare_exchange_strong(&refusals->state, &expected, PATH_BEING_WRITTEN))
+        return;
+    snprintf(refusals->path, sizeof(refusals->path), "%s", path);
+    refusals->is_write = is_write;
+    atomic_store(&refusals->state, PATH_WAITING);
+}
+
+static bool is_due(int64_t *told)
+{
+    if (*told != 0 && clock_monotonic() - *told < MINUTE) return false;
+    *told = clock_monotonic();
+    return true;
+}
+
+void confinement_tell(const struct logger *logger)
+{
+    static int64_t call_told, path_told;
+    if (refusals == NULL) return;
+    const char *call = atomic_exchange(&refusals->call, NULL);
+    if (call != NULL && is_due(&call_told))
+        log_error(logger,
+                  "the confinement refused a system call that this server never makes; unless a preloaded "
+                  "library needs it, "
+                  "suspect an attack",
+                  LOG_STRING("system-call", call), LOG_STRING("to-turn-off", "--confine=false"));
+    if (atomic_load(&refusals->state) != PATH_WAITING) return;
+    if (is_due(&path_told))
+        log_error(logger,
+                  "the confinement refused a file, since its path leads elsewhere than at the start; restart "
+                  "the member",
+                  LOG_STRING("path", refusals->path),
+                  LOG_STRING("access", refusals->is_write ? "write" : "read"),
+                  LOG_STRING("to-turn-off", "--confine=false"));
+    atomic_store(&refusals->state, PATH_FREE);
+}
+
+/* ---- what is read ---- */
+
+/* The modules that resolve names lie beside the C library, and a preloaded library may have files beside itself. */
+static int read_beside_library(struct dl_phdr_info *library, size_t size, void *rules)
+{
+    (void)size;
+    if (strchr(library->dlpi_name, '/') == NULL) return 0;
+    char *folder = fs_parent(library->dlpi_name);
+    file_rules_read(rules, folder);
+    free(folder);
+    return 0;
+}
+
+static void read_system(struct file_rules *rules)
+{
+    /* Files in /etc are replaced by new ones, so only the whole folder can be allowed. */
+    static const char *const fixed[] = {"/etc",
+                                        "/usr",
+                                        "/lib",
+                                        "/lib64",
+                                        "/nix/store",
+                                        "/gnu/store",
+                                        "/proc",
+                                        "/proc/self/exe",
+                                        "/sys",
+                                        "/dev/null",
+                                        "/dev/random",
+                                        "/dev/urandom",
+                                        "/run/systemd",
+                                        "/run/NetworkManager",
+                                        "/run/resolvconf",
+                                        "/var/lib/sss/mc",
+                                        "/var/lib/ca-certificates",
+                                        "/var/lib/libvirt/dnsmasq"};
+    static const char *const linked[] = {"/etc/resolv.conf",   "/etc/hosts",
+                                         "/etc/nsswitch.conf", "/etc/localtime",
+                                         "/etc/ssl/cert.pem",  "/etc/ssl/certs/ca-certificates.crt"};
+    static const char *const variables[] = {"SSL_CERT_FILE",
+                                            "SSL_CERT_DIR",
+                                            "OPENSSL_CONF",
+                                            "OPENSSL_MODULES",
+                                            "TZ",
+                                            "TZDIR",
+                                            "HOSTALIASES",
+                                            "LD_LIBRARY_PATH",
+                                            "OTEL_EXPORTER_OTLP_CERTIFICATE",
+                                            "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE",
+                                            "OTEL_EXPORTER_OTLP_CLIENT_KEY",
+                                            "OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE",
+                                            "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE",
+                                            "OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY"};
+    for (size_t i = 0; i < COUNT(fixed); i++) file_rules_read(rules, fixed[i]);
+    for (size_t i = 0; i < COUNT(linked); i++) file_rules_read_renewed(rules, linked[i]);
+    for (size_t i = 0; i < COUNT(variables); i++) {
+        const char *value = getenv(variables[i]);
+        char *list = mem_strdup(value == NULL ? "" : value), *rest = list;
+        for (const char *path; (path = strsep(&rest, ":")) != NULL;) {
+            file_rules_read(rules, path);
+            struct stat status;
+            if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) file_rules_read_renewed(rules, path);
+        }
+        free(list);
+    }
+    dl_iterate_phdr(read_beside_library, rules);
+}
+
+static void read_certificates(struct file_rules *rules, const struct options *options)
+{
+    const struct options_tls *const sides[] = {&options->client_tls, &options->peer_tls};
+    const char *const discovery[] = {options->discovery_cert, options->discovery_key,
+                                     options->discovery_cacert};
+    for (size_t i = 0; i < COUNT(sides); i++) {
+        const char *const files[] = {sides[i]->cert_file,        sides[i]->key_file,
+                                     sides[i]->client_cert_file, sides[i]->client_key_file,
+                                     sides[i]->trusted_ca_file,  sides[i]->crl_file};
+        for (size_t k = 0; k < COUNT(files); k++) file_rules_read_renewed(rules, files[k]);
+    }
+    for (size_t i = 0; i < COUNT(discovery); i++) file_rules_read_renewed(rules, discovery[i]);
+}
+
+/* ---- what is written ---- */
+
+/* The folders that were made for the rules, the outermost first. */
+static struct {
+    char *paths[MADE_MAX];
+    size_t count;
+} made;
+
+/* A rule needs its folder. If that cannot be made, opening the member says why. */
+static void make_folder(struct file_rules *rules, const char *folder)
+{
+    size_t first = made.count;
+    for (size_t end = 1, size = strlen(folder); end <= size && made.count < MADE_MAX; end++) {
+        if (end < size && folder[end] != '/') continue;
+        char *path = mem_printf("%.*s", (int)end, folder);
+        if (access(path, F_OK) != 0)
+            made.paths[made.count++] = path;
+        else
+            free(path);
+    }
+    error_free(datadir_make_folder(fs_real(), folder));
+    if (made.count > first) file_rules_remove_folder(rules, made.paths[first]);
+}
+
+void confinement_undo_folders(void)
+{
+    while (made.count > 0) {
+        (void)rmdir(made.paths[--made.count]);
+        free(made.paths[made.count]);
+    }
+}
+
+static void write_data(struct file_rules *rules, const struct server *server)
+{
+    struct datadir directory;
+    datadir_init(&directory, server->options->data_dir, server->options->wal_dir);
+    make_folder(rules, directory.root);
+    file_rules_write(rules, directory.root);
+    if (server->options->wal_dir[0] != 0) {
+        char *leftover = mem_printf("%s.tmp", directory.wal), *parent = fs_parent(directory.wal);
+        if (!server->was_initialized) make_folder(rules, directory.wal);
+        file_rules_write(rules, directory.wal);
+        if (access(leftover, F_OK) == 0) file_rules_write(rules, parent);
+        free(parent);
+        free(leftover);
+    }
+    const char *const folders[] = {directory.root, directory.member, directory.snap, directory.wal};
+    for (size_t i = 0; i < COUNT(folders); i++) file_rules_write_linked(rules, folders[i]);
+    datadir_deinit(&directory);
+}
+
+static void write_logs(struct file_rules *rules, const struct options *options)
+{
+    char *list = mem_strdup(options->enable_log_rotation ? options->log_outputs : ""), *rest = list;
+    for (const char *path; (path = strsep(&rest, ",")) != NULL;) file_rules_write_log(rules, path);
+    free(list);
+    file_rules_write_log(rules, options->audit_log_path);
+}
+
+/* The kernel writes a core with the rights of the process, unless it passes it to a program or a socket. */
+static void write_cores(struct file_rules *rules)
+{
+    char pattern[PATH_MAX] = "core";
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_CORE, &limit) != 0 || limit.rlim_cur == 0) return;
+    FILE *file = fopen("/proc/sys/kernel/core_pattern", "re");
+    if (file != NULL) {
+        (void)!fgets(pattern, sizeof(pattern), file);
+        (void)fclose(file);
+    }
+    if (pattern[0] == '|' || pattern[0] == '@') return;
+    pattern[strcspn(pattern, "%\n")] = 0;
+    char *slash = strrchr(pattern, '/');
+    if (slash != NULL) slash[1] = 0;
+    if (access(slash != NULL ? pattern : ".", W_OK) == 0)
+        file_rules_write(rules, slash != NULL ? pattern : ".");
+}
+
+static void add_rules(struct file_rules *rules, const struct server *server)
+{
+    const struct options *options = server->options;
+    read_system(rules);
+    read_certificates(rules, options);
+    write_data(rules, server);
+    write_logs(rules, options);
+    write_cores(rules);
+    if (options->backup_dir[0] != 0) file_rules_write_volume(rules, options->backup_dir);
+    for (size_t i = 0; i < server->bound_count; i++) {
+        const char *socket_file = address_unix_path(server->bound[i].address);
+        if (socket_file != NULL) file_rules_remove(rules, socket_file);
+    }
+}
+
+void confinement_begin(const struct server *server)
+{
+    if (!server->options->confine) return;
+    void *shared = mmap(NULL, sizeof(*refusals), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    static struct refusals unshared;
+    refusals = shared != MAP_FAILED ? shared : &unshared;
+    struct file_rules *rules = NULL;
+    struct error *of_files = file_rules_new(&rules);
+    if (of_files == NULL) {
+        add_rules(rules, server);
+        of_files = file_rules_enforce(rules);
+    }
+    if (of_files == NULL) denial_listen(note_path);
+    struct error *of_calls = call_filter_enforce(note_call);
+    /* No warning, which would be a finding for as long as the member runs on this kernel. */
+    log_info(server->logger,
+             of_files == NULL && of_calls == NULL
+                 ? "confined the process"
+                 : "this system does not let the process confine itself fully",
+             LOG_STRING("files", of_files == NULL ? "limited" : of_files->text),
+             LOG_STRING("writable", of_files == NULL ? file_rules_writable(rules) : "/"),
+             LOG_STRING("system-calls", of_calls == NULL ? "limited" : of_calls->text));
+    if (rules != NULL) file_rules_free(rules);
+    error_free(of_files);
+    error_free(of_calls);
+}

@@ -1,0 +1,17 @@
+/* call_filter: limits the system calls of all threads to those of a server, with seccomp. A refused call fails; it does
+ * not end the process, so that a newer library can fall back on an older call. */
+#ifndef SERVER_PROCESS_CALL_FILTER_H
+#define SERVER_PROCESS_CALL_FILTER_H
+
+#include "base/error.h"
+
+/* `on_alarming` runs in a signal handler, perhaps in a forked process, for the calls that no library makes in good faith,
+ * such as execve. The name is static. Fails if the kernel has no seccomp. */
+struct error *call_filter_enforce(void (*on_alarming)(const char *name)) __attribute__((warn_unused_result));
+
+/* A filter of the service manager may kill the process for a call that it does not know, as systemd's @system-service did
+ * for those with which a process confines itself. If there is any filter, this tries the call in a child, with arguments
+ * that make it fail. */
+struct error *call_filter_try(long number, const char *name) __attribute__((warn_unused_result));
+
+#endif

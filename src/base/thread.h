@@ -1,0 +1,11 @@
+/* thread: starts a thread that has a name. It names itself, because naming another thread writes to /proc, which a
+ * confined process may not. */
+#ifndef BASE_THREAD_H
+#define BASE_THREAD_H
+
+#include <pthread.h>
+
+/* Like pthread_create: returns 0 or an errno. The name is copied, and cut to 15 bytes. */
+int thread_start(pthread_t *thread, const char *name, void *(*run)(void *context), void *context);
+
+#endif
