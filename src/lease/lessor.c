@@ -42,6 +42,7 @@ struct lessor {
     struct backend *backend;
     struct lessor_options options;
     bool primary;           /* if not, the times in leases and heaps are those of an earlier term */
+    int64_t extended_until; /* the end of the time that the last promotion added */
     struct lease *leases;   /* hash table by id */
     struct lease_key *keys; /* hash table by key */
     struct heap expiries;
@@ -411,6 +412,7 @@ void lessor_promote(struct lessor *lessor, int64_t extend, int64_t now)
 {
     if (!lessor->primary) forget_earlier_terms(lessor);
     lessor->primary = true;
+    lessor->extended_until = add_time(now, extend);
     for (struct lease *lease = lessor->leases; lease != NULL; lease = lease->hh.next) {
         int64_t expires_at = add_time(add_time(now, extend), time_left(lease) * SECOND);
         /* A primary that is promoted again must not shorten a lease. */
@@ -487,7 +489,10 @@ enum lessor_renewal lessor_renew(struct lessor *lessor, int64_t id, int64_t arri
         lease->reset_until = add_time(now, lessor->options.retry);
         return LESSOR_CHECKPOINTED;
     }
-    set_expiry(lessor, lease, add_time(now, lease->ttl * SECOND));
+    /* A former leader that is an etcd may still be renewing it, which that extension is for. */
+    int64_t start = lease->expires_at - lease->ttl * SECOND;
+    if (start > lessor->extended_until) start = lessor->extended_until;
+    set_expiry(lessor, lease, add_time(start > now ? start : now, lease->ttl * SECOND));
     *ttl = lease->ttl;
     return LESSOR_RENEWED;
 }

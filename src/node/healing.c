@@ -306,6 +306,18 @@ static void warn_of_waiting(struct node *node)
     raft_ids_deinit(&voters);
 }
 
+/* What it has heard may be out of date: a voter may have been removed since, or the member that has set the floor may
+ * have lost its log, too. */
+static void lose_patience(struct node *node)
+{
+    if (node->healing.stage == NODE_CATCHING_UP) {
+        ask_anew(node);
+        return;
+    }
+    warn_of_waiting(node);
+    node->fence.witnesses.count = 0;
+}
+
 /* The log is written in order, so the fence goes only after the entries, the term and the spent vote are durable. */
 static void lift_fence(struct node *node)
 {
@@ -335,10 +347,8 @@ void node_heal(struct node *node)
     if (!hears_leader && node->now >= healing->announce_at) announce_log(node);
     if (healing->leader != RAFT_NONE && healing->stage == NODE_ASKING && node->now >= healing->ask_at)
         ask_leader(node);
-    if (!hears_leader && node->now < healing->patient_until) return;
+    bool is_being_fed = hears_leader && own_end(node).term < node->term;
+    if (!is_being_fed && node->now < healing->patient_until) return;
     healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);
-    if (healing->stage == NODE_ASKING)
-        warn_of_waiting(node);
-    else if (!hears_leader) /* the member that has set the floor may have lost its log since */
-        ask_anew(node);
+    if (!is_being_fed) lose_patience(node);
 }

@@ -27,6 +27,13 @@ void etcd_peers_event(struct etcd_peers *peers, const struct sim_event *event)
     }
 }
 
+bool etcd_peers_is_leader(struct sim_cluster *cluster, size_t member)
+{
+    struct sim_member *peer = sim_cluster_member(cluster, member);
+    return sim_member_is_up(peer) && sim_member_imitates_etcd(peer) &&
+           raft_status(node_raft(sim_member_node(peer))).soft_state.role == RAFT_LEADER;
+}
+
 bool etcd_peers_keep_renewal(const struct etcd_peers *peers, struct sim_cluster *cluster, size_t member)
 {
     struct sim_member *leader = sim_cluster_member(cluster, member);

@@ -17,6 +17,7 @@ struct etcd_peers {
 };
 
 void etcd_peers_event(struct etcd_peers *peers, const struct sim_event *event);
+bool etcd_peers_is_leader(struct sim_cluster *cluster, size_t member);
 /* Whether a client may rely on the renewal that this member has just confirmed. */
 bool etcd_peers_keep_renewal(const struct etcd_peers *peers, struct sim_cluster *cluster, size_t member);
 

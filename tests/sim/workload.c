@@ -396,6 +396,16 @@ static void give_up(struct actor *actor)
     sim_member_cancel(member, &actor->request);
 }
 
+/* The worst that a holder can do is to renew at an etcd for as long as that believes it leads, and then no more. */
+static size_t stay_with_etcd(struct actor *actor, size_t chosen)
+{
+    struct sim_cluster *cluster = actor->workload->cluster;
+    if (actor->is_with_etcd && etcd_peers_is_leader(cluster, actor->member)) return actor->member;
+    if (actor->is_with_etcd) actor->lease = 0;
+    actor->is_with_etcd = etcd_peers_is_leader(cluster, chosen);
+    return chosen;
+}
+
 static void act(struct workload *workload, size_t number)
 {
     struct actor *actor = &workload->actors[number];
@@ -414,7 +424,7 @@ static void act(struct workload *workload, size_t number)
     else if (number < CLIENTS)
         actor_ask(actor, member);
     else
-        actor_hold(actor, member);
+        actor_hold(actor, stay_with_etcd(actor, member));
 }
 
 void workload_run(struct workload *workload)

@@ -42,7 +42,8 @@ struct actor {
     /* Only for lease holders. */
     int64_t lease, ttl;
     unsigned renewals;
-    bool dozes; /* renews the lease only shortly before or after it expires */
+    bool is_with_etcd; /* its last member was one, and led */
+    bool dozes;        /* renews the lease only shortly before or after it expires */
 };
 
 /* A watch stream and its watchers. */

@@ -461,6 +461,24 @@ static void promoting_again_never_shortens_a_lease(void **state)
     memory_backend_free(backend);
 }
 
+static void a_renewal_keeps_the_extension_of_a_new_leader(void **state)
+{
+    (void)state;
+    struct backend *backend = memory_backend_new();
+    struct lessor *lessor = open_lessor(backend, &plain);
+    int64_t ttl;
+    grant(lessor, 1, 10, 0);
+    lessor_promote(lessor, 3 * SECOND, 0);
+    grant(lessor, 2, 10, 0);
+    for (int64_t id = 1; id <= 2; id++) assert_int_equal(renew(lessor, id, SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(expires_at(lessor, 1), 13 * SECOND);
+    assert_int_equal(expires_at(lessor, 2), 11 * SECOND);
+    assert_int_equal(renew(lessor, 1, 4 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(expires_at(lessor, 1), 14 * SECOND);
+    lessor_close(lessor);
+    memory_backend_free(backend);
+}
+
 static void a_takeover_of_many_leases_spreads_them(void **state)
 {
     (void)state;
@@ -662,6 +680,7 @@ int main(void)
         cmocka_unit_test(a_renewal_starts_the_ttl_again),
         cmocka_unit_test(a_renewal_of_an_expired_lease_waits_for_the_revoke),
         cmocka_unit_test(promoting_again_never_shortens_a_lease),
+        cmocka_unit_test(a_renewal_keeps_the_extension_of_a_new_leader),
         cmocka_unit_test(a_takeover_of_many_leases_spreads_them),
         cmocka_unit_test(few_leases_are_not_spread),
         cmocka_unit_test(a_new_primary_continues_from_the_checkpoint),
