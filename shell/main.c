@@ -50,10 +50,10 @@ static int run_command(struct shell *shell, const struct words *words)
 {
     struct invocation line;
     unsigned properties = command_parse(words, shell->arena, &line) ? invocation_traits(&line).properties : 0;
-    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) {
+    shell->streams.context = shell;
+    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO) && isatty(STDERR_FILENO))
         shell->streams.confirm = confirm;
-        shell->streams.context = shell;
-    }
+    if (repl_terminal_is_capable()) shell->streams.edit_transaction = repl_edit_one_transaction;
     if ((properties & COMMAND_HANDLES_SIGNALS) == 0) return shell_run(shell, words);
     signaled_shell = shell;
     handle_signals(interrupt_shell);

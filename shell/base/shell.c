@@ -308,7 +308,8 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
     else
         write_in_words(&line, buf_bytes(&text));
     buf_append_byte(&line, '\n');
-    write_sink(&shell->streams.err, buf_bytes(&line));
+    write_sink(shell->streams.failure.write != NULL ? &shell->streams.failure : &shell->streams.err,
+               buf_bytes(&line));
     shell_explain_refusal(shell, buf_string(&text));
     buf_deinit(&text);
     buf_deinit(&line);

@@ -67,6 +67,7 @@ enum shell_manner {
 struct shell_streams {
     struct shell_sink out;
     struct shell_sink err;
+    struct shell_sink failure; /* takes the place of `err` for errors, unless write is NULL */
     /* A line of the terminal that is drawn repeatedly; write is NULL if there is none. */
     struct shell_sink progress;
     struct shell_source in;
@@ -74,9 +75,9 @@ struct shell_streams {
     int (*write_checked)(void *context, struct bytes bytes);
     /* Asks whether to continue. NULL: commands never ask. */
     bool (*confirm)(void *context, const char *question);
-    /* Edits an interactive transaction. Returns true with the lines of the transaction, in three blocks as on
-     * standard input, or false if the user cancels. May be NULL. */
-    bool (*edit_transaction)(void *context, struct buf *text);
+    /* Lets the user write the transaction of this line, as the three blocks of standard input. Returns SHELL_OK if it
+     * is to be sent. May be NULL. */
+    int (*edit_transaction)(void *context, const struct invocation *line, struct buf *text);
     /* Runs a line of /bin/sh on the terminal, and returns whether it succeeded. NULL: the process has the terminal. */
     bool (*run_editor)(void *context, const char *line);
     void *context;

@@ -1,6 +1,5 @@
 /* import: makes the keys of the cluster equal to those of a file, by a plan (transfer/plan.h). */
 #include "api/keys.h"
-#include "base/text.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
@@ -94,17 +93,6 @@ static struct error *require_leases(struct plan *plan)
     return NULL;
 }
 
-static struct error *refuse_erasing(struct bytes key)
-{
-    struct buf name = {0};
-    text_go_quote(&name, key);
-    struct error *error =
-        error_new(ERROR_INVALID, "the record of %s has no value, but the key has one; write \"\" to empty it",
-                  buf_string(&name));
-    buf_deinit(&name);
-    return error;
-}
-
 static struct error *make_plan(struct import *import)
 {
     struct plan *plan = &import->plan;
@@ -116,9 +104,6 @@ static struct error *make_plan(struct import *import)
             import->same++;
         else if (import->keeps && change->before != NULL && change->after != NULL)
             import->kept++;
-        else if (change->after != NULL && change->after->lacks_value && change->before != NULL &&
-                 change->before->value.size > 0)
-            return refuse_erasing(change->key);
         else
             plan->changes[count++] = *change;
     }
@@ -136,6 +121,20 @@ static struct error *make_plan(struct import *import)
         break;
     }
     return plan->grants_leases ? NULL : require_leases(plan);
+}
+
+/* A line that was lost from the file must not erase a value. */
+static int check_missing_values(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct record *before = plan->changes[i].before, *after = plan->changes[i].after;
+        if (after != NULL && after->line_without_value > 0 && before != NULL && before->value.size > 0)
+            return shell_fail(
+                plan->shell, SHELL_BAD_INPUT,
+                "line %zu: the record has no value, but its key has one. An empty value is written \"\"",
+                after->line_without_value);
+    }
+    return SHELL_OK;
 }
 
 static void show_counts(const struct import *import, enum plan_state state)
@@ -222,6 +221,8 @@ static int run_import(struct shell *shell, const struct invocation *line)
     progress_end(&progress);
     if (mistake != NULL) return shell_fail_error(shell, SHELL_BAD_INPUT, mistake);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+    status = check_missing_values(&import.plan);
+    if (status != SHELL_OK) return status;
     if (!flag_bool(&line->flags, "dry-run")) return apply(&import, line);
     plan_show(&import.plan, SIZE_MAX);
     show_counts(&import, PLAN_PENDING);

@@ -168,18 +168,20 @@ static const struct help_section sections[] = {
                             "/etc/etcd. One line says what they took. Other commands do this only with\n"
                             ".B \\-\\-context\nor\n.BR \\-\\-local .\n.B HOST_ROOT\nnames the folder in "
                             "which the host's files are mounted, as in a debugging container.\n"},
-    {"ENVIRONMENT", "Every global option has a variable:\n.B ETCDCTL_\nfollowed by its name in upper case "
-                    "with underscores, such as\n"
-                    ".BR ETCDCTL_ENDPOINTS .\nGiving both the variable and the option is an error.\n.B "
-                    "ETCDCTL_WATCH_KEY\nand\n"
-                    ".B ETCDCTL_WATCH_RANGE_END\nname what\n.B watch\nwatches.\n"},
+    {"ENVIRONMENT",
+     "Every global option has a variable:\n.B ETCDCTL_\nfollowed by its name in upper case "
+     "with underscores, such as\n"
+     ".BR ETCDCTL_ENDPOINTS .\nGiving both the variable and the option is an error.\n.B "
+     "ETCDCTL_WATCH_KEY\nand\n"
+     ".B ETCDCTL_WATCH_RANGE_END\nname what\n.B watch\nwatches.\n.B NO_COLOR\nturns colours off.\n"},
     {"EXIT STATUS", ".TP\n.B 0\nsuccess\n.TP\n.B 1\nthe request failed, or the command line could not be "
                     "read\n.TP\n.B 2\nno connection "
                     "or login\n.TP\n.B 3\nbad input in a transaction or an interactive watch\n.TP\n.B "
                     "4\nunknown format or option value"
                     "\n.TP\n.B 5\ninterrupted: snapshot not saved, watch canceled by the server\n.TP\n.B "
                     "128\nbad arguments\n"},
-    {"FILES", ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, except those that may "
+    {"FILES", ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, and transactions from txn "
+              "\\-i, except those that may "
               "contain a password\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; below "
               "$XDG_CONFIG_HOME if that is set\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdutl (1),\n.BR etcdtop (1)\n"},

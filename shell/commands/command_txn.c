@@ -1,14 +1,15 @@
 /* txn: reads a transaction from standard input, as three blocks of lines. */
-#include "shell/base/shell.h"
+#include "api/message.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
+#include "shell/commands/txn_text.h"
 #include "shell/present/present_kv.h"
 #include "shell/transfer/dry_run.h"
 
 static const struct flag txn_flags[] = {
     READABLE_FLAG,
     DRY_RUN_FLAG,
-    {"interactive", 'i', FLAG_BOOL, "false", "ask for the transaction's three parts", NULL},
+    {"interactive", 'i', FLAG_BOOL, "false", "ask for the three parts; on a terminal, in an editor", NULL},
     {0},
 };
 
@@ -100,18 +101,10 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
 
 static int read_transaction(struct transaction *transaction, bool prompts)
 {
-    static const struct {
-        const char *prompt;
-        add_fn *add;
-    } blocks[] = {
-        {"compares:\n", add_compare},
-        {"success requests (get, put, del):\n", add_operation},
-        {"failure requests (get, put, del):\n", add_operation},
-    };
     struct pointers *lists[] = {&transaction->compares, &transaction->success, &transaction->failure};
-    for (size_t i = 0; i < 3; i++) {
-        if (prompts) shell_print(transaction->shell, "%s", blocks[i].prompt);
-        int status = read_block(transaction, blocks[i].add, lists[i]);
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        if (prompts) shell_print(transaction->shell, "%s\n", txn_prompts[part]);
+        int status = read_block(transaction, part == LINE_IF ? add_compare : add_operation, lists[part]);
         if (status != SHELL_OK) return status;
     }
     return SHELL_OK;
@@ -128,6 +121,55 @@ static bool confirm_deletions(struct shell *shell, const struct pointers *block,
     return true;
 }
 
+/* ---- Which comparisons have failed ---- */
+
+struct failure {
+    struct shell *shell;
+    Etcdserverpb__Compare *const *compares;
+};
+
+static void explain_comparison(void *context, size_t index, const struct record *record)
+{
+    const struct failure *failure = context;
+    const Etcdserverpb__Compare *compare = failure->compares[index];
+    if (compare->range_end.len > 0 || record_satisfies(record, compare)) return;
+    struct words words = txn_comparison_words(compare, failure->shell->arena);
+    struct buf text = {0}, visible = {0};
+    txn_text_item(&text, LINE_IF, &words, NULL, TXN_FOR_EDITOR);
+    buf_append_string(&text,
+                      record != NULL ? " did not hold: it was " : " did not hold: there was no such key");
+    if (record != NULL) txn_text_compared(&text, compare->target, record, &failure->shell->style.values);
+    print_visible(&visible, buf_bytes(&text));
+    shell_print_error(failure->shell, "(%s)\n", buf_string(&visible));
+    buf_deinit(&text);
+    buf_deinit(&visible);
+}
+
+static bool has_written(const Etcdserverpb__TxnResponse *response)
+{
+    for (size_t i = 0; i < response->n_responses; i++) {
+        const Etcdserverpb__ResponseOp *answer = response->responses[i];
+        if (answer->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT ||
+            (answer->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE &&
+             answer->response_delete_range->deleted > 0))
+            return true;
+    }
+    return false;
+}
+
+/* The server does not say it. So the keys are read at the revision that the comparisons have seen. */
+static void explain_failure(struct shell *shell, const Etcdserverpb__TxnRequest *request,
+                            const Etcdserverpb__TxnResponse *response)
+{
+    if (response->header == NULL) return;
+    struct words keys = {0};
+    for (size_t i = 0; i < request->n_compare; i++)
+        words_add(&keys, shell->arena, message_bytes(request->compare[i]->key));
+    client_error_free(paced_look_up(plan_paced(shell), keys.items, keys.count,
+                                    response->header->revision - has_written(response), explain_comparison,
+                                    &(struct failure){shell, request->compare}));
+}
+
 static int run_txn(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
@@ -136,17 +178,11 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     struct transaction transaction = {.shell = shell};
-    bool edits = shell->streams.edit_transaction != NULL;
-    if (edits) {
-        struct buf text = {0};
-        if (!shell->streams.edit_transaction(shell->streams.context, &text)) {
-            buf_deinit(&text);
-            return SHELL_FAILED;
-        }
-        buf_deinit(&shell->input);
-        shell->input = text;
-    }
-    status = read_transaction(&transaction, flag_bool(&line->flags, "interactive") && !edits);
+    bool prompts = flag_bool(&line->flags, "interactive"),
+         is_one_shot = shell->streams.manner == SHELL_ONE_SHOT;
+    bool edits = shell->streams.edit_transaction != NULL && (prompts || !is_one_shot);
+    if (edits) status = shell->streams.edit_transaction(shell->streams.context, line, &shell->input);
+    if (status == SHELL_OK) status = read_transaction(&transaction, prompts && !edits);
     if (status != SHELL_OK) return status;
     /* The editor has asked already. */
     if (!edits && !(confirm_deletions(shell, &transaction.success,
@@ -164,7 +200,11 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     struct client_error *error = shell_call(shell, CLIENT_TXN, &request.base, SHELL_PATIENT, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     shell->comparisons_failed = !((const Etcdserverpb__TxnResponse *)response)->succeeded;
-    return shell_show(shell, &present_txn, response, NULL);
+    status = shell_show(shell, &present_txn, response, NULL);
+    if (shell->comparisons_failed && shell->dry_run == NULL &&
+        (edits || shell->streams.manner == SHELL_CONVERSING))
+        explain_failure(shell, &request, (const Etcdserverpb__TxnResponse *)response);
+    return status;
 }
 
 const struct command command_txn = {
@@ -183,7 +223,12 @@ const struct command command_txn = {
         "\n"
         "The interactive shell and files of commands also take this form, on one line or many:\n"
         "\n"
-        "txn if value(user1) = bad and version(lock) = 0 then del user1; put lock 1 else get user1 end",
+        "txn if value(user1) = bad and version(lock) = 0 then del user1; put lock 1 else get user1 end\n"
+        "\n"
+        "With -i on a terminal, lines can be edited. Tab completes, Up goes back or recalls an earlier "
+        "transaction,\n"
+        "and what the keys hold now stands beside each line. The third empty line sends it; the shell asks "
+        "first.",
     .flags = txn_flags,
     .run = run_txn,
     .properties = COMMAND_RUNS_DRY,

@@ -72,53 +72,6 @@ static struct bytes read_parts(struct bytes rest, struct compare_parts *parts)
     return rest;
 }
 
-static bool is_quoted(struct bytes word)
-{
-    return word.size > 0 && (word.data[0] == '"' || word.data[0] == '`');
-}
-
-/* The length of the key after the opening parenthesis, up to the matching one. */
-static size_t key_size(struct bytes text)
-{
-    struct buf ignored = {0};
-    size_t size = is_quoted(text) ? text_go_unquote(text, &ignored) : 0;
-    buf_deinit(&ignored);
-    while (size < text.size && text.data[size] != ')') size++;
-    return size;
-}
-
-static void write_quoted(struct buf *out, struct bytes word)
-{
-    word = txn_trim(word);
-    if (is_quoted(word))
-        buf_append_bytes(out, word);
-    else
-        text_go_quote(out, word);
-}
-
-void txn_quote_compare(struct bytes line, struct buf *out)
-{
-    static const char signs[] = "=!<>";
-    const uint8_t *open = line.size == 0 ? NULL : memchr(line.data, '(', line.size);
-    struct bytes target = open == NULL ? BYTES_EMPTY : bytes_of(line.data, (size_t)(open - line.data));
-    struct bytes rest = open == NULL ? BYTES_EMPTY : skip_blanks(skip(line, target.size + 1));
-    struct bytes key = bytes_of(rest.data, key_size(rest));
-    struct bytes behind = key.size == rest.size ? BYTES_EMPTY : skip_blanks(skip(rest, key.size + 1));
-    size_t size = 0;
-    while (size < behind.size && strchr(signs, behind.data[size]) != NULL) size++;
-    struct bytes value = txn_trim(skip(behind, size));
-    if (size == 0 || value.size == 0) {
-        buf_append_bytes(out, line);
-        return;
-    }
-    bool is_double = size == 2 && memcmp(behind.data, "==", 2) == 0;
-    buf_append_bytes(out, txn_trim(target));
-    buf_append_byte(out, '(');
-    write_quoted(out, key);
-    buf_printf(out, ") %.*s ", is_double ? 1 : (int)size, (const char *)behind.data);
-    write_quoted(out, value);
-}
-
 static int malformed(struct buf *reason, struct bytes line, const struct compare_parts *parts)
 {
     buf_append_string(reason, "malformed comparison: ");
@@ -180,14 +133,14 @@ static bool read_operator(struct bytes name, Etcdserverpb__Compare *compare)
 
 /* Stores the value in the union's member for the target. Returns false if it should be a number but is
  * not. */
-static bool read_value(const struct target *target, struct buf *value, struct arena *arena,
+static bool read_value(const struct target *target, struct bytes value, struct arena *arena,
                        Etcdserverpb__Compare *compare)
 {
     compare->target = target->target;
     int64_t number = 0;
     if (target->base > 0) {
-        if (memchr(buf_string(value), 0, value->size) != NULL) return false;
-        if (!text_parse_int64(buf_string(value), target->base, &number, NULL)) return false;
+        const char *text = arena_string(arena, value);
+        if (strlen(text) != value.size || !text_parse_int64(text, target->base, &number, NULL)) return false;
     }
     switch (target->target) {
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION:
@@ -209,7 +162,7 @@ static bool read_value(const struct target *target, struct buf *value, struct ar
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE:
     default:
         compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
-        compare->value = message_binary(arena_copy(arena, buf_bytes(value)));
+        compare->value = message_binary(arena_copy(arena, value));
         break;
     }
     return true;
@@ -230,7 +183,7 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
     *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
     compare->key = message_binary(arena_copy(arena, buf_bytes(&parts->key)));
     compare->range_end = message_binary(arena_copy(arena, buf_bytes(&parts->range_end)));
-    if (!read_value(target, &parts->value, arena, compare)) {
+    if (!read_value(target, buf_bytes(&parts->value), arena, compare)) {
         buf_append_string(reason, "invalid txn compare request: ");
         buf_append_bytes(reason, line);
         return SHELL_BAD_INPUT;
@@ -259,6 +212,58 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
     buf_deinit(&parts.range_end);
     buf_deinit(&parts.value);
     return status;
+}
+
+const char *txn_check_comparison(const struct words *words, struct arena *arena, size_t *wrong)
+{
+    const struct target *target = find_target(words->items[LINE_TARGET]);
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
+    *wrong = LINE_TARGET;
+    if (target == NULL)
+        return arena_printf(arena, "there is no %s(); there are value, version, create, mod and lease",
+                            word_string(words, LINE_TARGET));
+    *wrong = LINE_OPERATOR;
+    if (!read_operator(words->items[LINE_OPERATOR], &compare) &&
+        strcmp(word_string(words, LINE_OPERATOR), "==") != 0)
+        return arena_printf(arena, "there is no %s; there are = != < >", word_string(words, LINE_OPERATOR));
+    *wrong = LINE_VALUE;
+    if (read_value(target, words->items[LINE_VALUE], arena, &compare)) return NULL;
+    return arena_printf(arena, "%s() is compared with a %snumber", target->name,
+                        target->base == 16 ? "hexadecimal " : "");
+}
+
+Etcdserverpb__Compare__CompareTarget txn_target_named(struct bytes name)
+{
+    const struct target *target = find_target(name);
+    assert(target != NULL);
+    return target->target;
+}
+
+struct words txn_comparison_words(const Etcdserverpb__Compare *compare, struct arena *arena)
+{
+    const struct target *target = targets + sizeof(targets) / sizeof(targets[0]) - 1;
+    while (target->target != compare->target) target--; /* the long name is the later one */
+    size_t sign = 0;
+    while (operators[sign].result != compare->result) sign++;
+    struct words words = {0};
+    words_add(&words, arena, bytes_from_string(target->name));
+    words_add(&words, arena, message_bytes(compare->key));
+    words_add(&words, arena, bytes_from_string(operators[sign].name));
+    /* All numbers of the union have the same offset. */
+    words_add(&words, arena,
+              target->base == 0 ? message_bytes(compare->value)
+                                : bytes_from_string(arena_printf(arena, target->base == 16 ? "%llx" : "%lld",
+                                                                 (long long)compare->version)));
+    return words;
+}
+
+const char *const txn_prompts[LINE_PARTS] = {"compares:", "success requests (get, put, del):",
+                                             "failure requests (get, put, del):"};
+
+bool txn_is_prompt(struct bytes line, enum line_part_name part)
+{
+    /* Older releases had "delete" in the parentheses. */
+    return bytes_starts_with(line, bytes_of(txn_prompts[part], strcspn(txn_prompts[part], "(:") + 1));
 }
 
 /* ---- Words ---- */
@@ -308,30 +313,43 @@ static int invalid(struct buf *reason, const char *what, struct bytes line)
     return SHELL_BAD_INPUT;
 }
 
+/* Options of the commands that an operation cannot have. */
+static const struct {
+    const char *name, *reason;
+    int status;
+} foreign_options[] = {
+    {"dry-run", "--dry-run belongs to txn, not to one of its operations", SHELL_BAD_INPUT},
+    {"ttl", "a transaction cannot grant a lease: use --lease in place of --ttl", SHELL_BAD_INPUT},
+    {"at", "within a transaction, get takes --rev but not --at", SHELL_BAD_ARGUMENTS},
+};
+
+enum { FOREIGN_OPTIONS = sizeof(foreign_options) / sizeof(foreign_options[0]) };
+
+bool txn_takes_option(const char *name)
+{
+    for (size_t i = 0; i < FOREIGN_OPTIONS; i++)
+        if (strcmp(foreign_options[i].name, name) == 0) return false;
+    return true;
+}
+
 /* Builds the request for the command. */
 static int build_operation(struct txn_operation *operation, struct arena *arena,
                            Etcdserverpb__RequestOp *request, struct buf *reason)
 {
     const struct invocation *line = &operation->line;
-    if (flag_find(&line->flags, "dry-run") != NULL && flag_changed(&line->flags, "dry-run")) {
-        buf_append_string(reason, "--dry-run belongs to txn, not to one of its operations");
-        return SHELL_BAD_INPUT;
+    for (size_t i = 0; i < FOREIGN_OPTIONS; i++) {
+        const struct flag_value *value = flag_find(&line->flags, foreign_options[i].name);
+        if (value == NULL || !value->changed) continue;
+        buf_append_string(reason, foreign_options[i].reason);
+        return foreign_options[i].status;
     }
     *request = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
     if (line->command == &command_put) {
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         request->request_put = arena_alloc(arena, sizeof(*request->request_put));
-        if (flag_changed(&line->flags, "ttl")) {
-            buf_append_string(reason, "a transaction cannot grant a lease: use --lease in place of --ttl");
-            return SHELL_BAD_INPUT;
-        }
         return kv_put_request(line, BYTES_EMPTY, request->request_put, reason);
     }
     if (line->command == &command_get) {
-        if (flag_changed(&line->flags, "at")) {
-            buf_append_string(reason, "within a transaction, get takes --rev but not --at");
-            return SHELL_BAD_ARGUMENTS;
-        }
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
         request->request_range = arena_alloc(arena, sizeof(*request->request_range));
         return kv_get_request(line, arena, request->request_range, reason);

@@ -10,6 +10,7 @@
 #define SHELL_COMMANDS_TXN_GRAMMAR_H
 
 #include "shell/base/command.h"
+#include "shell/base/line.h"
 
 #include "rpc.pb-c.h"
 
@@ -20,9 +21,16 @@ enum { TXN_LINE_MAX = 16 * 1024 * 1024 };
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
                       struct buf *reason);
 
-/* Adds missing quotes to a comparison, so that value(/a)=b becomes value("/a") = "b". Existing quotes are
- * kept, and a line that does not look like a comparison is copied unchanged. */
-void txn_quote_compare(struct bytes line, struct buf *out);
+/* For the four words of a comparison (base/line.h). Returns NULL, or what is wrong with the word at *wrong. */
+const char *txn_check_comparison(const struct words *words, struct arena *arena, size_t *wrong);
+/* The name must be valid. */
+Etcdserverpb__Compare__CompareTarget txn_target_named(struct bytes name);
+struct words txn_comparison_words(const Etcdserverpb__Compare *compare, struct arena *arena);
+
+/* What `txn -i` prints before each part. */
+extern const char *const txn_prompts[LINE_PARTS];
+/* Whether a line that was copied from a manual is that prompt. */
+bool txn_is_prompt(struct bytes line, enum line_part_name part);
 
 /* Splits a line into words: "..." with Go's escapes, '...' without escapes, or anything else up to the next
  * blank. An unmatched quote is skipped. Returns false if an escape is malformed. */
@@ -41,6 +49,9 @@ struct txn_operation {
  * reason. If the flags are invalid, *usage is set to the usage text. */
 int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
                         struct txn_operation *operation, struct buf *usage, struct buf *reason);
+
+/* Whether an operation may have this option of its command. */
+bool txn_takes_option(const char *name);
 
 /* `text` without the blanks around it. */
 struct bytes txn_trim(struct bytes text);

@@ -4,7 +4,6 @@
 #include "shell/repl/repl_input.h"
 #include "shell/transfer/journal.h"
 
-#include <langinfo.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -66,17 +65,21 @@ bool repl_may_have_password(const struct line_statement *statement)
     return may;
 }
 
-/* Keeps the text for the history. */
-static void keep_text(struct repl *repl, struct buf *text, const struct script *script, bool is_valid)
+static bool may_have_password(struct buf *text, const struct script *script, bool is_valid)
 {
     /* The words behind a mistake are unknown. */
     bool is_secret = !is_valid && (script->count == 0 || !script->is_one_line) &&
                      (strchr(buf_string(text), ':') != NULL || strstr(buf_string(text), "user") != NULL);
     for (size_t i = 0; i < script->count && !is_secret; i++)
         is_secret = repl_may_have_password(&script->statements[i].line);
+    return is_secret;
+}
+
+static void remember(struct repl *repl, struct buf *text)
+{
     /* A blank line at the end may belong to a transaction. */
     if (text->size < 2 || text->data[text->size - 2] != '\n') text->size--;
-    if (!is_secret) repl_remember(repl, buf_string(text));
+    repl_remember(repl, buf_string(text));
 }
 
 /* The pasted start of a transaction goes to the editor, where the user can finish it. Returns false if the first
@@ -88,7 +91,7 @@ static bool pass_to_editor(struct repl *repl, struct arena *arena, struct script
     struct script first;
     if (repl_parse(repl, bytes_of(text.data, size), true, arena, &first) != LINE_COMPLETE) return false;
     *script = first;
-    buf_clear(&repl->draft);
+    buf_clear(&repl->pasted);
     buf_append(&repl->pasted, text.data + size, text.size - size);
     return true;
 }
@@ -101,7 +104,9 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     bool has_paste = false;
     for (const char *prompt = repl_prompt(repl); outcome == LINE_OPEN;
          prompt = continuation_prompt(script.open)) {
-        enum repl_answer answer = repl_read_text(repl, prompt, line);
+        repl->statement = text;
+        enum repl_answer answer = repl_read_text(repl, prompt, NULL, line);
+        repl->statement = NULL;
         if (answer != REPL_LINE && text->size > 0) repl_say(repl, "not run\n");
         if (answer != REPL_LINE) return answer != REPL_END || text->size > 0;
         has_paste = has_paste || repl_input_has_paste();
@@ -113,12 +118,16 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
             repl_say(repl, "(%s yet; Ctrl-C drops it all)\n",
                      script.open == 't' ? "the transaction has no `end`" : "the text is not complete");
     }
-    keep_text(repl, text, &script, outcome == LINE_COMPLETE);
+    bool is_secret = may_have_password(text, &script, outcome == LINE_COMPLETE);
     if (script.is_unfinished_transaction && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
     repl->has_missed_cluster = false;
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)
                                           : repl_refuse(repl, &script, NULL);
+    /* A transaction from the editor takes the place of the line that opened it. */
+    if (!is_secret && !(repl->has_edited && script.count == 1)) remember(repl, text);
+    repl->has_edited = false;
+    buf_clear(&repl->pasted);
     /* The terminal has printed ^C and is still on that line. */
     if (repl_was_interrupted()) repl_write_err(repl, BYTES_LITERAL("\n"));
     /* More of the paste may have come meanwhile, or one may have gone to the question for a password. */
@@ -148,6 +157,7 @@ static void take_streams(struct repl *repl)
         .err = {repl_write_err, repl},
         .progress = repl->has_terminal ? shell_standard_streams().progress : (struct shell_sink){0},
         .in = {repl_read_input, repl, STDIN_FILENO},
+        .failure = {repl_write_failure, repl},
         .write_checked = repl_write_checked,
         .context = repl,
         .manner = SHELL_SCRIPTED,
@@ -181,13 +191,11 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
 static int run_and_tidy_up(struct repl *repl, const struct words *words, const struct repl_file *file)
 {
     repl->arena = arena_new();
-    repl->utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0;
     int status = run(repl, words, file);
     repl_prompt_deinit(repl);
     buf_deinit(&repl->last_line);
-    buf_deinit(&repl->output.held);
+    coloured_deinit(&repl->output.held);
     buf_deinit(&repl->pasted);
-    buf_deinit(&repl->draft);
     variables_deinit(&repl->variables);
     arena_free(repl->arena);
     return status;

@@ -6,9 +6,9 @@
  *     repl_terminal.c    the edited line, Ctrl-C, questions
  *     repl_output.c      the output: terminal, pager, file, program
  *     repl_prompt.c      the prompt: members, user, alarms
- *     repl_completion.c  completion with Tab
+ *     repl_completion.c  completion with Tab; repl_names.c reads what it offers
  *     repl_meta.c        the shell's own commands; those about one key are in repl_history.c
- *     repl_txn.c         editing a transaction
+ *     repl_txn.c         the editor of transactions on a terminal; repl_region.c draws it
  *     repl_watch.c       background watches */
 #ifndef SHELL_REPL_REPL_H
 #define SHELL_REPL_REPL_H
@@ -28,5 +28,10 @@ struct repl_file {
 
 /* Reads the whole file, and runs it unless it has a mistake. Returns the exit code of the first failure, else 0. */
 int repl_run_file(struct shell *shell, const struct words *words, const struct repl_file *file);
+
+/* Whether standard input and output are a terminal on which the cursor can move. */
+bool repl_terminal_is_capable(void);
+/* shell_streams.edit_transaction for a one-shot command. The context is its shell. */
+int repl_edit_one_transaction(void *context, const struct invocation *line, struct buf *text);
 
 #endif

@@ -1,9 +1,11 @@
 /* Tab in the interactive shell: determines the kind of the current word and passes the candidates to
  * readline, quoted as they must be typed. */
-#include "shell/repl/completions.h"
+#include "shell/repl/repl_internal.h"
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/script/highlight.h"
+#include "shell/txn/completion.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -108,7 +110,7 @@ static enum word_kind offer_for_command(struct completions *completions, const s
         if (command_find(&command_root, &names, completions->arena, &path, &rest, &unknown))
             offer_children(completions, command_of(&path));
     }
-    completions_add_kind(completions, kind);
+    repl_add_names(completing, completions, kind);
     return kind;
 }
 
@@ -116,7 +118,7 @@ static enum word_kind offer_for_meta(struct completions *completions, const stru
 {
     enum word_kind kind = words->count == 1 ? repl_meta_takes(word_string(words, 0)) : WORD_TEXT;
     if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
-    completions_add_kind(completions, kind);
+    repl_add_names(completing, completions, kind);
     return kind;
 }
 
@@ -196,7 +198,7 @@ static char **complete(const char *text, int start, int end)
     bool in_file;
     char quote = (char)rl_completion_quote_character;
     size_t before = (size_t)start - (quote != 0 && start > 0 ? 1 : 0);
-    completions_init(completions, completing, arena, decode(text, quote, arena));
+    completions_init(completions, arena, decode(text, quote, arena));
     bool completes = line_words_before(bytes_of(rl_line_buffer, before), arena, &words, &in_file);
     enum word_kind kind = completes && !in_file ? offer(completions, &words) : WORD_FILE;
     char **matches = matches_of(completions, quote);
@@ -206,10 +208,53 @@ static char **complete(const char *text, int start, int end)
     return matches;
 }
 
+/* ---- In `txn if ... end`, where words do not end at spaces alone ---- */
+
+static void complete_item(enum line_part_name part, size_t start)
+{
+    struct txn_completion *completion =
+        txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start), TXN_FOR_SHELL);
+    struct arena *arena = arena_new();
+    for (Etcdserverpb__RangeRequest request; txn_completion_wants(completion, &request);) {
+        const Etcdserverpb__RangeResponse *response = NULL;
+        client_error_free(
+            repl_call(completing, CLIENT_RANGE, &request.base, REPL_TAB_PATIENCE, arena, &response));
+        txn_completion_take(completion, response);
+    }
+    struct buf completed = {0}, choices = {0};
+    txn_completion_finish(completion, &completed, &choices);
+    rl_delete_text((int)start, rl_point);
+    rl_point = (int)start;
+    rl_insert_text(buf_string(&completed));
+    if (choices.size > 0) {
+        rl_clear_visible_line();
+        repl_say(completing, "%s\n", buf_string(&choices));
+        rl_forced_update_display();
+    }
+    buf_deinit(&completed);
+    buf_deinit(&choices);
+    arena_free(arena);
+    txn_completion_free(completion);
+}
+
+static int on_tab(int count, int key)
+{
+    struct coloured text = {0};
+    if (completing->statement != NULL) coloured_add(&text, COLOUR_PLAIN, buf_bytes(completing->statement));
+    size_t earlier = text.text.size;
+    coloured_add(&text, COLOUR_PLAIN, bytes_of(rl_line_buffer, (size_t)rl_point));
+    struct highlight_end end = highlight_statements(&text);
+    coloured_deinit(&text);
+    if (end.part == LINE_PARTS || end.item < earlier) return rl_complete(count, key);
+    complete_item(end.part, end.item - earlier);
+    return 0;
+}
+
 void repl_completion_install(struct repl *repl)
 {
     completing = repl;
     rl_attempted_completion_function = complete;
+    rl_bind_key('\t', on_tab);
     rl_completer_word_break_characters = " \t\n";
     rl_completer_quote_characters = "\"'";
     rl_filename_quote_characters = " \t\n\"'\\|<>;&{[";

@@ -1,5 +1,5 @@
 /* Commands of the interactive shell about keys: listing, and earlier values. */
-#include "shell/repl/completions.h"
+#include "shell/repl/repl_internal.h"
 
 #include "accounting/summary.h"
 #include "api/message.h"
@@ -23,13 +23,13 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
     struct arena *arena = arena_new();
     struct buf from = {0};
     struct completions completions = {.is_cut = true};
+    struct client_error *error = NULL;
     buf_append_bytes(&from, prefix);
-    while (completions.is_cut && completions.failure == NULL && repl->output.failure == 0) {
+    while (completions.is_cut && error == NULL && repl->output.failure == 0 && !repl_was_interrupted()) {
         arena_reset(arena);
-        completions_init(&completions, repl, arena, prefix);
-        completions.patience = flag_int(&repl->shell->session_flags, "command-timeout");
+        completions_init(&completions, arena, prefix);
         completions.from = arena_copy(arena, buf_bytes(&from));
-        completions_add_kind(&completions, WORD_KEY);
+        error = repl_add_keys(repl, &completions, flag_int(&repl->shell->session_flags, "command-timeout"));
         for (size_t i = 0; i < completions.count; i++) {
             repl_write_out(repl, completions.words[i]);
             repl_write_out(repl, BYTES_LITERAL("\n"));
@@ -37,11 +37,10 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         *count += completions.count;
         buf_clear(&from);
         buf_append_bytes(&from, completions.from);
-        if (repl_was_interrupted()) completions.failure = "context canceled";
     }
-    int status = completions.failure == NULL
-                     ? SHELL_OK
-                     : shell_fail(repl->shell, SHELL_FAILED, "%s", completions.failure);
+    int status = error != NULL            ? repl_fail_call(repl, error)
+                 : repl_was_interrupted() ? repl_fail(repl, "context canceled")
+                                          : SHELL_OK;
     buf_deinit(&from);
     arena_free(arena);
     return status;

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -27,7 +28,7 @@ enum {
 
 static struct {
     struct buf queue;
-    bool has_ended;
+    bool has_ended, keeps_to_lines;
     int interrupt;
     uint8_t last;    /* the byte that readline has had last */
     int64_t arrival; /* of the newest bytes */
@@ -38,6 +39,22 @@ static struct {
     bool has_marked_paste, has_unmarked_paste;
 } input;
 
+static bool is_break(uint8_t byte)
+{
+    return byte == '\r' || byte == '\n';
+}
+
+static ssize_t read_some(uint8_t *at)
+{
+    if (!input.keeps_to_lines) return read(STDIN_FILENO, at, READ_SIZE);
+    int waiting = 0;
+    if (ioctl(STDIN_FILENO, FIONREAD, &waiting) != 0 || waiting < 1) waiting = 1;
+    ssize_t size = 0, last = 0;
+    while (size < waiting && size < READ_SIZE && (last = read(STDIN_FILENO, at + size, 1)) == 1)
+        if (is_break(at[size++])) break;
+    return size > 0 ? size : last;
+}
+
 /* Waits at most this long for more bytes, and returns whether some came. */
 static bool fill(int milliseconds)
 {
@@ -47,7 +64,7 @@ static bool fill(int milliseconds)
     while (!input.has_ended && (count = poll(ready, 2, milliseconds)) < 0 && errno == EINTR) {
     }
     if (count <= 0 || ready[1].revents != 0) return false;
-    ssize_t size = read(STDIN_FILENO, buf_reserve(&input.queue, READ_SIZE), READ_SIZE);
+    ssize_t size = read_some(buf_reserve(&input.queue, READ_SIZE));
     if (size < 0 && (errno == EINTR || errno == EAGAIN)) return false;
     input.has_ended = size <= 0;
     if (size > 0) input.queue.size += (size_t)size;
@@ -74,11 +91,6 @@ static int has_byte(void)
 
 /* ---- Pastes ---- */
 
-static bool is_break(uint8_t byte)
-{
-    return byte == '\r' || byte == '\n';
-}
-
 /* The bytes at the start of the queue that are text, and no keys for editing. */
 static size_t text_size(void)
 {
@@ -97,27 +109,38 @@ static size_t printable_size(void)
     return size;
 }
 
-/* Moves text from the queue into the edited line, with LF for each kind of line break. */
-static void insert(size_t size)
+/* Takes text off the queue, with LF for each kind of line break. */
+static void take_text(size_t size, struct buf *text)
 {
-    struct buf text = {0};
     for (size_t i = 0; i < size; i++) {
         uint8_t byte = input.queue.data[i];
         if (byte == 0 || (byte == '\r' && i + 1 < size && input.queue.data[i + 1] == '\n')) continue;
-        buf_append_byte(&text, byte == '\r' ? '\n' : byte);
+        buf_append_byte(text, byte == '\r' ? '\n' : byte);
     }
     buf_consume(&input.queue, size);
-    rl_insert_text(buf_string(&text));
-    rl_redisplay();
-    buf_deinit(&text);
 }
 
-static bool begins_marked_paste(void)
+static void insert_text(struct buf *text)
 {
-    while (input.queue.size < PASTE_BEGIN.size && bytes_starts_with(PASTE_BEGIN, buf_bytes(&input.queue)) &&
+    rl_insert_text(buf_string(text));
+    rl_redisplay_function();
+    buf_deinit(text);
+}
+
+static void insert(size_t size)
+{
+    struct buf text = {0};
+    take_text(size, &text);
+    insert_text(&text);
+}
+
+/* Waits a moment for the rest of a sequence that has begun. */
+static bool begins_with(struct bytes sequence)
+{
+    while (input.queue.size < sequence.size && bytes_starts_with(sequence, buf_bytes(&input.queue)) &&
            fill(MARK_MILLISECONDS)) {
     }
-    return bytes_starts_with(buf_bytes(&input.queue), PASTE_BEGIN);
+    return bytes_starts_with(buf_bytes(&input.queue), sequence);
 }
 
 static void refuse_paste(void)
@@ -129,7 +152,7 @@ static void refuse_paste(void)
     rl_forced_update_display();
 }
 
-static void take_marked_paste(void)
+static void take_marked_paste(struct buf *text)
 {
     buf_consume(&input.queue, PASTE_BEGIN.size);
     const uint8_t *end = NULL;
@@ -143,7 +166,7 @@ static void take_marked_paste(void)
         refuse_paste();
         return;
     }
-    insert((size_t)(end - input.queue.data));
+    take_text((size_t)(end - input.queue.data), text);
     buf_consume(&input.queue, PASTE_END.size);
     input.has_marked_paste = true;
 }
@@ -199,15 +222,21 @@ static void take_unmarked_paste(void)
     rl_callback_read_char();
 }
 
+static bool begins_key(void)
+{
+    return input.queue.size > 0 && !RL_ISSTATE(RL_STATE_MULTIKEY | RL_STATE_ISEARCH | RL_STATE_NSEARCH |
+                                               RL_STATE_NUMERICARG | RL_STATE_MOREINPUT);
+}
+
 void repl_input_feed(void)
 {
     if (input.queue.size == 0 && !fill(0) && !input.has_ended) return;
     if (input.keys == 0) input.start = input.arrival;
-    bool is_between_keys =
-        input.queue.size > 0 && !RL_ISSTATE(RL_STATE_MULTIKEY | RL_STATE_ISEARCH | RL_STATE_NSEARCH |
-                                            RL_STATE_NUMERICARG | RL_STATE_MOREINPUT);
-    if (is_between_keys && begins_marked_paste()) {
-        take_marked_paste();
+    bool is_between_keys = begins_key();
+    if (is_between_keys && begins_with(PASTE_BEGIN)) {
+        struct buf text = {0};
+        take_marked_paste(&text);
+        insert_text(&text);
     } else if (is_between_keys && begins_unmarked_paste()) {
         take_unmarked_paste();
     } else if (is_between_keys && input.queue.data[0] == '\t' && (trickles() || input.has_unmarked_paste)) {
@@ -222,7 +251,72 @@ void repl_input_feed(void)
     }
 }
 
+/* ---- Key by key ---- */
+
+static const struct {
+    const char *sequence;
+    enum repl_key key;
+} keys[] = {
+    {"\r", REPL_KEY_ENTER},      {"\n", REPL_KEY_ENTER},          {"\t", REPL_KEY_TAB},
+    {"\x1b[A", REPL_KEY_UP},     {"\x1bOA", REPL_KEY_UP},         {"\x10", REPL_KEY_UP},
+    {"\x1b[B", REPL_KEY_DOWN},   {"\x1bOB", REPL_KEY_DOWN},       {"\x0e", REPL_KEY_DOWN},
+    {"\x1b[5~", REPL_KEY_OLDER}, {"\x12", REPL_KEY_OLDER},        {"\x1b[6~", REPL_KEY_NEWER},
+    {"\x18", REPL_KEY_FINISH},   {"\x0c", REPL_KEY_CLEAR_SCREEN},
+};
+
+/* A Tab is text if the rest of its line has come with it. */
+static size_t typed_text_size(void)
+{
+    size_t size = text_size(), line = 0;
+    while (line < size && !is_break(input.queue.data[line])) line++;
+    if (line < size && line > 0) return line;
+    return printable_size() > LONG_TEXT ? printable_size() : 0;
+}
+
+enum repl_key repl_input_key(struct buf *pasted)
+{
+    if (input.queue.size == 0 && !fill(0)) return input.has_ended ? REPL_KEY_END : REPL_KEY_NONE;
+    if (begins_key() && begins_with(PASTE_BEGIN)) {
+        take_marked_paste(pasted);
+        return REPL_KEY_PASTE;
+    }
+    if (begins_key() && typed_text_size() > 0 && rl_get_keymap() != vi_movement_keymap) {
+        insert(typed_text_size());
+        return REPL_KEY_NONE;
+    }
+    /* For a one-shot command as for etcd's, each of the two ends a line. */
+    if (!input.keeps_to_lines && bytes_starts_with(buf_bytes(&input.queue), BYTES_LITERAL("\r\n")))
+        buf_consume(&input.queue, 1);
+    for (size_t i = 0; begins_key() && i < sizeof(keys) / sizeof(keys[0]); i++) {
+        if (!begins_with(bytes_from_string(keys[i].sequence))) continue;
+        buf_consume(&input.queue, strlen(keys[i].sequence));
+        return keys[i].key;
+    }
+    if (begins_key() && input.queue.data[0] == CTRL('D') && rl_end == 0) {
+        buf_consume(&input.queue, 1);
+        return REPL_KEY_END;
+    }
+    rl_callback_read_char();
+    return REPL_KEY_NONE;
+}
+
+bool repl_input_follows(int milliseconds)
+{
+    struct pollfd ready = {.fd = STDIN_FILENO, .events = POLLIN};
+    return input.queue.size > 0 || poll(&ready, 1, milliseconds) == 1;
+}
+
+void repl_input_keep_to_lines(void)
+{
+    input.keeps_to_lines = true;
+}
+
 /* ---- The others ---- */
+
+bool repl_input_ends_line(void)
+{
+    return input.queue.size > 0 && is_break(input.queue.data[0]);
+}
 
 void repl_input_begin_line(void)
 {

@@ -2,8 +2,11 @@
 #ifndef SHELL_REPL_REPL_INTERNAL_H
 #define SHELL_REPL_REPL_INTERNAL_H
 
+#include "base/duration.h"
 #include "fs/replacement.h"
+#include "shell/base/completions.h"
 #include "shell/commands/watch.h"
+#include "shell/present/colour.h"
 #include "shell/repl/repl.h"
 #include "shell/script/script.h"
 
@@ -15,6 +18,9 @@ enum {
     REPL_SCRIPTS_MAX = 16, /* depth of files that run other files */
 };
 
+/* The longest time that Tab may take. */
+#define REPL_TAB_PATIENCE (500 * MILLISECOND)
+
 /* The destination of the running command's output. */
 struct repl_output {
     FILE *file;        /* for > or |; NULL: the terminal */
@@ -23,7 +29,7 @@ struct repl_output {
     bool is_program;   /* the file is the input of a program */
     volatile int pipe; /* descriptor of the pipe to that program, for the signal handler; else 0 */
     bool holds;        /* output is kept until the end, for the pager */
-    struct buf held;
+    struct coloured held;
     struct replacement replacement; /* has `file` if that takes the place of another at the end */
     int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
 };
@@ -59,10 +65,13 @@ struct repl {
     bool is_dry;        /* what is typed or pasted only shows what it would change */
     struct variables variables;
 
-    struct buf pasted;   /* further lines that were pasted into the editor of transactions */
-    const char *prefill; /* initial text of the next line */
-    struct buf draft;    /* a transaction that failed, for editing it again */
-    bool draft_is_sent;
+    const char *prefill;   /* initial text of the next line */
+    struct buf *statement; /* while one is typed: its earlier lines; else NULL */
+    /* For the editor of transactions: */
+    struct buf pasted;             /* the lines that came with the word txn */
+    const struct line_part *parts; /* of `txn -i if ... end`, or NULL */
+    bool has_edited;               /* and has put its transaction into the history */
+
     struct blocking_inbox *inbox; /* for the background watches; created with the first one */
     struct repl_watches *watches; /* repl_watch.c */
 };
@@ -78,10 +87,10 @@ enum repl_answer {
 /* Takes control of the terminal and of Ctrl-C. Returns false after the error was printed. */
 bool repl_terminal_open(struct repl *repl);
 void repl_terminal_close(struct repl *repl);
-/* Reads one edited line, or all lines of a paste. Meanwhile, output of background watches is printed above it. */
-enum repl_answer repl_read_text(struct repl *repl, const char *prompt, struct buf *text);
-/* The same, but a paste comes line by line. */
-enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const char *prefill, struct buf *line);
+/* Reads one edited line, or all lines of a paste. Meanwhile, output of background watches is printed above it.
+ * `prefill` may be NULL. */
+enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const char *prefill, struct buf *line);
+#define REPL_DROPPED "what was typed or pasted ahead is ignored"
 /* Drops what was typed or pasted ahead, and says so. */
 void repl_drop_input(struct repl *repl);
 /* Returns an answer that was typed after the question appeared, without blanks around it; "no" after Ctrl-C and Ctrl-D.
@@ -92,6 +101,8 @@ bool repl_is_secret(const char *line);
 void repl_remember(struct repl *repl, const char *line);
 bool repl_was_interrupted(void);
 void repl_forget_interrupt(void);
+/* Is readable after Ctrl-C. */
+int repl_interrupt_descriptor(void);
 /* Returns false after Ctrl-C. */
 bool repl_pause(int64_t nanoseconds);
 /* Writes the prompt of a question, which names the members that it is about. */
@@ -140,6 +151,7 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
 int repl_write_checked(void *context, struct bytes bytes);
 void repl_write_out(void *context, struct bytes bytes);
 void repl_write_err(void *context, struct bytes bytes);
+void repl_write_failure(void *context, struct bytes bytes);
 void repl_release_held(struct repl *repl);
 /* Prints to the present output. */
 void repl_print(struct repl *repl, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -177,7 +189,7 @@ bool repl_watch_show(struct repl *repl, void (*prepare)(void));
 /* ---- The others ---- */
 
 /* Edits a transaction; see shell_streams.edit_transaction. */
-bool repl_edit_transaction(void *context, struct buf *text);
+int repl_edit_transaction(void *context, const struct invocation *line, struct buf *text);
 
 /* Runs one of the shell's own commands (script_is_own). */
 int repl_meta(struct repl *repl, const struct words *words);
@@ -200,6 +212,11 @@ int repl_show_history(struct repl *repl, const struct words *words);
 /* Lists the keys below a prefix, one path segment deep. */
 int repl_list(struct repl *repl, const struct words *words);
 
+/* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
+void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind);
+/* Adds keys for so long at most. */
+struct client_error *repl_add_keys(struct repl *repl, struct completions *completions, int64_t patience)
+    __attribute__((warn_unused_result));
 /* Installs readline's completion. */
 void repl_completion_install(struct repl *repl);
 

@@ -17,27 +17,53 @@ static bool to_terminal(const struct repl *repl)
     return repl->output.file == NULL && isatty(STDOUT_FILENO);
 }
 
+/* Colours the JSON values that fill whole lines. */
+static void paint_json(struct coloured *text)
+{
+    enum { PAINTED_MAX = 4 * 1024 * 1024 };
+    size_t size = text->text.size <= PAINTED_MAX ? text->text.size : 0;
+    for (size_t at = 0; at < size; at++) {
+        if (text->colours.data[at] == COLOUR_PLAIN) at = coloured_paint_json(text, at);
+        while (at < size && text->text.data[at] != '\n') at++;
+    }
+}
+
+/* Returns false if the write fails. */
+static bool show(FILE *file, struct coloured *text, bool has_colours)
+{
+    struct buf shown = {0};
+    if (has_colours) paint_json(text);
+    colour_write(&shown, text, has_colours);
+    bool is_written =
+        (shown.size == 0 || fwrite(shown.data, 1, shown.size, file) == shown.size) && fflush(file) == 0;
+    buf_deinit(&shown);
+    return is_written;
+}
+
+static bool write_to(const struct repl *repl, FILE *file, enum colour colour, struct bytes bytes)
+{
+    if (file == repl->output.file || !isatty(fileno(file)))
+        return fwrite(bytes.data, 1, bytes.size, file) == bytes.size && fflush(file) == 0;
+    struct coloured text = {0};
+    coloured_add(&text, colour, bytes);
+    bool is_written = show(file, &text, repl->has_terminal && colour_is_wanted(fileno(file)));
+    coloured_deinit(&text);
+    return is_written;
+}
+
 void repl_write_out(void *context, struct bytes bytes)
 {
     struct repl *repl = context;
     struct repl_output *output = &repl->output;
-    if (output->holds) {
-        buf_append_bytes(&output->held, bytes);
-        return;
-    }
-    struct buf visible = {0};
-    FILE *file = output->file != NULL ? output->file : stdout;
-    if (to_terminal(repl)) {
-        print_visible(&visible, bytes);
-        bytes = buf_bytes(&visible);
-    }
     bool is_broken = output->file != NULL && output->failure != 0;
-    if (!is_broken && (fwrite(bytes.data, 1, bytes.size, file) != bytes.size || fflush(file) != 0)) {
+    if (output->holds) {
+        coloured_add(&output->held, COLOUR_PLAIN, bytes);
+    } else if (!is_broken &&
+               !write_to(repl, output->file != NULL ? output->file : stdout, COLOUR_PLAIN, bytes)) {
         output->failure = errno;
         /* Otherwise a watch would continue for nobody. */
         shell_interrupt(repl->shell);
     }
-    buf_deinit(&visible);
 }
 
 int repl_write_checked(void *context, struct bytes bytes)
@@ -51,32 +77,30 @@ int repl_write_checked(void *context, struct bytes bytes)
 void repl_release_held(struct repl *repl)
 {
     struct repl_output *output = &repl->output;
-    if (!output->holds || output->held.size == 0) return;
-    struct buf visible = {0};
-    print_visible(&visible, buf_bytes(&output->held));
-    fwrite(visible.data, 1, visible.size, stdout);
+    if (!output->holds || output->held.text.size == 0) return;
+    (void)show(stdout, &output->held, colour_is_wanted(STDOUT_FILENO));
+    coloured_clear(&output->held);
+}
+
+static void write_remark(struct repl *repl, enum colour colour, struct bytes bytes)
+{
+    /* Remarks stay in order with the output. */
+    if (repl->output.holds) {
+        coloured_add(&repl->output.held, colour, bytes);
+        return;
+    }
     fflush(stdout);
-    buf_clear(&output->held);
-    buf_deinit(&visible);
+    (void)write_to(repl, stderr, colour, bytes);
 }
 
 void repl_write_err(void *context, struct bytes bytes)
 {
-    struct repl *repl = context;
-    /* Remarks stay in order with the output. */
-    if (repl->output.holds) {
-        buf_append_bytes(&repl->output.held, bytes);
-        return;
-    }
-    struct buf visible = {0};
-    if (isatty(STDERR_FILENO)) {
-        print_visible(&visible, bytes);
-        bytes = buf_bytes(&visible);
-    }
-    fflush(stdout);
-    fwrite(bytes.data, 1, bytes.size, stderr);
-    fflush(stderr);
-    buf_deinit(&visible);
+    write_remark(context, COLOUR_PLAIN, bytes);
+}
+
+void repl_write_failure(void *context, struct bytes bytes)
+{
+    write_remark(context, COLOUR_BAD, bytes);
 }
 
 void repl_print(struct repl *repl, const char *format, ...)
@@ -111,7 +135,7 @@ int repl_fail(struct repl *repl, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     buf_append_byte(&text, '\n');
-    repl_write_err(repl, buf_bytes(&text));
+    repl_write_failure(repl, buf_bytes(&text));
     buf_deinit(&text);
     return SHELL_FAILED;
 }
@@ -205,20 +229,19 @@ static size_t rows_of(struct bytes text, size_t columns)
 
 static void show_held(struct repl_output *output)
 {
-    if (output->held.size == 0) return;
+    if (output->held.text.size == 0) return;
     struct buf visible = {0};
-    print_visible(&visible, buf_bytes(&output->held));
+    colour_write(&visible, &output->held, false);
     size_t columns = repl_columns() > 0 ? repl_columns() : 80;
-    FILE *pager = NULL;
-    if (rows_of(buf_bytes(&visible), columns) + 1 > repl_rows()) {
-        /* The same options as git's: colours are kept, and a short text stays on the screen. */
-        setenv("LESS", "FRX", 0);
-        pager = popen(pager_program(), "we");
-    }
-    fwrite(visible.data, 1, visible.size, pager != NULL ? pager : stdout);
-    if (pager != NULL) pclose(pager);
-    fflush(stdout);
+    bool is_long = rows_of(buf_bytes(&visible), columns) + 1 > repl_rows();
     buf_deinit(&visible);
+    /* Other pagers may print the codes of colours as text. */
+    bool has_colours = colour_is_wanted(STDOUT_FILENO) && (!is_long || strcmp(pager_program(), "less") == 0);
+    /* The same options as git's: a short text stays on the screen. */
+    if (is_long) setenv("LESS", "FRX", 0);
+    FILE *pager = is_long ? popen(has_colours ? "less -R" : pager_program(), "we") : NULL;
+    (void)show(pager != NULL ? pager : stdout, &output->held, has_colours);
+    if (pager != NULL) pclose(pager);
 }
 
 static void close_file(struct repl *repl, bool is_whole)
@@ -253,7 +276,7 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
     if (output->holds) {
         output->holds = false;
         show_held(output);
-        buf_clear(&output->held);
+        coloured_clear(&output->held);
     }
     output->pipe = 0;
     if (output->is_own && !output->is_program) close_file(repl, is_whole);
@@ -262,7 +285,7 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
     /* A reader such as head may leave before the end. */
     if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted())
         status = repl_fail(repl, "the output was not written whole: %s", strerror(output->failure));
-    struct buf held = output->held;
+    struct coloured held = output->held;
     *output = *outer;
     output->held = held;
     return status;

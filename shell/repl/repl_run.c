@@ -298,8 +298,6 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
                                              : run_words(repl, &statement->words);
     int64_t took = client_now() - start;
     buf_deinit(&unwanted);
-    if (repl->draft_is_sent && status == SHELL_OK) buf_clear(&repl->draft);
-    repl->draft_is_sent = false;
     bool is_whole = status == SHELL_OK || (command != NULL && repl->shell->has_reported);
     status = repl_output_close(repl, &outer, status, is_whole);
     if (repl->timing && word_string(&statement->words, 0)[0] != '\\') show_time(repl, took);
@@ -369,6 +367,14 @@ static struct bearing bearing_of(const struct line_statement *statement, struct 
     return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&line.words, 0) : NULL};
 }
 
+/* A typed `txn -i if ... end` opens the editor with that transaction. */
+static bool wants_editor(const struct run *run, const struct line_statement *statement, struct arena *arena)
+{
+    struct invocation line;
+    return statement->parts != NULL && run->name == NULL && run->script->is_one_line &&
+           command_parse(&statement->words, arena, &line) && flag_bool(&line.flags, "interactive");
+}
+
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
                         struct buf *input, struct arena *arena)
 {
@@ -382,9 +388,10 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
         status = read_transaction(repl, statement->input_file, arena, input);
         statement->input_file = NULL;
     }
+    repl->parts = wants_editor(run, statement, arena) ? statement->parts : NULL;
     struct buf given = {0};
     buf_append_bytes(&given, answers);
-    buf_append_bytes(&given, buf_bytes(input));
+    if (repl->parts == NULL) buf_append_bytes(&given, buf_bytes(input));
     if (status == SHELL_OK) status = open_input(repl, statement->input_file, buf_bytes(&given));
     int descriptor = repl->input;
     if (status == SHELL_OK) {

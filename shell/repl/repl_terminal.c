@@ -4,12 +4,16 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/text.h"
+#include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/repl/repl_input.h"
+#include "shell/script/highlight.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <langinfo.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -19,6 +23,7 @@
 #include <sys/stat.h>
 #include <termios.h>
 #include <unistd.h>
+#include <wchar.h>
 
 #include <readline/history.h>
 #include <readline/readline.h>
@@ -73,6 +78,11 @@ void repl_forget_interrupt(void)
     interrupted = 0;
 }
 
+int repl_interrupt_descriptor(void)
+{
+    return interrupt_pipe[0];
+}
+
 bool repl_pause(int64_t nanoseconds)
 {
     struct pollfd ready = {.fd = interrupt_pipe[0], .events = POLLIN};
@@ -119,6 +129,59 @@ static void clear_edited_line(void)
     fflush(rl_outstream);
 }
 
+/* Where the cursor is after this text. Returns false if readline shows the text in a way of its own. */
+static bool advance(struct bytes text, size_t columns, size_t *row, size_t *column)
+{
+    for (size_t at = 0, size = 0; at < text.size; at += size) {
+        uint32_t code = 0;
+        size = text_utf8_decode(bytes_of(text.data + at, text.size - at), &code);
+        int width = size == 0 ? -1 : code == '\n' ? 0 : wcwidth((wchar_t)code);
+        if (width < 0 || (width == 0 && code != '\n') || *column + (size_t)width > columns) return false;
+        *column += (size_t)width;
+        if (code != '\n' && *column < columns) continue;
+        *column = 0;
+        ++*row;
+    }
+    return true;
+}
+
+/* readline knows no colours. So the line that it has drawn is written over, with the same characters. */
+static void colour_edited_line(void)
+{
+    int rows = 0, columns = 0;
+    rl_get_screen_size(&rows, &columns);
+    bool is_plain = rl_display_prompt == rl_prompt && !rl_mark_active_p() &&
+                    (size_t)columns == repl_columns() && !RL_ISSTATE(RL_STATE_ISEARCH | RL_STATE_NSEARCH) &&
+                    rl_end < rows * columns;
+    if (running->statement == NULL || rl_end == 0 || !is_plain || !colour_is_wanted(STDOUT_FILENO)) return;
+    size_t start_row = 0, start = 0;
+    if (!advance(bytes_from_string(rl_prompt), (size_t)columns, &start_row, &start)) return;
+    size_t row = 0, column = start, earlier = running->statement->size;
+    bool fits = advance(bytes_of(rl_line_buffer, (size_t)rl_point), (size_t)columns, &row, &column);
+    size_t up = row;
+    fits = fits && advance(bytes_of(rl_line_buffer + rl_point, (size_t)(rl_end - rl_point)), (size_t)columns,
+                           &row, &column);
+    if (!fits || row + 1 >= (size_t)rows) return;
+    struct coloured text = {0};
+    coloured_add(&text, COLOUR_PLAIN, buf_bytes(running->statement));
+    coloured_add(&text, COLOUR_PLAIN, bytes_of(rl_line_buffer, (size_t)rl_end));
+    (void)highlight_statements(&text);
+    buf_consume(&text.text, earlier);
+    buf_consume(&text.colours, earlier);
+    struct buf out = {0};
+    buf_append_string(&out, "\x1b"
+                            "7");
+    if (up > 0) buf_printf(&out, "\x1b[%zuA", up);
+    buf_printf(&out, "\x1b[%zuG", start + 1);
+    colour_write(&out, &text, true);
+    buf_append_string(&out, "\x1b"
+                            "8");
+    fwrite(out.data, 1, out.size, rl_outstream);
+    fflush(rl_outstream);
+    buf_deinit(&out);
+    coloured_deinit(&text);
+}
+
 static void wait_for_input(struct repl *repl)
 {
     int watches[REPL_WATCHES_MAX + 1];
@@ -126,38 +189,12 @@ static void wait_for_input(struct repl *repl)
                                                  {.fd = interrupt_pipe[0], .events = POLLIN}};
     size_t count = repl_watch_descriptors(repl, watches, REPL_WATCHES_MAX + 1);
     for (size_t i = 0; i < count; i++) ready[2 + i] = (struct pollfd){.fd = watches[i], .events = POLLIN};
+    if (!repl_input_is_waiting() || repl_input_ends_line()) colour_edited_line();
     if (poll(ready, (nfds_t)(2 + count), repl_input_is_waiting() ? 0 : -1) < 0) return;
     bool any = false;
     for (size_t i = 0; i < count; i++) any = any || ready[2 + i].revents != 0;
     if (any && repl_watch_show(repl, clear_edited_line)) rl_forced_update_display();
     if (ready[0].revents != 0 || repl_input_is_waiting()) repl_input_feed();
-}
-
-/* readline returns several lines that were pasted together as one. The editor of transactions takes them one
- * by one. */
-static void keep_further_lines(struct repl *repl, struct buf *line)
-{
-    const uint8_t *end = line->size == 0 ? NULL : memchr(line->data, '\n', line->size);
-    if (end == NULL) return;
-    size_t size = (size_t)(end - line->data);
-    buf_append(&repl->pasted, line->data + size + 1, line->size - size - 1);
-    if (line->data[line->size - 1] != '\n') buf_append_byte(&repl->pasted, '\n');
-    line->size = size;
-}
-
-static bool take_pasted_line(struct repl *repl, const char *prompt, struct buf *line)
-{
-    const uint8_t *end = repl->pasted.size == 0 ? NULL : memchr(repl->pasted.data, '\n', repl->pasted.size);
-    if (end == NULL) return false;
-    size_t size = (size_t)(end - repl->pasted.data);
-    buf_append(line, repl->pasted.data, size);
-    buf_consume(&repl->pasted, size + 1);
-    struct buf echo = {0};
-    print_visible(&echo, buf_bytes(line));
-    printf("%s%s\n", prompt, buf_string(&echo));
-    fflush(stdout);
-    buf_deinit(&echo);
-    return true;
 }
 
 static enum repl_answer abandon_line(void)
@@ -174,11 +211,9 @@ static enum repl_answer abandon_line(void)
     return REPL_INTERRUPTED;
 }
 
-static enum repl_answer read_edited(struct repl *repl, const char *prompt, const char *prefill,
-                                    struct buf *line)
+enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const char *prefill, struct buf *line)
 {
     buf_clear(line);
-    buf_clear(&repl->pasted);
     repl_release_held(repl);
     if (interrupted) repl_input_drop();
     repl_forget_interrupt();
@@ -200,33 +235,16 @@ static enum repl_answer read_edited(struct repl *repl, const char *prompt, const
     return interrupted ? REPL_INTERRUPTED : REPL_LINE;
 }
 
-enum repl_answer repl_read_text(struct repl *repl, const char *prompt, struct buf *text)
-{
-    return read_edited(repl, prompt, NULL, text);
-}
-
-enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const char *prefill, struct buf *line)
-{
-    buf_clear(line);
-    repl_release_held(repl);
-    if (!interrupted && take_pasted_line(repl, prompt, line)) return REPL_LINE;
-    enum repl_answer answer = read_edited(repl, prompt, prefill, line);
-    keep_further_lines(repl, line);
-    return answer;
-}
-
 void repl_drop_input(struct repl *repl)
 {
-    bool has_lines = txn_trim(buf_bytes(&repl->pasted)).size > 0;
-    buf_clear(&repl->pasted);
-    if (repl_input_drop() || has_lines) repl_say(repl, "(what was typed or pasted ahead is ignored)\n");
+    if (repl_input_drop()) repl_say(repl, "(%s)\n", REPL_DROPPED);
 }
 
 const char *repl_ask(struct repl *repl, const char *prompt, struct buf *line)
 {
     for (;;) {
         repl_drop_input(repl);
-        if (read_edited(repl, prompt, NULL, line) != REPL_LINE) return "no";
+        if (repl_read_text(repl, prompt, NULL, line) != REPL_LINE) return "no";
         if (!repl_input_has_paste()) break;
         repl_say(repl, "(pasted text is no answer: type it)\n");
     }
@@ -316,6 +334,7 @@ bool repl_terminal_open(struct repl *repl)
         return false;
     }
     running = repl;
+    repl->utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0;
     const struct sigaction interrupt = {.sa_handler = on_interrupt}, broken = {.sa_handler = on_broken_pipe},
                            child = {.sa_handler = on_child_end, .sa_flags = SA_RESTART};
     sigaction(SIGINT, &interrupt, &interrupt_before);
@@ -359,4 +378,12 @@ size_t repl_columns(void)
 size_t repl_rows(void)
 {
     return terminal_size().ws_row > 0 ? terminal_size().ws_row : 24;
+}
+
+bool repl_terminal_is_capable(void)
+{
+    enum { COLUMNS_LEAST = 20 };
+    const char *type = getenv("TERM");
+    return isatty(STDIN_FILENO) && repl_columns() >= COLUMNS_LEAST && type != NULL &&
+           !advice_is_listed("dumb unknown", bytes_from_string(type), false) && type[0] != 0;
 }

@@ -1,451 +1,515 @@
-/* Edits a transaction in the interactive shell: each line is checked when it is entered, and the whole
- * transaction is shown before it is sent. */
+/* The editor of transactions (shell/txn/editor.h) on a terminal, for the shell and for `etcdctl txn -i`. readline edits
+ * the line under the cursor, but draws nothing. The shell asks before it sends; a one-shot command sends at etcd's
+ * keystroke. */
 #include "shell/repl/repl_internal.h"
 
-#include "api/message.h"
-#include "base/text.h"
-#include "mvcc/kv_check.h"
 #include "shell/commands/txn_grammar.h"
+#include "shell/commands/txn_text.h"
+#include "shell/repl/repl_input.h"
+#include "shell/repl/repl_region.h"
+#include "shell/transfer/journal.h"
+#include "shell/txn/note.h"
 
-#include <ctype.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
-enum { LINES_MAX = 1000 };
+#include <readline/history.h>
+#include <readline/readline.h>
 
-/* The accepted lines of one block. The memory is in the draft's arena. */
-struct block {
-    const char *lines[LINES_MAX];
-    size_t count;
+#define REFRESH_INTERVAL (2 * SECOND)
+
+enum {
+    PASTE_GAP_MILLISECONDS =
+        60,                    /* input that follows Enter so soon was not typed after a look at the screen */
+    TYPING_MILLISECONDS = 100, /* keys are read when typing has paused for so long */
 };
 
-struct draft {
+enum outcome { FORM_OPEN, FORM_SENT, FORM_DROPPED, FORM_AT_END_OF_INPUT };
+
+struct form {
     struct repl *repl;
-    struct arena *arena;
-    struct block blocks[3];
+    struct txn_editor editor;
+    enum outcome outcome;
+    bool asks;
+    struct repl_region region;
+    struct blocking_inbox *inbox;
+    int64_t refreshed;
 };
 
-static const struct {
-    const char *heading;
-    const char *word; /* in the summary */
-} block_texts[3] = {
-    {"compares:                                    value(\"k\") = \"v\"   mod(\"k\") > \"0\"", "if  "},
-    {"success requests (get, put, del):", "then"},
-    {"failure requests (get, put, del):", "else"},
-};
+/* ---- Reading keys ---- */
 
-static void complain(const struct draft *draft, const char *reason)
+/* Returns whether an answer is awaited. */
+static bool ask_for_keys(struct form *form)
 {
-    bool utf8 = draft->repl->utf8;
-    repl_say(draft->repl, "  %s %s   (%s to edit the line)\n", utf8 ? "✖" : "x", reason, utf8 ? "↑" : "up");
+    Etcdserverpb__RangeRequest request;
+    const struct client_call_options options = {
+        .deadline = client_deadline_after(form->repl->shell->command_timeout)};
+    if (txn_editor_wants(&form->editor, &request))
+        blocking_post(form->inbox, CLIENT_RANGE, &request.base, &options, NULL);
+    return form->editor.reads != TXN_READS_NOTHING;
 }
 
-/* Whether a comparison is invalid, with the reason. */
-static bool compare_is_wrong(struct draft *draft, struct bytes line, Etcdserverpb__Compare *compare,
-                             struct buf *reason)
+/* Returns false if nothing has come up to the deadline. */
+static bool take_keys(struct form *form, int64_t deadline)
 {
-    size_t used = 0;
-    int status = txn_parse_compare(line, draft->arena, compare, &used, reason);
-    struct bytes left = txn_trim(bytes_of(line.data + used, line.size - used));
-    bool whole = status == SHELL_OK || memmem(buf_string(reason), reason->size, "; got", 5) == NULL;
-    if (whole && left.size > 0) {
-        buf_clear(reason);
-        buf_append_string(reason, "unexpected text after the value: use \\\" inside quotes");
-        return true;
-    }
-    return status != SHELL_OK;
-}
-
-static bool operation_is_wrong(struct draft *draft, struct bytes line, Etcdserverpb__RequestOp *request,
-                               struct buf *reason)
-{
-    struct txn_operation operation;
-    struct buf usage = {0};
-    int status = txn_parse_operation(line, draft->arena, request, &operation, &usage, reason);
-    buf_deinit(&usage);
-    if (status == SHELL_OK && request->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT &&
-        operation.line.words.count > 2) {
-        buf_append_string(reason, "put takes one key and one value: quote a value with blanks");
-        return true;
-    }
-    return status != SHELL_OK;
-}
-
-/* Finds conflicts that the server would refuse later: a key that is put twice, or put and deleted. */
-static bool clashes(struct draft *draft, const struct block *block, const Etcdserverpb__RequestOp *last,
-                    struct buf *reason)
-{
-    Etcdserverpb__RequestOp *operations = arena_alloc(draft->arena, (block->count + 1) * sizeof(*operations));
-    Etcdserverpb__RequestOp **pointers = arena_alloc(draft->arena, (block->count + 1) * sizeof(*pointers));
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    struct buf ignored = {0};
-    for (size_t i = 0; i < block->count; i++)
-        if (!operation_is_wrong(draft, bytes_from_string(block->lines[i]), &operations[request.n_success],
-                                &ignored)) {
-            pointers[request.n_success] = &operations[request.n_success];
-            request.n_success++;
-        }
-    buf_deinit(&ignored);
-    operations[request.n_success] = *last;
-    pointers[request.n_success] = &operations[request.n_success];
-    request.n_success++;
-    request.success = pointers;
-    enum api_error error = kv_check_txn(&request, UINT64_MAX);
-    if (error == API_ERROR_DUPLICATE_KEY)
-        buf_append_string(reason, "another line above changes this key already");
-    else if (error != API_OK)
-        buf_append_string(reason, api_error_text(error));
-    return error != API_OK;
-}
-
-/* Reads the line as the only one of a transaction in a script, which finds slips and knows the variables. */
-static bool parse_alone(struct draft *draft, size_t index, struct bytes line, struct script *script)
-{
-    const char *text = arena_printf(draft->arena, index == 0 ? "txn\n%s\n\n\n\n" : "txn\n\n%s\n\n\n",
-                                    arena_string(draft->arena, line));
-    return repl_parse(draft->repl, bytes_from_string(text), true, draft->arena, script) == LINE_COMPLETE;
-}
-
-static bool has_slip(struct draft *draft, size_t index, struct bytes line, struct buf *reason)
-{
-    struct script script;
-    if (parse_alone(draft, index, line, &script)) return false;
-    buf_append_string(reason, script.mistake.text);
+    struct blocking_event event;
+    if (blocking_next(form->inbox, deadline, &event) != BLOCKING_EVENT) return false;
+    struct buf failure = {0};
+    if (event.error != NULL) client_error_format(&failure, event.error);
+    if (event.response != NULL || event.error != NULL)
+        txn_editor_take(&form->editor, (const Etcdserverpb__RangeResponse *)event.response,
+                        buf_string(&failure));
+    buf_deinit(&failure);
+    blocking_event_deinit(&event);
     return true;
 }
 
-/* Leaves the line as it is if it has a mistake. */
-static void replace_variables(struct draft *draft, size_t index, struct buf *line)
+static void wait_for_keys(struct form *form, int64_t patience)
 {
-    struct script script;
-    struct buf replaced = {0};
-    if (strchr(buf_string(line), '$') != NULL && draft->repl->variables.first != NULL &&
-        parse_alone(draft, index, buf_bytes(line), &script) &&
-        script_expand(&script.statements[0].line, &draft->repl->variables, draft->arena, &replaced) == NULL) {
-        buf_clear(line);
-        buf_append_bytes(line, txn_trim(buf_bytes(&replaced)));
+    int64_t deadline = client_now() + patience;
+    while (ask_for_keys(form) && take_keys(form, deadline)) {
     }
-    buf_deinit(&replaced);
 }
 
-/* Whether the line cannot be added to `block`, with the reason. */
-static bool is_wrong(struct draft *draft, size_t index, const struct block *block, struct bytes line,
-                     struct buf *reason)
+/* ---- Drawing ---- */
+
+static struct txn_layout lay_out(struct form *form)
 {
-    Etcdserverpb__Compare compare;
-    Etcdserverpb__RequestOp request;
-    if (bytes_starts_with(line, BYTES_LITERAL("if ")) || bytes_starts_with(line, BYTES_LITERAL("then")) ||
-        bytes_starts_with(line, BYTES_LITERAL("else")) || bytes_equal(line, BYTES_LITERAL("end"))) {
-        buf_append_string(
-            reason,
-            "here an empty line ends each part; for the other form, press Ctrl-C and type txn if ...");
-        return true;
+    size_t columns = repl_columns() > 0 ? repl_columns() : 80;
+    /* Terminals disagree about what happens in the last column. */
+    struct txn_layout layout = {.columns = columns - 1,
+                                .is_ascii = !form->repl->utf8,
+                                .headings = txn_prompts};
+    txn_layout_add_draft(&layout, &form->editor);
+    return layout;
+}
+
+static void add_row(struct txn_layout *layout, struct coloured *text)
+{
+    if (text->text.size > 0) txn_layout_add(layout, text, SIZE_MAX);
+    coloured_clear(text);
+}
+
+static void write_question(const struct form *form, struct buf *question)
+{
+    repl_write_question(form->repl, "send? [y/n/e]", question);
+}
+
+static void add_question(struct form *form, struct txn_layout *layout, struct coloured *text)
+{
+    struct buf question = {0};
+    txn_note_draft(text, &form->editor.draft);
+    add_row(layout, text);
+    write_question(form, &question);
+    coloured_printf(text, COLOUR_PLAIN, "%s%s", buf_string(&question), rl_line_buffer);
+    txn_layout_add(layout, text, question.size + (size_t)rl_point);
+    coloured_clear(text);
+    buf_deinit(&question);
+}
+
+static void add_help(const struct form *form, struct txn_layout *layout, struct coloured *text)
+{
+    const struct txn_editor *editor = &form->editor;
+    bool is_last = editor->at.part == LINE_ELSE && editor->line.size == 0;
+    txn_layout_hint(text, editor);
+    add_row(layout, text);
+    if (txn_editor_is_at_end(editor)) return;
+    if (is_last && !form->asks) {
+        txn_note_draft(text, &editor->draft);
+        add_row(layout, text);
+        coloured_printf(text, COLOUR_KEYWORD, "Enter sends it. ");
     }
-    if (index == 0 && memchr(line.data, '(', line.size) == NULL && has_slip(draft, index, line, reason))
-        return true;
-    if (index == 0)
-        return compare_is_wrong(draft, line, &compare, reason) || has_slip(draft, index, line, reason);
-    return operation_is_wrong(draft, line, &request, reason) || has_slip(draft, index, line, reason) ||
-           clashes(draft, block, &request, reason);
+    coloured_printf(text, COLOUR_DIM, "%sTab completes. Up %s. Ctrl-C cancels.",
+                    is_last && !form->asks   ? ""
+                    : editor->line.size == 0 ? "Enter ends this part. "
+                                             : "",
+                    txn_draft_is_empty(&editor->draft) && editor->at.part == LINE_IF ? "recalls"
+                                                                                     : "goes back");
+    add_row(layout, text);
 }
 
-/* The text that is stored for a typed line. */
-static struct bytes take_line(struct draft *draft, size_t index, const struct buf *typed)
+static void draw(struct form *form)
 {
-    struct buf text = {0};
-    struct bytes line = txn_trim(buf_bytes(typed));
-    if (index == 0)
-        txn_quote_compare(line, &text);
-    else
-        buf_append_bytes(&text, line);
-    replace_variables(draft, index, &text);
-    line = bytes_from_string(arena_string(draft->arena, buf_bytes(&text)));
-    buf_deinit(&text);
-    return line;
-}
-
-/* Reads one block. The lines of an earlier attempt in `old` are offered for editing. Returns false if the
- * user cancels. */
-static bool read_block(struct draft *draft, size_t index, const struct block *old)
-{
-    struct block *block = &draft->blocks[index];
-    struct buf line = {0}, reason = {0};
-    size_t offered = 0;
-    bool goes_on = true;
-    repl_say(draft->repl, "%s\n", block_texts[index].heading);
-    while (goes_on && block->count < LINES_MAX) {
-        const char *prefill = offered < old->count ? old->lines[offered++] : NULL;
-        goes_on = repl_read_line(draft->repl, "  ", prefill, &line) == REPL_LINE;
-        struct bytes text = take_line(draft, index, &line);
-        if (!goes_on || (text.size == 0 && prefill == NULL)) break;
-        if (text.size == 0) continue;
-        const char *kept = (const char *)text.data;
-        repl_remember(draft->repl, kept);
-        buf_clear(&reason);
-        if (is_wrong(draft, index, block, text, &reason))
-            complain(draft, buf_string(&reason));
-        else
-            block->lines[block->count++] = kept;
-    }
-    buf_deinit(&line);
-    buf_deinit(&reason);
-    return goes_on;
-}
-
-/* ---- The summary ---- */
-
-static void summarize_compare(struct draft *draft, const char *line, struct buf *out)
-{
-    static const char *const operators[] = {"=", ">", "<", "!="};
-    static const char *const targets[] = {"version", "create", "mod", "value", "lease"};
-    Etcdserverpb__Compare compare;
-    struct buf reason = {0};
-    if (compare_is_wrong(draft, bytes_from_string(line), &compare, &reason)) {
-        buf_append_string(out, line);
-        buf_deinit(&reason);
-        return;
-    }
-    buf_printf(out, "%s(", targets[compare.target]);
-    text_go_quote(out, message_bytes(compare.key));
-    buf_printf(out, ") %s ", operators[compare.result]);
-    if (compare.target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
-        text_go_quote(out, message_bytes(compare.value));
-    else if (compare.target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE)
-        buf_printf(out, "%llx", (unsigned long long)compare.lease);
-    else
-        repl_format_number(out, compare.version); /* all numbers of the union have the same offset */
-    buf_deinit(&reason);
-}
-
-static void summarize_operation(struct draft *draft, const char *line, struct buf *out)
-{
-    Etcdserverpb__RequestOp request;
-    struct buf reason = {0};
-    bool wrong = operation_is_wrong(draft, bytes_from_string(line), &request, &reason);
-    if (!wrong && request.request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        buf_append_string(out, "put ");
-        repl_format_value(draft->repl, out, message_bytes(request.request_put->key), 60);
-        if (request.request_put->ignore_value)
-            buf_append_string(out, " (value stays)");
-        else
-            buf_printf(out, " (%zu byte%s)", request.request_put->value.len,
-                       request.request_put->value.len == 1 ? "" : "s");
+    struct txn_layout layout = lay_out(form);
+    struct coloured text = {0};
+    if (form->asks && txn_editor_is_at_end(&form->editor)) add_question(form, &layout, &text);
+    if (form->outcome == FORM_OPEN) {
+        add_help(form, &layout, &text);
+        repl_region_draw(&form->region, &layout);
     } else {
-        buf_append_string(out, line);
+        repl_region_leave(&form->region, &layout);
     }
-    buf_deinit(&reason);
+    coloured_deinit(&text);
+    txn_layout_clear(&layout);
 }
 
-/* ---- Colours ---- */
+/* ---- Keys ---- */
 
-static bool has_colours(void)
+static void notify(struct form *form, const char *notice)
 {
-    const char *terminal = getenv("TERM"), *refused = getenv("NO_COLOR");
-    return isatty(STDERR_FILENO) && terminal != NULL && strcmp(terminal, "dumb") != 0 &&
-           (refused == NULL || refused[0] == 0);
+    buf_clear(&form->editor.notice);
+    buf_append_string(&form->editor.notice, notice);
 }
 
-/* The length of the token at the start of `text` and its colour; NULL: not coloured. */
-static size_t next_token(struct bytes text, const char **colour)
+static void take_line(struct form *form)
 {
-    static const char *const words[] = {"if",      "then",   "else", "put",   "get",  "del",
-                                        "version", "create", "mod",  "value", "lease"};
-    static const char bold[] = "\x1b[1m", green[] = "\x1b[32m";
-    size_t size = 1;
-    *colour = NULL;
-    if (text.data[0] == '"') {
-        while (size < text.size && text.data[size] != '"') size += text.data[size] == '\\' ? 2 : 1;
-        *colour = green;
-        return size < text.size ? size + 1 : text.size;
-    }
-    if (!isalpha(text.data[0])) return 1;
-    while (size < text.size && (isalnum(text.data[size]) || strchr("/-_.", text.data[size]) != NULL)) size++;
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (bytes_equal(bytes_from_string(words[i]), bytes_of(text.data, size))) *colour = bold;
-    return size;
+    txn_editor_type(&form->editor, bytes_of(rl_line_buffer, (size_t)rl_end), (size_t)rl_point);
 }
 
-/* Colours text whose control characters were already made visible. */
-static void paint(struct buf *out, struct bytes text)
+static void give_line(struct form *form)
 {
-    while (text.size > 0) {
-        const char *colour;
-        size_t size = next_token(text, &colour);
-        if (colour != NULL) buf_append_string(out, colour);
-        buf_append(out, text.data, size);
-        if (colour != NULL) buf_append_string(out, "\x1b[0m");
-        text = bytes_of(text.data + size, text.size - size);
-    }
+    rl_replace_line(buf_string(&form->editor.line), 1);
+    rl_point = (int)form->editor.cursor;
 }
 
-static void say_painted(struct repl *repl, struct bytes text)
+static void answer(struct form *form, const char *word)
 {
-    repl_release_held(repl);
-    struct buf visible = {0}, painted = {0};
-    print_visible(&visible, text);
-    if (has_colours())
-        paint(&painted, buf_bytes(&visible));
+    if (repl_is_yes(word))
+        form->outcome = FORM_SENT;
+    else if (strcasecmp(word, "n") == 0 || strcasecmp(word, "no") == 0)
+        form->outcome = FORM_DROPPED;
+    else if (strcasecmp(word, "e") == 0 || strcasecmp(word, "edit") == 0)
+        txn_editor_go(&form->editor, (struct txn_place){LINE_IF, 0});
     else
-        buf_append_bytes(&painted, buf_bytes(&visible));
-    fflush(stdout);
-    fwrite(painted.data, 1, painted.size, stderr);
-    fflush(stderr);
-    buf_deinit(&visible);
-    buf_deinit(&painted);
+        notify(form, "y sends it, n drops it, e or Up lets you change it");
 }
 
-/* Shows the whole transaction with numbered lines, so that one can be selected. */
-static void summarize(struct draft *draft)
+/* What has been typed ahead was meant for another screen than the one that is shown now. */
+static void drop_typing_ahead(struct form *form)
 {
-    struct buf out = {0};
-    size_t number = 0;
-    buf_append_byte(&out, '\n');
-    for (size_t i = 0; i < 3; i++) {
-        const struct block *block = &draft->blocks[i];
-        for (size_t j = 0; j < block->count; j++) {
-            buf_printf(&out, "%3zu  %s  ", ++number, j == 0 ? block_texts[i].word : "    ");
-            if (i == 0)
-                summarize_compare(draft, block->lines[j], &out);
-            else
-                summarize_operation(draft, block->lines[j], &out);
-            buf_append_byte(&out, '\n');
-        }
-        if (block->count == 0)
-            buf_printf(&out, "     %s  %s\n", block_texts[i].word, i == 0 ? "always" : "nothing");
-    }
-    say_painted(draft->repl, buf_bytes(&out));
-    buf_deinit(&out);
+    if (repl_input_follows(PASTE_GAP_MILLISECONDS) && repl_input_drop() &&
+        txn_editor_is_at_end(&form->editor))
+        notify(form, REPL_DROPPED);
 }
 
-/* ---- Editing ---- */
-
-/* Edits one line. An empty result deletes it. */
-static void edit_line(struct draft *draft, size_t number)
+static void arrive_at_end(struct form *form)
 {
-    size_t index = 0;
-    while (index < 3 && number > draft->blocks[index].count) number -= draft->blocks[index++].count;
-    if (index == 3 || number == 0) {
-        repl_say(draft->repl, "there is no such line\n");
+    if (!form->asks) {
+        wait_for_keys(form, REPL_TAB_PATIENCE);
+        form->outcome = FORM_SENT;
         return;
     }
-    struct block *block = &draft->blocks[index];
-    const char *old = block->lines[number - 1];
-    struct block others = {.count = 0};
-    for (size_t i = 0; i < block->count; i++)
-        if (i != number - 1) others.lines[others.count++] = block->lines[i];
-    struct buf line = {0}, reason = {0};
-    for (const char *offered = old; offered != NULL;) {
-        if (repl_read_line(draft->repl, "  ", offered, &line) != REPL_LINE) break;
-        struct bytes text = take_line(draft, index, &line);
-        const char *kept = (const char *)text.data;
-        offered = NULL;
-        buf_clear(&reason);
-        if (text.size == 0) {
-            *block = others;
-        } else if (is_wrong(draft, index, &others, text, &reason)) {
-            complain(draft, buf_string(&reason));
-            offered = kept;
+    txn_editor_refresh(&form->editor, true);
+    wait_for_keys(form, form->repl->shell->command_timeout);
+    drop_typing_ahead(form);
+}
+
+static void enter(struct form *form)
+{
+    struct txn_editor *editor = &form->editor;
+    if (txn_editor_is_at_end(editor)) {
+        struct arena *arena = arena_new();
+        if (repl_input_follows(0) && repl_input_drop())
+            notify(form, "pasted text is no answer: type it");
+        else
+            answer(form, arena_string(arena, txn_trim(bytes_from_string(rl_line_buffer))));
+        arena_free(arena);
+        return;
+    }
+    const struct txn_line *line = txn_draft_line(&editor->draft, editor->at);
+    bool is_last = editor->at.part == LINE_ELSE && txn_trim(buf_bytes(&editor->line)).size == 0;
+    txn_editor_enter(editor, repl_input_follows(
+                                 line != NULL && line->mistake.text != NULL ? PASTE_GAP_MILLISECONDS : 0));
+    if (txn_editor_is_at_end(editor))
+        arrive_at_end(form);
+    else if (is_last && editor->is_refused)
+        drop_typing_ahead(form);
+}
+
+/* Without a question, it stops where Enter sends, so that the summary is seen first. */
+static void finish(struct form *form)
+{
+    if (!txn_editor_finish(&form->editor)) return;
+    if (form->asks)
+        arrive_at_end(form);
+    else
+        txn_editor_up(&form->editor);
+}
+
+static void obey(struct form *form, enum repl_key key, struct bytes pasted)
+{
+    struct txn_editor *editor = &form->editor;
+    switch (key) {
+    case REPL_KEY_ENTER:
+        enter(form);
+        break;
+    case REPL_KEY_TAB:
+        txn_editor_complete(editor);
+        for (int64_t deadline = client_now() + REPL_TAB_PATIENCE;
+             editor->completion != NULL && ask_for_keys(form) && take_keys(form, deadline);) {
+        }
+        break;
+    case REPL_KEY_UP:
+        txn_editor_up(editor);
+        break;
+    case REPL_KEY_DOWN:
+        txn_editor_down(editor);
+        break;
+    case REPL_KEY_OLDER:
+    case REPL_KEY_NEWER:
+        txn_editor_recall(editor, key == REPL_KEY_OLDER ? -1 : 1);
+        break;
+    case REPL_KEY_FINISH:
+        finish(form);
+        break;
+    case REPL_KEY_CLEAR_SCREEN:
+        fputs("\x1b[H\x1b[2J", stdout);
+        repl_region_forget(&form->region);
+        break;
+    case REPL_KEY_END:
+        form->outcome = FORM_AT_END_OF_INPUT;
+        break;
+    case REPL_KEY_PASTE:
+        if (txn_editor_is_at_end(editor)) notify(form, "pasted text is no answer: type it");
+        txn_editor_paste(editor, pasted);
+        break;
+    case REPL_KEY_NONE:
+        break;
+    }
+}
+
+/* ---- On a terminal whose cursor can move ---- */
+
+static volatile sig_atomic_t was_stopped, has_lost_line;
+
+/* The signal also ends the wait for keys, so that the rows are drawn for the new size. */
+static void on_signal(int number)
+{
+    if (number == SIGCONT) was_stopped = 1;
+}
+
+/* A binding of the user's has ended the line without Enter. readline then begins an empty one. */
+static void on_line(char *line)
+{
+    has_lost_line = 1;
+    free(line);
+}
+
+static void draw_nothing(void) {}
+
+static void handle_input(struct form *form)
+{
+    struct buf pasted = {0};
+    enum repl_key key = repl_input_key(&pasted);
+    if (has_lost_line) give_line(form);
+    has_lost_line = 0;
+    if (key != REPL_KEY_NONE) {
+        take_line(form);
+        obey(form, key, buf_bytes(&pasted));
+        if (form->outcome == FORM_OPEN) give_line(form);
+    }
+    buf_deinit(&pasted);
+}
+
+static void wait_for_news(struct form *form)
+{
+    struct pollfd ready[] = {{.fd = STDIN_FILENO, .events = POLLIN},
+                             {.fd = repl_interrupt_descriptor(), .events = POLLIN},
+                             {.fd = blocking_inbox_descriptor(form->inbox), .events = POLLIN}};
+    if (client_now() - form->refreshed >= REFRESH_INTERVAL) {
+        txn_editor_refresh(&form->editor, false);
+        form->refreshed = client_now();
+    }
+    if (!form->editor.is_typing || poll(ready, 3, TYPING_MILLISECONDS) == 0) {
+        (void)ask_for_keys(form);
+        (void)poll(ready, 3, REFRESH_INTERVAL / MILLISECOND);
+    }
+    bool completes = form->editor.completion != NULL;
+    while (ready[2].revents != 0 && take_keys(form, client_now())) {
+    }
+    if (completes) give_line(form);
+}
+
+static void converse(struct form *form)
+{
+    give_line(form);
+    draw(form);
+    while (form->outcome == FORM_OPEN) {
+        if (was_stopped) { /* the user's shell has had the terminal */
+            was_stopped = 0;
+            rl_deprep_term_function();
+            rl_prep_term_function(1);
+            repl_region_forget(&form->region);
+        }
+        if (repl_was_interrupted()) {
+            form->outcome = FORM_DROPPED;
+        } else if (repl_input_follows(0)) {
+            handle_input(form);
         } else {
-            block->lines[number - 1] = kept;
+            take_line(form);
+            draw(form);
+            wait_for_news(form);
         }
     }
-    buf_deinit(&line);
-    buf_deinit(&reason);
+    take_line(form);
+    draw(form);
 }
 
-/* Returns 'y', 'n', 'e' to edit all lines again, or '#' with the number of a line. Enter ends each block, so one too
- * many is no answer. */
-static char ask_to_send(struct draft *draft, size_t *number)
+static void edit_in_place(struct form *form)
 {
-    struct buf line = {0}, prompt = {0};
-    repl_write_question(draft->repl, "send? [y/n/e, or a line's number to edit it]", &prompt);
-    char answer = 0;
-    while (answer == 0) {
-        const char *word = repl_ask(draft->repl, buf_string(&prompt), &line);
-        int64_t typed = 0;
-        if (repl_is_yes(word)) answer = 'y';
-        if (strcasecmp(word, "n") == 0 || strcasecmp(word, "no") == 0) answer = 'n';
-        if (strcasecmp(word, "e") == 0 || strcasecmp(word, "edit") == 0) answer = 'e';
-        if (text_parse_int64(word, 10, &typed, NULL) && typed > 0) answer = '#';
-        if (answer == 0) repl_say(draft->repl, "(y sends it, n drops it, e lets you change and add lines)\n");
-        *number = (size_t)typed;
+    const struct sigaction action = {.sa_handler = on_signal};
+    struct sigaction resize_before, continue_before;
+    /* The lines of the shell's history are no lines of a transaction. */
+    HISTORY_STATE *history = history_get_history_state();
+    history_set_history_state(&(HISTORY_STATE){0});
+    rl_initialize(); /* which would not look at the terminal's abilities with another function for drawing */
+    rl_redisplay_function = draw_nothing;
+    rl_callback_handler_install("", on_line);
+    sigaction(SIGWINCH, &action, &resize_before);
+    sigaction(SIGCONT, &action, &continue_before);
+    converse(form);
+    sigaction(SIGWINCH, &resize_before, NULL);
+    sigaction(SIGCONT, &continue_before, NULL);
+    rl_free_line_state();
+    rl_callback_sigcleanup();
+    rl_callback_handler_remove();
+    rl_redisplay_function = rl_redisplay;
+    history_set_history_state(history);
+    free(history);
+}
+
+/* ---- On one that only prints ---- */
+
+static void print_rows(struct form *form)
+{
+    txn_editor_refresh(&form->editor, true);
+    wait_for_keys(form, form->repl->shell->command_timeout);
+    struct txn_layout layout = lay_out(form);
+    struct coloured summary = {0};
+    txn_note_draft(&summary, &form->editor.draft);
+    add_row(&layout, &summary);
+    for (size_t i = 0; i < layout.count; i++)
+        repl_say(form->repl, "%s\n", buf_string(&layout.rows[i].text.text));
+    coloured_deinit(&summary);
+    txn_layout_clear(&layout);
+}
+
+static void read_printed_line(struct form *form, struct buf *line)
+{
+    struct txn_editor *editor = &form->editor;
+    if (repl_read_text(form->repl, "", buf_string(&editor->line), line) != REPL_LINE) {
+        form->outcome = FORM_DROPPED;
+    } else if (strchr(buf_string(line), '\n') != NULL) {
+        txn_editor_type(editor, BYTES_EMPTY, 0);
+        txn_editor_paste(editor, buf_bytes(line));
+    } else {
+        txn_editor_type(editor, buf_bytes(line), line->size);
+        txn_editor_enter(editor, false);
+    }
+    if (editor->is_refused)
+        repl_say(form->repl, "^ %s\n", txn_draft_line(&editor->draft, editor->at)->mistake.text);
+}
+
+static void edit_line_by_line(struct form *form)
+{
+    struct buf line = {0}, question = {0};
+    write_question(form, &question);
+    for (enum line_part_name shown = LINE_PARTS; form->outcome == FORM_OPEN;) {
+        bool is_new = shown != form->editor.at.part;
+        shown = form->editor.at.part;
+        if (shown == LINE_PARTS) {
+            print_rows(form);
+            answer(form, repl_ask(form->repl, buf_string(&question), &line));
+            continue;
+        }
+        if (is_new) repl_say(form->repl, "%s\n", txn_prompts[shown]);
+        read_printed_line(form, &line);
     }
     buf_deinit(&line);
-    buf_deinit(&prompt);
-    return answer;
+    buf_deinit(&question);
 }
 
-static void write_blocks(const struct draft *draft, struct buf *text)
+/* ---- The history ---- */
+
+static void load_history(struct txn_editor *editor)
 {
-    for (size_t i = 0; i < 3; i++) {
-        for (size_t j = 0; j < draft->blocks[i].count; j++)
-            buf_printf(text, "%s\n", draft->blocks[i].lines[j]);
-        buf_append_byte(text, '\n');
+    HIST_ENTRY **entries = history_list();
+    for (size_t i = 0; entries != NULL && entries[i] != NULL; i++)
+        if (strcasestr(entries[i]->line, "txn") != NULL)
+            txn_editor_add_history(editor, bytes_from_string(entries[i]->line));
+}
+
+static void write_option(struct buf *out, const struct flag_value *value)
+{
+    struct buf word = {0};
+    buf_printf(&word, "--%s=", value->flag->name);
+    if (value->flag->type != FLAG_STRINGS) flag_value_text(&word, value);
+    for (size_t i = 0; i < value->list_size; i++) buf_printf(&word, "%s%s", i > 0 ? "," : "", value->list[i]);
+    buf_append_byte(out, ' ');
+    txn_text_word(out, buf_bytes(&word), TXN_FOR_SHELL);
+    buf_deinit(&word);
+}
+
+/* A transaction that was not sent may be half written, so its entry opens the editor again. */
+static void remember(struct form *form, const struct invocation *line)
+{
+    struct txn_draft *draft = &form->editor.draft;
+    struct txn_place wrong;
+    if (txn_draft_is_empty(draft) || txn_draft_find_mistake(draft, &wrong)) return;
+    struct buf entry = {0};
+    buf_append_string(&entry, form->outcome == FORM_SENT ? "txn" : "txn -i");
+    for (size_t i = 0; i < line->flags.count; i++) {
+        const struct flag_value *value = &line->flags.values[i];
+        /* The options of a one-shot command name its cluster, which is not that of a shell that recalls it. */
+        if (value->changed && value != flag_find(&line->flags, "interactive") &&
+            (form->asks || !value->inherited))
+            write_option(&entry, value);
     }
+    buf_append_byte(&entry, ' ');
+    txn_draft_write_statement(draft, &entry);
+    repl_remember(form->repl, buf_string(&entry));
+    form->repl->has_edited = true;
+    if (form->repl->shell->journal != NULL) journal_name(form->repl->shell->journal, buf_string(&entry));
+    buf_deinit(&entry);
 }
 
-/* Restores the lines of the transaction that failed last time. */
-static void take_old_draft(struct draft *draft)
+/* ---- Beginning and end ---- */
+
+static enum outcome edit(struct repl *repl, const struct invocation *line, struct buf *text)
 {
-    struct bytes rest = buf_bytes(&draft->repl->draft);
-    for (size_t i = 0; i < 3 && rest.size > 0;) {
-        const uint8_t *end = memchr(rest.data, '\n', rest.size);
-        if (end == NULL) break;
-        size_t size = (size_t)(end - rest.data);
-        struct block *block = &draft->blocks[i];
-        if (size == 0)
-            i++;
-        else if (block->count < LINES_MAX)
-            block->lines[block->count++] = arena_string(draft->arena, bytes_of(rest.data, size));
-        rest = bytes_of(end + 1, rest.size - size - 1);
-    }
+    struct form form = {.repl = repl,
+                        .asks = repl->shell->streams.manner != SHELL_ONE_SHOT,
+                        .inbox = blocking_inbox_new(repl->shell->client),
+                        .refreshed = client_now()};
+    struct txn_editor *editor = &form.editor;
+    editor->draft = (struct txn_draft){.accepts_etcd = !form.asks, .variables = &repl->variables};
+    editor->values = repl->shell->style.values;
+    load_history(editor);
+    if (repl->parts != NULL) txn_editor_set_parts(editor, repl->parts);
+    if (repl->pasted.size > 0) txn_editor_paste(editor, buf_bytes(&repl->pasted));
+    buf_clear(&repl->pasted);
+    repl_release_held(repl);
+    (repl_terminal_is_capable() ? edit_in_place : edit_line_by_line)(&form);
+    txn_draft_check(&editor->draft);
+    if (form.outcome == FORM_SENT) txn_draft_write_blocks(&editor->draft, text);
+    remember(&form, line);
+    blocking_inbox_free(form.inbox);
+    txn_editor_deinit(editor);
+    return form.outcome;
 }
 
-/* Reads all three blocks, offering the existing lines for editing. */
-static bool read_blocks(struct draft *draft)
-{
-    struct draft *old = arena_alloc(draft->arena, sizeof(*old));
-    *old = *draft;
-    for (size_t i = 0; i < 3; i++) draft->blocks[i].count = 0;
-    for (size_t i = 0; i < 3; i++)
-        if (!read_block(draft, i, &old->blocks[i])) return false;
-    return true;
-}
-
-bool repl_edit_transaction(void *context, struct buf *text)
+int repl_edit_transaction(void *context, const struct invocation *line, struct buf *text)
 {
     struct repl *repl = context;
-    struct arena *arena = arena_new();
-    struct draft *draft = arena_zalloc(arena, sizeof(*draft));
-    draft->repl = repl;
-    draft->arena = arena;
-    bool again = repl->draft.size > 0;
-    if (again) {
-        take_old_draft(draft);
-        repl_say(repl, "(the lines of the transaction that failed; n drops them)\n");
-    }
-    char answer = again ? '#' : 'e';
-    size_t number = 0;
-    bool reads = true;
-    while (reads && (answer == 'e' || answer == '#')) {
-        if (answer == 'e') reads = read_blocks(draft);
-        if (answer == '#' && number > 0) edit_line(draft, number);
-        if (!reads) break;
-        summarize(draft);
-        answer = ask_to_send(draft, &number);
-    }
-    bool sends = reads && answer == 'y';
-    buf_clear(&repl->draft);
-    if (sends) {
-        write_blocks(draft, text);
-        /* The draft is deleted after the transaction has succeeded. */
-        buf_append_bytes(&repl->draft, buf_bytes(text));
-        repl->draft_is_sent = true;
-    } else {
-        repl_say(repl, "not sent\n");
-    }
-    arena_free(arena);
-    return sends;
+    if (edit(repl, line, text) == FORM_SENT) return SHELL_OK;
+    repl_say(repl, "not sent%s", repl_was_interrupted() ? "" : "\n");
+    return SHELL_FAILED;
+}
+
+int repl_edit_one_transaction(void *context, const struct invocation *line, struct buf *text)
+{
+    struct repl repl = {.shell = context, .has_terminal = true};
+    if (!repl_terminal_open(&repl)) return SHELL_FAILED;
+    repl_input_keep_to_lines();
+    enum outcome outcome = edit(&repl, line, text);
+    bool was_interrupted = repl_was_interrupted();
+    if (was_interrupted) (void)repl_input_drop();
+    repl_terminal_close(&repl);
+    /* These two end as etcd's etcdctl does. */
+    if (was_interrupted) raise(SIGINT);
+    return outcome == FORM_SENT && !was_interrupted ? SHELL_OK
+                                                    : shell_fail(repl.shell, SHELL_BAD_INPUT, "EOF");
 }

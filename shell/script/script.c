@@ -1,5 +1,6 @@
 #include "shell/script/script_internal.h"
 
+#include "shell/base/advice.h"
 #include "shell/base/array.h"
 #include "shell/base/slip.h"
 #include "shell/commands/commands.h"
@@ -29,12 +30,14 @@ bool script_next_line(struct script_parser *parser, struct bytes *line)
     return true;
 }
 
+bool script_is_own_name(struct bytes name)
+{
+    return advice_is_listed("? ls exit quit", name, false) || bytes_starts_with(name, BYTES_LITERAL("\\"));
+}
+
 bool script_is_own(const struct words *words)
 {
-    static const char *const names[] = {"?", "ls", "exit", "quit"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (strcmp(word_string(words, 0), names[i]) == 0) return true;
-    return word_string(words, 0)[0] == '\\';
+    return script_is_own_name(words->items[0]);
 }
 
 /* ---- The spelling of commands ---- */
@@ -389,6 +392,13 @@ static const char *expand_command(struct line_statement *statement, const struct
     return expand_words(statement, takes_value, !script_is_own(&statement->words), variables, arena);
 }
 
+static const char *expand_item(struct line_statement *item, enum line_part_name part,
+                               const struct variables *variables, struct arena *arena)
+{
+    return part == LINE_IF ? expand_words(item, true, false, variables, arena)
+                           : expand_command(item, variables, arena);
+}
+
 static const char *expand_path(const char **path, const struct variables *variables, struct arena *arena)
 {
     if (*path == NULL) return NULL;
@@ -408,12 +418,31 @@ const char *script_expand(struct line_statement *statement, const struct variabl
     for (enum line_part_name part = LINE_IF; statement->parts != NULL && part < LINE_PARTS; part++) {
         for (size_t i = 0; i < statement->parts[part].count && refusal == NULL; i++) {
             struct line_statement item = statement->parts[part].items[i];
-            refusal = part == LINE_IF ? expand_words(&item, true, false, variables, arena)
-                                      : expand_command(&item, variables, arena);
+            refusal = expand_item(&item, part, variables, arena);
             if (refusal == NULL) script_write_item(input, part, &item.words);
             buf_append_byte(input, '\n');
         }
         buf_append_byte(input, '\n');
     }
     return refusal;
+}
+
+/* ---- A line of the editor of transactions ---- */
+
+bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
+                       struct arena *arena, struct script *script, struct words *words)
+{
+    struct script_parser parser = {.script = script,
+                                   .context =
+                                       &(struct script_context){.is_typed = true, .variables = variables},
+                                   .arena = arena,
+                                   .is_editor = true};
+    struct line_part parts[LINE_PARTS] = {0};
+    bool good = begin(&parser, text) && script_read_item(&parser, txn_trim(script->text), part, &parts[part]);
+    if (good && part != LINE_IF) lower_name(&parts[part].items[0].words, arena);
+    good = good && script_check_transaction(&parser, &(struct line_statement){.parts = parts});
+    const char *refusal = good ? expand_item(&parts[part].items[0], part, &parser.variables, arena) : NULL;
+    if (refusal != NULL) good = script_refuse(&parser, SHELL_BAD_INPUT, 0, "%s", refusal);
+    if (good) *words = parts[part].items[0].words;
+    return finish(&parser, good ? LINE_COMPLETE : LINE_MISTAKE) == LINE_COMPLETE;
 }

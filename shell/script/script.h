@@ -65,12 +65,21 @@ enum line_outcome script_parse(struct bytes text, const struct script_context *c
 enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, struct script *script)
     __attribute__((warn_unused_result));
 
+/* Reads one comparison or operation in etcd's form, which is not blank, into its words with the variables replaced.
+ * These may be NULL. Returns false after a mistake. Only the script's mistake and warnings are set. */
+bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
+                       struct arena *arena, struct script *script, struct words *words)
+    __attribute__((warn_unused_result));
+/* Writes a comparison or an operation as txn_grammar.h reads it. */
+void script_write_item(struct buf *out, enum line_part_name part, const struct words *words);
+
 /* Writes "NAME, line 3, column 5: TEXT", and below it that line with a mark. */
 void script_explain(struct buf *out, const struct script *script, const char *name,
                     struct script_remark remark);
 
 /* Whether the words are a command of the interactive shell itself, and not of the table. */
 bool script_is_own(const struct words *words);
+bool script_is_own_name(struct bytes name);
 
 /* Replaces the variables in a statement, which is about to run. *input gets its transaction as the three blocks
  * that `txn` reads. Returns NULL, or why it must not run. */

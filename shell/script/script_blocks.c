@@ -2,6 +2,7 @@
  * blank line. One blank line more or less gives other lines another meaning, so what is in doubt is refused. */
 #include "shell/script/script_internal.h"
 
+#include "api/json_scan.h"
 #include "shell/commands/txn_grammar.h"
 
 #include <ctype.h>
@@ -13,6 +14,17 @@ static size_t offset_of(const struct script_parser *parser, struct bytes part)
     return (size_t)(part.data - parser->script->text.data);
 }
 
+/* The JSON value with spaces in it that begins the line, of which etcd would make several words; or nothing. */
+static struct bytes json_at(struct bytes line)
+{
+    if (line.data[0] != '{' && line.data[0] != '[') return BYTES_EMPTY;
+    size_t size = 0;
+    enum json_scan outcome = json_scan(&(struct json_scanner){0}, line, &size);
+    bool is_word = outcome == JSON_SCAN_VALUE && (size == line.size || line.data[size] == ' ') &&
+                   memchr(line.data, ' ', size) != NULL;
+    return is_word ? bytes_of(line.data, size) : BYTES_EMPTY;
+}
+
 /* Splits an operation into words as etcd does: there are no operators here. */
 static bool read_operation(struct script_parser *parser, struct bytes line, struct line_part *part)
 {
@@ -20,6 +32,12 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
     while (line.size > 0) {
         char quote = (char)(line.data[0] == '"' || line.data[0] == '\'' ? line.data[0] : 0);
         size_t size = quote != 0 ? txn_quoted_size(line) : 0, at = offset_of(parser, line);
+        struct bytes json = json_at(line);
+        if (json.size > 0) {
+            line_add_word(item, parser->arena, json, (struct line_mark){at, '\''});
+            line = txn_trim(bytes_of(line.data + json.size, line.size - json.size));
+            continue;
+        }
         while (quote == 0 && size < line.size && (line.data[size] >= 0x80 || !isspace(line.data[size])))
             size++;
         size_t needed = item->words.count > 0 && word_string(&item->words, 0)[0] == 'p' ? 3 : 2;
@@ -46,25 +64,29 @@ static const char *operation_of(struct bytes line)
     return NULL;
 }
 
-static bool read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
+bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
                       struct line_part *part)
 {
     size_t at = offset_of(parser, line);
     const uint8_t *parenthesis = memchr(line.data, '(', line.size);
     bool compares = parenthesis != NULL && line_name_size(line) == (size_t)(parenthesis - line.data);
+    if (line.data[0] == '#' && parser->is_editor)
+        return script_refuse(parser, SHELL_BAD_INPUT, at,
+                             "a comment fits only after an operation or a comparison");
     if (line.data[0] == '#')
         return script_refuse(
             parser, SHELL_BAD_INPUT, at,
             "this remark is within a transaction: is a blank line missing? Remarks fit into %s",
             EXPLICIT_FORM);
     if (name != LINE_IF && compares)
-        return script_refuse(
-            parser, SHELL_BAD_INPUT, at,
-            "a comparison stands among the operations: is there a blank line too many above?");
+        return script_refuse(parser, SHELL_BAD_INPUT, at, "a comparison stands among the operations: %s",
+                             parser->is_editor ? "Up goes back to the comparisons"
+                                               : "is there a blank line too many above?");
     if (name != LINE_IF) return read_operation(parser, line, part);
     if (operation_of(line) != NULL)
-        return script_refuse(parser, SHELL_BAD_INPUT, at,
-                             "an operation stands among the comparisons: is a blank line missing above?");
+        return script_refuse(parser, SHELL_BAD_INPUT, at, "an operation stands among the comparisons: %s",
+                             parser->is_editor ? "an empty line ends them"
+                                               : "is a blank line missing above?");
     struct buf reason = {0};
     bool good = line_parse_comparison(bytes_of(parser->script->text.data, at + line.size), &at, parser->arena,
                                       part, &reason) ||
@@ -76,12 +98,11 @@ static bool read_item(struct script_parser *parser, struct bytes line, enum line
 /* Manuals show a transaction with the prompts of `txn -i`. Returns whether the part has one. */
 static bool skip_prompt(struct script_parser *parser, enum line_part_name part)
 {
-    static const char *const prompts[] = {"compares:", "success requests (", "failure requests ("};
     struct script_parser ahead = *parser;
     struct bytes line = BYTES_EMPTY;
     while (script_next_line(&ahead, &line) && part == LINE_IF && txn_trim(line).size == 0) {
     }
-    if (!bytes_starts_with(txn_trim(line), bytes_from_string(prompts[part]))) return false;
+    if (!txn_is_prompt(txn_trim(line), part)) return false;
     parser->at = ahead.at;
     return true;
 }
@@ -189,7 +210,7 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
                 return (is_labelled && part == LINE_ELSE) || end_early(parser, statement, part, has_prompt);
             line = txn_trim(line);
             if (line.size == 0) break;
-            if (!read_item(parser, line, part, &statement->parts[part])) return false;
+            if (!script_read_item(parser, line, part, &statement->parts[part])) return false;
         }
     }
     return check_sequel(parser, statement->parts);

@@ -148,8 +148,8 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
     else if (slip != NULL)
         buf_append_string(reason, slip);
     else if (check->in_transaction)
-        buf_printf(reason, "a transaction has only put, get and del, not \"%s\"; is its end missing above?",
-                   word);
+        buf_printf(reason, "a transaction has only put, get and del, not \"%s\"%s", word,
+                   check->parser->is_editor ? "" : "; is its end missing above?");
     else if (is_keyword || (line_name_size(name) > 0 && word[line_name_size(name)] == '('))
         buf_append_string(reason, "this belongs to a transaction, but none is open here");
     else if (strncmp(word, "ETCDCTL_", 8) == 0)
@@ -375,7 +375,8 @@ static bool check_words(struct check *check, struct buf *reason)
     const char *mistake = kv_check_words(line);
     if (mistake == NULL && line->command == &command_put && kv_put_wants_input(line) &&
         check->statement->input_file == NULL && !is_alone)
-        mistake = check->in_transaction
+        mistake = parser->is_editor ? "put needs a value; \"\" is an empty one"
+                  : check->in_transaction
                       ? "put needs a value; the words then, else and end need quotes to be one"
                       : "put needs a value: put KEY VALUE, or put KEY < FILE";
     if (mistake == NULL && line->command == &command_put && !kv_put_wants_input(line) &&
@@ -461,7 +462,7 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
     }
 }
 
-static bool check_comparison(struct check *check, struct bytes text, struct buf *reason)
+static bool check_comparison(struct check *check)
 {
     struct arena *arena = check->parser->scratch;
     for (size_t i = LINE_KEY; i <= LINE_VALUE; i += LINE_VALUE - LINE_KEY) {
@@ -470,9 +471,9 @@ static bool check_comparison(struct check *check, struct bytes text, struct buf 
     }
     if (check->words.items[LINE_KEY].size == 0)
         return refuse(check, SHELL_BAD_INPUT, LINE_KEY, "the key is empty");
-    Etcdserverpb__Compare compare;
-    return check->is_unsure || txn_parse_compare(text, arena, &compare, NULL, reason) == SHELL_OK ||
-           refuse(check, SHELL_BAD_INPUT, 0, buf_string(reason));
+    size_t wrong = 0;
+    const char *mistake = check->is_unsure ? NULL : txn_check_comparison(&check->words, arena, &wrong);
+    return mistake == NULL || refuse(check, SHELL_BAD_INPUT, wrong, mistake);
 }
 
 /* Adds the operation to `request`, unless it is known only when the script runs. */
@@ -506,7 +507,7 @@ static bool check_part(struct script_parser *parser, enum line_part_name name, c
         }
         buf_clear(&text);
         script_write_item(&text, name, &check.words);
-        good = name == LINE_IF ? check_comparison(&check, buf_bytes(&text), &reason)
+        good = name == LINE_IF ? check_comparison(&check)
                                : check_operation(&check, buf_bytes(&text), &request, &reason);
     }
     buf_deinit(&text);

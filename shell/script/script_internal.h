@@ -13,6 +13,7 @@ struct script_parser {
     struct variables variables; /* those of the session, and those that are set up to here */
     bool includes;              /* another file runs before this point, and may set more */
     bool asks;                  /* the statement before this one will ask the terminal for a password */
+    bool is_editor;             /* the text is one line of the editor of transactions */
     struct words users;         /* whose passwords have been given */
 };
 
@@ -25,6 +26,9 @@ bool script_next_line(struct script_parser *parser, struct bytes *line);
 
 /* ---- script_blocks.c ---- */
 
+/* Adds the comparison or operation on this line of the script. */
+bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
+                      struct line_part *part);
 /* Reads the three blocks that follow. */
 bool script_read_blocks(struct script_parser *parser, struct line_statement *statement);
 
@@ -34,7 +38,5 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
 bool script_check_command(struct script_parser *parser, const struct line_statement *statement,
                           struct invocation *line);
 bool script_check_transaction(struct script_parser *parser, const struct line_statement *statement);
-/* Writes a comparison or an operation as txn_grammar.h reads it. */
-void script_write_item(struct buf *out, enum line_part_name part, const struct words *words);
 
 #endif

@@ -216,30 +216,6 @@ static struct error *delete_range(struct dry_run *dry_run, const Etcdserverpb__D
     return NULL;
 }
 
-static bool holds(const Etcdserverpb__Compare *compare, const struct record *state)
-{
-    const struct record none = {0}, *record = state != NULL ? state : &none;
-    const int64_t numbers[] = {
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION] = record->version,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE] = record->create_revision,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD] = record->mod_revision,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE] = record->lease,
-    };
-    bool is_value = compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
-    if (is_value && state == NULL) return false;
-    /* All numbers of the union have the same offset. */
-    int order = is_value ? bytes_compare(record->value, message_bytes(compare->value))
-                         : (numbers[compare->target] > compare->version) -
-                               (numbers[compare->target] < compare->version);
-    const bool results[] = {
-        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL] = order == 0,
-        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER] = order > 0,
-        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS] = order < 0,
-        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL] = order != 0,
-    };
-    return results[compare->result];
-}
-
 static struct error *transact(struct dry_run *dry_run, const Etcdserverpb__TxnRequest *request,
                               Etcdserverpb__TxnResponse *response)
 {
@@ -248,8 +224,10 @@ static struct error *transact(struct dry_run *dry_run, const Etcdserverpb__TxnRe
     response->succeeded = true;
     for (size_t i = 0; i < request->n_compare && response->succeeded; i++) {
         struct records found = {0};
-        TRY(read_range(dry_run, request->compare[i]->key, (ProtobufCBinaryData){0}, &found));
-        response->succeeded = holds(request->compare[i], found.count > 0 ? &found.items[0] : NULL);
+        TRY(read_range(dry_run, request->compare[i]->key, request->compare[i]->range_end, &found));
+        response->succeeded = record_satisfies(found.count > 0 ? &found.items[0] : NULL, request->compare[i]);
+        for (size_t j = 1; j < found.count; j++)
+            response->succeeded &= record_satisfies(&found.items[j], request->compare[i]);
     }
     Etcdserverpb__RequestOp *const *operations = response->succeeded ? request->success : request->failure;
     for (size_t i = 0; i < (response->succeeded ? request->n_success : request->n_failure); i++) {

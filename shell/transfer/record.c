@@ -1,5 +1,6 @@
 #include "shell/transfer/record.h"
 
+#include "api/message.h"
 #include "base/text.h"
 #include "shell/base/array.h"
 #include "shell/present/difference.h"
@@ -115,6 +116,30 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 }
 
 /* ---- In memory ---- */
+
+bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare)
+{
+    const struct record none = {0}, *record = state != NULL ? state : &none;
+    const int64_t numbers[] = {
+        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION] = record->version,
+        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE] = record->create_revision,
+        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD] = record->mod_revision,
+        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE] = record->lease,
+    };
+    bool is_value = compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+    if (is_value && state == NULL) return false;
+    /* All numbers of the union have the same offset. */
+    int order = is_value ? bytes_compare(record->value, message_bytes(compare->value))
+                         : (numbers[compare->target] > compare->version) -
+                               (numbers[compare->target] < compare->version);
+    const bool results[] = {
+        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL] = order == 0,
+        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER] = order > 0,
+        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS] = order < 0,
+        [ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL] = order != 0,
+    };
+    return results[compare->result];
+}
 
 struct record *record_copy(const struct record *record, struct arena *arena)
 {

@@ -18,12 +18,14 @@
 #include "base/buf.h"
 #include "base/error.h"
 
+#include "rpc.pb-c.h"
+
 struct record {
     struct bytes key, value;
     int64_t lease; /* 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
-    bool lacks_value;            /* in its file, so it is empty */
+    size_t line_without_value;   /* where its file has it, if without a value; else 0 */
     const struct value *decoded; /* written instead of `value`; NULL: none */
 };
 
@@ -38,6 +40,9 @@ void record_write_member(struct buf *out, const char *name, struct bytes value, 
  * would pass for whole. */
 #define RECORD_YAML_FIRST "# begin of export"
 #define RECORD_YAML_LAST  "# end of export"
+
+/* Whether the comparison holds for a key in this state. NULL: the key does not exist. */
+bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare);
 
 /* A copy with its own key and value. NULL for NULL. */
 struct record *record_copy(const struct record *record, struct arena *arena);

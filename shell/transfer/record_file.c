@@ -197,8 +197,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         reader->of_get[reader->of_get_count++] = *draft;
         return NULL;
     }
-    draft->record.lacks_value = !has(draft, MEMBER_VALUE);
-    reader->open_line = draft->record.lacks_value ? draft->line : 0;
+    reader->open_line = draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;
     if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
         return wrong(reader, draft->line,
                      "ttl is the time of a lease, but the record has none; add an id, as in lease: \"1a\"");

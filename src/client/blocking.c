@@ -370,7 +370,7 @@ struct blocking_inbox {
     int descriptor; /* an eventfd, readable while there are events */
 };
 
-enum source_kind { SOURCE_WATCH, SOURCE_KEEP_ALIVE, SOURCE_STREAM };
+enum source_kind { SOURCE_WATCH, SOURCE_KEEP_ALIVE, SOURCE_STREAM, SOURCE_CALL };
 
 struct blocking_source {
     struct blocking_inbox *inbox;
@@ -380,6 +380,7 @@ struct blocking_source {
         struct client_watch *watch;
         struct client_keep_alive *keep_alive;
         struct client_stream *stream;
+        struct client_call *call;
     };
     void *tag;
     bool ended; /* the client has reported END (loop thread only) */
@@ -451,6 +452,17 @@ static void on_event(void *context, struct client_event *event)
     if (full) pause_all(inbox, true);
 }
 
+static void on_posted_reply(void *context, struct client_reply *reply)
+{
+    if (reply->error == NULL) {
+        on_event(context, &(struct client_event){.kind = CLIENT_EVENT_MESSAGE,
+                                                 .response = reply->response,
+                                                 .arena = reply->arena});
+        reply->arena = NULL;
+    }
+    on_event(context, &(struct client_event){.kind = CLIENT_EVENT_END, .error = reply->error});
+}
+
 static void resume_sources(void *context, struct client *client)
 {
     (void)client;
@@ -488,6 +500,10 @@ static void start_source(void *context, struct client *client)
     case SOURCE_STREAM:
         source->stream =
             client_stream_start(client, source->rpc, source->request, source->call_options, on_event, source);
+        break;
+    case SOURCE_CALL:
+        source->call =
+            client_call(client, source->rpc, source->request, source->call_options, on_posted_reply, source);
         break;
     }
     source->watch_options = NULL;
@@ -531,6 +547,17 @@ struct blocking_source *blocking_stream(struct blocking_inbox *inbox, enum clien
                                                        .tag = tag});
 }
 
+struct blocking_source *blocking_post(struct blocking_inbox *inbox, enum client_rpc rpc,
+                                      const ProtobufCMessage *request,
+                                      const struct client_call_options *options, void *tag)
+{
+    return source_new(inbox, &(struct blocking_source){.kind = SOURCE_CALL,
+                                                       .rpc = rpc,
+                                                       .request = request,
+                                                       .call_options = options,
+                                                       .tag = tag});
+}
+
 static void cancel_source(void *context, struct client *client)
 {
     (void)client;
@@ -545,6 +572,9 @@ static void cancel_source(void *context, struct client *client)
         break;
     case SOURCE_STREAM:
         client_stream_cancel(source->stream);
+        break;
+    case SOURCE_CALL:
+        client_call_cancel(source->call);
         break;
     }
 }

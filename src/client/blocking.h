@@ -85,6 +85,10 @@ struct blocking_source *blocking_keep_alive(struct blocking_inbox *inbox, int64_
 struct blocking_source *blocking_stream(struct blocking_inbox *inbox, enum client_rpc rpc,
                                         const ProtobufCMessage *request,
                                         const struct client_call_options *options, void *tag);
+/* Makes a unary call without waiting. Its events are the response, if it succeeds, and END. */
+struct blocking_source *blocking_post(struct blocking_inbox *inbox, enum client_rpc rpc,
+                                      const ProtobufCMessage *request,
+                                      const struct client_call_options *options, void *tag);
 /* Ends the stream; its END event reports "context canceled". Do not call this after END has been taken. */
 void blocking_source_cancel(struct blocking_source *source);
 void blocking_request_progress(struct blocking_client *blocking);

@@ -89,11 +89,12 @@ def test_pasted_commands_are_no_password(shell, server):
 
 def test_the_editor_of_transactions_sends_only_after_a_typed_answer(shell, server):
     shell.run("v=1")
-    shell.enter("txn", "").expect("success requests")
-    shell.enter("del a \u2014prefix").expect("did you mean --prefix")
-    shell.paste("put a $v\n\n\n\ny\n").expect(r"(?s)ahead is ignored.*send\? ")
+    shell.enter("txn", "").wait("success requests")
+    shell.enter("del a \u2014prefix").wait("did you mean --prefix")
+    shell.send("\x15", "put a $v\r\r\r\ry\r").wait("put a 1", "ahead is ignored", "send? ")
     for no_answer in "yet", "":
-        shell.enter(no_answer).expect(rf"(?s)y sends it.*(m1|{server.address}): send\? ")
+        shell.enter(no_answer).wait("y sends it", re.compile(rf"(m1|{server.address}): send\? "))
+    shell.paste("y")
     assert keys(server) == []
     assert "SUCCESS" in shell.run("y")
     assert shell.run("get a --raw") == "1\n"
@@ -103,7 +104,7 @@ def test_the_pasted_start_of_a_transaction_is_finished_in_the_editor(shell, serv
     shell.paste("txn\n\ndel a \u2014prefix\n").expect("(?s)did you mean --prefix.*Nothing of it was run")
     shell.prompt()
     shell.paste('txn -i\nversion("a") = "0"\n\nput a 1\n\nput b 2\n').expect(r"(?s)failure requests.*put b 2")
-    shell.enter("").expect(r"(?s)then  put a.*else  put b.*send\? ")
+    shell.enter("").expect(r"send\? ")
     assert keys(server) == []
     assert "SUCCESS" in shell.run("y")
     assert keys(server) == ["a"]

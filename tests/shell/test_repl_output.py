@@ -104,3 +104,18 @@ def test_leases_are_listed_with_their_times_and_keys_but_not_for_programs(shell,
     lease = f"{server.client.leases()[0]:016x}"
     assert re.search(rf"\| {lease} \| +(59m\d+s|1h0m0s) \| 1h0m0s \| /a and 1 more \|", shell.run("lease list"))
     assert shell.run("lease list | cat") == server.ctl("lease", "list").stdout == f"found 1 leases\n{lease}\n"
+
+
+@pytest.mark.parametrize("refusal", [None, "1"])
+def test_input_errors_and_json_have_colours_unless_they_are_refused(start_shell, server, refusal):
+    server.client.put(b"good", b'{"name": "web", "size": 3}')
+    shell = start_shell(NO_COLOR=refusal)
+    shell.enter("get 'good' --keys-only", "get good", "get good | cat", "gett doc")
+
+    def colour(text, occurrence=0):
+        rows = shell.wait("unknown command").split("\n")
+        y = [at for at, row in enumerate(rows) if text in row][occurrence]
+        return shell.screen.buffer[y][rows[y].index(text)].fg
+    coloured = [colour(text) for text in ("'good'", "--keys-only", '"name"', '"web"', "gett", "Error")]
+    assert coloured == (["default"] * 6 if refusal else ["green", "cyan", "cyan", "green", "red", "red"])
+    assert colour('"web"', -1) == "default"

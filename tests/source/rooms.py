@@ -62,13 +62,15 @@ shell/transfer   base api value fs mvcc lease member archive net client shell/pr
 shell/offline    base api raft fs backend mvcc cluster net client member archive rescue password shell/base
 shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
                  shell/transfer shell/offline
-shell/script     base mvcc shell/base shell/commands
+shell/script     base api mvcc shell/present shell/base shell/commands
+shell/txn        base api value mvcc shell/present shell/base shell/transfer shell/commands shell/script
 shell/repl       base api value accounting fs mvcc net client shell/present shell/base shell/transfer shell/commands shell/script
+                 shell/txn
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api value host fs net client triage shell/present shell/commands tui/screen
 tui/app          base api value host fs net http client triage shell/base shell/transfer shell/commands tui/screen tui/data
-tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
+tui/views        base api value host accounting triage shell/present shell/commands shell/txn tui/screen tui/data tui/app
 tui/lab/words    base shell/base
 tui/lab/frame    base api raft cluster tui/screen tui/lab/words
 tui/lab/stage    base api raft mvcc cluster node sim tui/lab/words tui/lab/frame

@@ -126,15 +126,25 @@ def test_a_transaction_is_a_form(top, server):
     top.send(":txn -i", ENTER).wait("transaction   not complete", "if all of these hold", "[ send ]")
     top.send("val", TAB).wait('value("')
     top.send("/app/r", TAB).wait('value("/app/rps')
-    top.send('") = "500').wait('= "500', absent="✖")
-    top.send(DOWN).wait("✖ value(")
-    top.send(UP).wait("✖ value(")
-    top.send('"').wait("● can be sent", absent="✖ value(")
+    top.send('") = "500').wait('= "500', absent="not closed")
+    top.send(DOWN).wait("^ this is not closed")
+    top.send(UP).wait("^ this is not closed")
+    top.send('"').wait("● can be sent", "✔ holds now", absent="not closed")
     top.send(DOWN, DOWN, "put /app/rps 800", ENTER, ENTER, "get /app/", TAB).wait("/app/other  /app/rps")
     top.send("rps", "\x18").wait("SUCCESS", "OK")
     assert server.client.get(b"/app/rps").kvs[0].value == b"800"
     top.wait("transaction   ● was sent")
-    top.send("\x18").wait("FAILURE", "/app/rps", "800")
+    top.send("\x18").wait("FAILURE", "/app/rps", 'did not hold: it was "800"')
+
+
+def test_a_transaction_is_one_line_of_the_history(top, server):
+    server.client.fill([(b"/d/1", b""), (b"/d/2", b"")])
+    top.send(":txn if version(k) = 0 then del --prefix /d/ end", ENTER).wait("✔ holds now", "It deletes 2 keys on success")
+    top.send("\x18").wait("Delete 2 keys")
+    top.send("y").wait("SUCCESS")
+    top.send("\x0e").wait("not complete")
+    top.send(UP).wait("del --prefix /d/")
+    top.send(ESCAPE, ":", UP).wait(':txn if version("k") = "0" then del --prefix /d/ end')
 
 
 def test_a_transaction_is_filled_from_marked_keys(top, server):

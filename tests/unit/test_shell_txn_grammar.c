@@ -94,30 +94,6 @@ static void malformed_compares_are_refused_with_etcdctls_texts(void **state)
     }
 }
 
-static void compares_are_quoted_for_people(void **state)
-{
-    (void)state;
-    static const char *const cases[][2] = {
-        {"value(/a) = b", "value(\"/a\") = \"b\""},
-        {"ver(a)>3", "ver(\"a\") > \"3\""},
-        {"mod ( a b ) == 12 ", "mod(\"a b\") = \"12\""},
-        {"value(\"a)\") != x", "value(\"a)\") != \"x\""},
-        {"value(\"k\") = {\"rps\":500}", "value(\"k\") = \"{\\\"rps\\\":500}\""},
-        {"value(\"k\") = \"v\"", "value(\"k\") = \"v\""},
-        {"value(\"k\") = \"{\"rps\":500}\"", "value(\"k\") = \"{\"rps\":500}\""},
-        {"value(k", "value(k"},
-        {"value(k) =", "value(k) ="},
-        {"k = v", "k = v"},
-        {"", ""},
-    };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct buf out = {0};
-        txn_quote_compare(text(cases[i][0]), &out);
-        assert_string_equal(buf_string(&out), cases[i][1]);
-        buf_deinit(&out);
-    }
-}
-
 static void the_text_after_the_value_is_found(void **state)
 {
     (void)state;
@@ -241,7 +217,6 @@ int main(void)
         cmocka_unit_test(compares_become_requests),
         cmocka_unit_test(literals_use_gos_escapes),
         cmocka_unit_test(malformed_compares_are_refused_with_etcdctls_texts),
-        cmocka_unit_test(compares_are_quoted_for_people),
         cmocka_unit_test(the_text_after_the_value_is_found),
         cmocka_unit_test(words_are_split_at_blanks_and_quotes),
         cmocka_unit_test(a_bad_escape_is_refused),

@@ -10,7 +10,6 @@
 #include "tui/data/raft_vars.h"
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
-#include "tui/data/txn_form.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/term_line.h"
 
@@ -112,83 +111,6 @@ static void keys_in_pieces_are_put_together_without_waiting(void **state)
     uint32_t keys[32];
     assert_int_equal(read_typed("xterm-256color", typed, keys, 32), sizeof(expected) / sizeof(expected[0]));
     assert_memory_equal(keys, expected, sizeof(expected));
-}
-
-/* ---- Transactions ---- */
-
-static void expect_text(const struct txn_form *form, const char *expected)
-{
-    struct buf text = {0};
-    txn_form_text(form, &text);
-    assert_string_equal(buf_string(&text), expected);
-    buf_deinit(&text);
-}
-
-static void lines_are_checked_as_they_change(void **state)
-{
-    (void)state;
-    struct txn_form form = {.counts = {0}};
-    assert_string_equal(txn_form_problem(&form), "nothing is written yet");
-    txn_form_insert(&form, TXN_IF, 0, BYTES_LITERAL("mod(\"a\") = \"1"));
-    assert_non_null(form.lines[TXN_IF][0].problem);
-    txn_form_set(&form, TXN_IF, 0, BYTES_LITERAL(" mod(\"a\") = \"1\""));
-    assert_null(txn_form_problem(&form));
-    txn_form_set(&form, TXN_IF, 0, BYTES_LITERAL("value(a) = b"));
-    assert_null(txn_form_problem(&form));
-    expect_text(&form, "value(\"a\") = \"b\"\n\n\n\n");
-    txn_form_set(&form, TXN_IF, 0, BYTES_LITERAL("value(\"a\") = \"{\"b\":1}\""));
-    assert_non_null(strstr(txn_form_problem(&form), "inside quotes"));
-    txn_form_remove(&form, TXN_IF, 0);
-    txn_form_insert(&form, TXN_THEN, 0, BYTES_LITERAL("get a"));
-    txn_form_insert(&form, TXN_THEN, 0, BYTES_LITERAL("put a"));
-    assert_non_null(txn_form_problem(&form));
-    txn_form_set(&form, TXN_THEN, 0, BYTES_LITERAL(""));
-    assert_null(txn_form_problem(&form));
-    expect_text(&form, "\nget a\n\n\n");
-    txn_form_clear(&form);
-}
-
-static void a_form_filled_from_keys_can_be_sent(void **state)
-{
-    (void)state;
-    struct txn_form form = {.counts = {0}};
-    txn_form_add_key(&form, BYTES_LITERAL("/app/a"), 12, BYTES_LITERAL("{\"b\": 1}"), false);
-    txn_form_add_key(&form, BYTES_LITERAL("-x y"), 0, bytes_of("\0\xff", 2), true);
-    txn_form_add_prefix(&form, BYTES_LITERAL("/app/"));
-    assert_null(txn_form_problem(&form));
-    expect_text(
-        &form,
-        "mod(\"/app/a\") = \"12\"\nmod(\"-x y\") = \"0\"\n\n"
-        "put /app/a \"{\\\"b\\\": 1}\"\nput --ignore-lease -- \"-x y\" \"\\x00\\xff\"\nget --prefix /app/\n"
-        "\nget /app/a\nget -- \"-x y\"\n\n");
-    txn_form_clear(&form);
-}
-
-static void expect_word(enum txn_block block, const char *before, enum txn_word expected,
-                        const char *key_so_far)
-{
-    struct buf key = {0};
-    size_t start;
-    assert_int_equal(txn_form_word(block, bytes_from_string(before), &start, &key), expected);
-    if (expected == TXN_WORD_KEY) assert_string_equal(buf_string(&key), key_so_far);
-    buf_deinit(&key);
-}
-
-static void the_word_before_the_cursor_is_completed(void **state)
-{
-    (void)state;
-    expect_word(TXN_IF, "", TXN_WORD_NAME, "");
-    expect_word(TXN_IF, "va", TXN_WORD_NAME, "");
-    expect_word(TXN_IF, "value(\"/a\\\"b", TXN_WORD_KEY, "/a\"b");
-    expect_word(TXN_IF, "value(\"/a\") = \"x", TXN_WORD_NONE, "");
-    expect_word(TXN_THEN, "pu", TXN_WORD_NAME, "");
-    expect_word(TXN_THEN, "get --prefix /ap", TXN_WORD_KEY, "/ap");
-    expect_word(TXN_ELSE, "get --pre", TXN_WORD_NONE, "");
-    struct buf out = {0};
-    assert_true(txn_form_write_key(BYTES_LITERAL("get \"/a"), 4, BYTES_LITERAL(" \"b"), &out));
-    assert_string_equal(buf_string(&out), " \\\"b");
-    assert_false(txn_form_write_key(BYTES_LITERAL("get /a"), 4, BYTES_LITERAL(" b"), &out));
-    buf_deinit(&out);
 }
 
 /* ---- Differences ---- */
@@ -796,9 +718,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(common_keys_work_whatever_the_terminal_is_called),
         cmocka_unit_test(keys_in_pieces_are_put_together_without_waiting),
-        cmocka_unit_test(lines_are_checked_as_they_change),
-        cmocka_unit_test(a_form_filled_from_keys_can_be_sent),
-        cmocka_unit_test(the_word_before_the_cursor_is_completed),
         cmocka_unit_test(differences_are_whole_words_and_lines),
         cmocka_unit_test(a_stream_shows_why_a_key_was_deleted),
         cmocka_unit_test(a_flood_of_events_takes_bounded_memory),

@@ -92,6 +92,15 @@ static bool enter_own(struct app *app, const char *line)
     return true;
 }
 
+static void open_form(struct app *app, const char *line)
+{
+    const char *mistake = view_transaction_load(app_view(app, &view_transaction), line);
+    if (mistake != NULL)
+        app_message(app, MODEL_WARNING, "%s", mistake);
+    else
+        app_open(app, &view_transaction);
+}
+
 void app_enter_line(struct app *app, const char *line)
 {
     if (enter_own(app, line)) return;
@@ -105,7 +114,7 @@ void app_enter_line(struct app *app, const char *line)
     else if (app->read_only)
         app_message(app, MODEL_WARNING, "commands that may change something are off: --read-only");
     else if (place == APP_FORM)
-        app_open(app, &view_transaction);
+        open_form(app, line);
     else
         app->edges.terminal(app->edges.context, line);
 }

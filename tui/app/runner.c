@@ -319,28 +319,25 @@ static struct invocation parse(const char *text, struct arena *arena)
     return line;
 }
 
-static bool is_unknown(const char *text, struct arena *arena)
+static enum app_place place_of(const char *text, struct arena *arena)
 {
     struct words words, rest;
     struct command_path path;
     struct bytes unknown;
-    return txn_split_words(bytes_from_string(text), arena, &words) &&
-           !command_find(&command_root, &words, arena, &path, &rest, &unknown);
-}
-
-static enum app_place place_of(const struct invocation *line)
-{
-    if (line->command == &command_txn) return APP_FORM;
-    if ((invocation_traits(line).properties & COMMAND_NEEDS_TERMINAL) != 0) return APP_TERMINAL;
+    if (!txn_split_words(bytes_from_string(text), arena, &words)) return APP_HERE;
+    if (!command_find(&command_root, &words, arena, &path, &rest, &unknown)) return APP_NOWHERE;
+    struct invocation line = parse(text, arena);
+    /* In `txn if ... end`, the options are those of the operations. */
+    if (command_of(&path) == &command_txn && (line.command != NULL || rest.count > 1)) return APP_FORM;
+    if ((invocation_traits(&line).properties & COMMAND_NEEDS_TERMINAL) != 0) return APP_TERMINAL;
     /* If another output format is requested, the text is wanted and not a stream. */
-    return line->command == &command_watch && !flag_changed(&line->flags, "write-out") ? APP_WATCH : APP_HERE;
+    return line.command == &command_watch && !flag_changed(&line.flags, "write-out") ? APP_WATCH : APP_HERE;
 }
 
 enum app_place runner_place(const char *line)
 {
     struct arena *arena = arena_new();
-    struct invocation parsed = parse(line, arena);
-    enum app_place place = is_unknown(line, arena) ? APP_NOWHERE : place_of(&parsed);
+    enum app_place place = place_of(line, arena);
     arena_free(arena);
     return place;
 }

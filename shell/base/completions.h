@@ -1,0 +1,43 @@
+/* completions: the words that Tab can insert.
+ *
+ * Keys are offered one path segment at a time, and the common beginning is that of all keys, not just of the first
+ * page. There is no I/O here, so the caller reads the pages:
+ *
+ *     while (completions_want_keys(&completions, &request)) completions_take_keys(&completions, response or NULL);
+ */
+#ifndef SHELL_BASE_COMPLETIONS_H
+#define SHELL_BASE_COMPLETIONS_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+#include "rpc.pb-c.h"
+
+enum { COMPLETIONS_MAX = 100 };
+
+struct completions {
+    struct arena *arena;
+    struct bytes typed; /* the beginning of each candidate */
+    struct bytes from;  /* the key at which the search begins; after a cut, that for the next portion */
+    struct bytes words[COMPLETIONS_MAX];
+    size_t count;
+    bool is_cut; /* there are more candidates */
+    /* the common beginning of all candidates, including those that were cut off; valid unless count is 0 */
+    struct bytes common;
+    bool has_all_keys;
+};
+
+void completions_init(struct completions *completions, struct arena *arena, struct bytes typed);
+/* Adds the word if it begins with the typed text. */
+void completions_add(struct completions *completions, struct bytes word);
+static inline void completions_add_string(struct completions *completions, const char *word)
+{
+    completions_add(completions, bytes_from_string(word));
+}
+
+/* Returns false if no more keys are needed. The request borrows from the arena. */
+bool completions_want_keys(struct completions *completions, Etcdserverpb__RangeRequest *request);
+/* NULL: the page could not be read. */
+void completions_take_keys(struct completions *completions, const Etcdserverpb__RangeResponse *page);
+
+#endif

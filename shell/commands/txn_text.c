@@ -1,0 +1,125 @@
+#include "shell/commands/txn_text.h"
+
+#include "base/text.h"
+#include "shell/base/advice.h"
+
+#include <ctype.h>
+
+enum { VALUE_SHOWN_MAX = 200 };
+
+static bool has(struct bytes word, char byte)
+{
+    return word.size > 0 && memchr(word.data, byte, word.size) != NULL;
+}
+
+static bool is_bare(struct bytes word)
+{
+    for (size_t i = 0; i < word.size; i++) {
+        uint8_t byte = word.data[i];
+        if (byte == 0 || byte >= 0x80 || (!isalnum(byte) && strchr("/_.:@%+=,-", byte) == NULL)) return false;
+    }
+    return word.size > 0 && !advice_is_listed("then else end", word, true);
+}
+
+/* Between single quotes there are no escapes. */
+static bool fits_single_quotes(struct bytes word, struct bytes double_quoted)
+{
+    size_t escapes = 0;
+    for (size_t i = 0; i < word.size; i++) escapes += word.data[i] == '"' || word.data[i] == '\\';
+    return !has(word, '\'') && double_quoted.size == word.size + escapes + 2;
+}
+
+static void write_quoted(struct buf *out, struct bytes word, bool is_literal, enum txn_reader reader)
+{
+    struct buf quoted = {0};
+    text_go_quote(&quoted, word);
+    bool has_dollar = has(word, '$') || has(word, '`');
+    if ((has_dollar ? is_literal : has(word, '"')) && fits_single_quotes(word, buf_bytes(&quoted))) {
+        buf_printf(out, "'%.*s'", (int)word.size, (const char *)word.data);
+    } else {
+        /* In the shell, a word with any single quotes has no variables. */
+        if (has_dollar && is_literal && reader == TXN_FOR_SHELL) buf_append_string(out, "''");
+        buf_append_bytes(out, buf_bytes(&quoted));
+    }
+    buf_deinit(&quoted);
+}
+
+void txn_text_word(struct buf *out, struct bytes word, enum txn_reader reader)
+{
+    if (is_bare(word))
+        buf_append_bytes(out, word);
+    else
+        write_quoted(out, word, true, reader);
+}
+
+void txn_text_item(struct buf *out, enum line_part_name part, const struct words *words,
+                   const struct line_mark *marks, enum txn_reader reader)
+{
+    static const char *const before[] = {
+        [LINE_TARGET] = "", [LINE_KEY] = "(", [LINE_OPERATOR] = ") ", [LINE_VALUE] = " "};
+    for (size_t i = 0; i < words->count; i++) {
+        buf_append_string(out, part == LINE_IF ? before[i] : i > 0 ? " " : "");
+        /* Quotes say that the end of a range is meant. */
+        bool is_quoted = part == LINE_IF
+                             ? i == LINE_KEY || i == LINE_VALUE
+                             : !is_bare(words->items[i]) || (marks != NULL && marks[i].quote != 0);
+        if (is_quoted)
+            write_quoted(out, words->items[i], marks == NULL || marks[i].quote == '\'', reader);
+        else
+            buf_append_bytes(out, words->items[i]);
+    }
+}
+
+void txn_text_statement(struct buf *out, const struct line_part *parts)
+{
+    static const char *const first[] = {"if ", "then ", "else "}, *const further[] = {" and ", "; ", "; "};
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        if (parts[part].count > 0 || part == LINE_THEN) buf_append_string(out, first[part]);
+        for (size_t i = 0; i < parts[part].count; i++) {
+            txn_text_item(out, part, &parts[part].items[i].words, parts[part].items[i].marks, TXN_FOR_SHELL);
+            buf_append_string(out, i + 1 < parts[part].count ? further[part] : " ");
+        }
+    }
+    buf_append_string(out, "end");
+}
+
+void txn_text_value(struct buf *out, const struct record *record, const struct value_options *options)
+{
+    struct value *value = value_decode(record->key, record->value, 0, options);
+    if (value_is_as_stored(value) && !value_is_masked(value) && value_form(value) != VALUE_BINARY) {
+        struct bytes shown = record->value;
+        if (shown.size > VALUE_SHOWN_MAX) shown.size = VALUE_SHOWN_MAX;
+        while (shown.size < record->value.size && (shown.data[shown.size] & 0xc0) == 0x80) shown.size++;
+        write_quoted(out, shown, false, TXN_FOR_EDITOR);
+        if (shown.size < record->value.size) buf_append_string(out, "...");
+    } else {
+        buf_printf(out, "%zu byte%s (", record->value.size, record->value.size == 1 ? "" : "s");
+        value_write_label(value, out);
+        buf_append_byte(out, ')');
+    }
+    value_free(value);
+}
+
+void txn_text_number(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
+                     const struct record *record)
+{
+    static const struct record none;
+    if (record == NULL) record = &none;
+    if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE)
+        buf_printf(out, "%llx", (unsigned long long)record->lease);
+    else
+        buf_printf(out, "%lld",
+                   (long long)(target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION ? record->version
+                               : target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
+                                   ? record->create_revision
+                                   : record->mod_revision));
+}
+
+void txn_text_compared(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
+                       const struct record *record, const struct value_options *options)
+{
+    if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
+        txn_text_value(out, record, options);
+    else
+        txn_text_number(out, target, record);
+}

@@ -1,0 +1,110 @@
+#include "shell/present/colour.h"
+
+#include "api/json_scan.h"
+#include "shell/present/printer.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+void coloured_deinit(struct coloured *coloured)
+{
+    buf_deinit(&coloured->text);
+    buf_deinit(&coloured->colours);
+}
+
+void coloured_clear(struct coloured *coloured)
+{
+    buf_clear(&coloured->text);
+    buf_clear(&coloured->colours);
+}
+
+static void colour_new_text(struct coloured *coloured, enum colour colour)
+{
+    size_t size = coloured->text.size - coloured->colours.size;
+    if (size > 0) memset(buf_reserve(&coloured->colours, size), (int)colour, size);
+    coloured->colours.size += size;
+}
+
+void coloured_add(struct coloured *coloured, enum colour colour, struct bytes text)
+{
+    buf_append_bytes(&coloured->text, text);
+    colour_new_text(coloured, colour);
+}
+
+void coloured_printf(struct coloured *coloured, enum colour colour, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&coloured->text, format, arguments);
+    va_end(arguments);
+    colour_new_text(coloured, colour);
+}
+
+void coloured_paint(struct coloured *coloured, size_t start, size_t end, enum colour colour)
+{
+    for (size_t i = start; i < end && i < coloured->colours.size; i++)
+        coloured->colours.data[i] = (uint8_t)colour;
+}
+
+size_t coloured_run_end(const struct coloured *coloured, size_t start)
+{
+    size_t end = start;
+    while (end < coloured->colours.size && coloured->colours.data[end] == coloured->colours.data[start])
+        end++;
+    return end;
+}
+
+/* ---- JSON ---- */
+
+/* The text has been found valid. */
+static void paint_json_tokens(struct coloured *coloured, size_t start, size_t end)
+{
+    struct bytes rest = bytes_of(coloured->text.data + start, end - start);
+    for (struct bytes token = json_token(&rest); token.size > 0; token = json_token(&rest)) {
+        size_t at = (size_t)(token.data - coloured->text.data);
+        bool is_name = bytes_starts_with(json_skip_blanks(rest), BYTES_LITERAL(":"));
+        if (strchr("{}[],:", token.data[0]) == NULL)
+            coloured_paint(coloured, at, at + token.size,
+                           is_name                ? COLOUR_NAME
+                           : token.data[0] == '"' ? COLOUR_STRING
+                                                  : COLOUR_NUMBER);
+    }
+}
+
+size_t coloured_paint_json(struct coloured *coloured, size_t start)
+{
+    const uint8_t *text = coloured->text.data;
+    if (start == coloured->text.size || (text[start] != '{' && text[start] != '[')) return start;
+    struct json_scanner scanner = {0};
+    size_t size = 0;
+    enum json_scan outcome = json_scan(&scanner, bytes_of(text + start, coloured->text.size - start), &size);
+    if (outcome != JSON_SCAN_VALUE) return start;
+    paint_json_tokens(coloured, start, start + size);
+    return start + size;
+}
+
+/* ---- Terminals ---- */
+
+bool colour_is_wanted(int descriptor)
+{
+    const char *terminal = getenv("TERM"), *refused = getenv("NO_COLOR");
+    return isatty(descriptor) && terminal != NULL && terminal[0] != 0 && strcmp(terminal, "dumb") != 0 &&
+           (refused == NULL || refused[0] == 0);
+}
+
+void colour_write(struct buf *out, const struct coloured *coloured, bool has_colours)
+{
+    /* Neither yellow nor blue, which are hard to read on white and on black. */
+    static const char *const codes[COLOURS] = {
+        [COLOUR_DIM] = "2",     [COLOUR_KEYWORD] = "1",   [COLOUR_NAME] = "36",
+        [COLOUR_STRING] = "32", [COLOUR_NUMBER] = "35",   [COLOUR_GOOD] = "32",
+        [COLOUR_BAD] = "31",    [COLOUR_DANGER] = "1;31", [COLOUR_MISTAKE] = "4;31",
+    };
+    for (size_t at = 0, end = 0; at < coloured->text.size; at = end) {
+        end = has_colours ? coloured_run_end(coloured, at) : coloured->text.size;
+        const char *code = has_colours ? codes[coloured->colours.data[at]] : NULL;
+        if (code != NULL) buf_printf(out, "\x1b[%sm", code);
+        print_visible(out, bytes_of(coloured->text.data + at, end - at));
+        if (code != NULL) buf_append_string(out, "\x1b[m");
+    }
+}

@@ -1,0 +1,48 @@
+/* colour: text whose parts have colours, by what they mean.
+ *
+ * The colours are kept beside the text, so that no text can bring its own. Only colour_write turns them into a
+ * terminal's codes; etcdtop maps them to its theme. */
+#ifndef SHELL_PRESENT_COLOUR_H
+#define SHELL_PRESENT_COLOUR_H
+
+#include "base/buf.h"
+
+enum colour {
+    COLOUR_PLAIN,
+    COLOUR_DIM,
+    COLOUR_KEYWORD, /* commands, too */
+    COLOUR_NAME,    /* of an option, a variable or a member in JSON */
+    COLOUR_STRING,
+    COLOUR_NUMBER,
+    COLOUR_GOOD,
+    COLOUR_BAD,
+    COLOUR_DANGER,
+    COLOUR_MISTAKE, /* the place in a line that is wrong */
+    COLOURS,
+};
+
+/* Zero-initialised is empty. */
+struct coloured {
+    struct buf text;
+    struct buf colours; /* one for each byte of the text */
+};
+
+void coloured_deinit(struct coloured *coloured);
+void coloured_clear(struct coloured *coloured);
+void coloured_add(struct coloured *coloured, enum colour colour, struct bytes text);
+void coloured_printf(struct coloured *coloured, enum colour colour, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Colours the bytes from `start` up to `end`. */
+void coloured_paint(struct coloured *coloured, size_t start, size_t end, enum colour colour);
+/* Where the colour of the byte at `start` ends. */
+size_t coloured_run_end(const struct coloured *coloured, size_t start);
+
+/* If a JSON object or array begins at `start`, colours it and returns its end. Else returns `start`. */
+size_t coloured_paint_json(struct coloured *coloured, size_t start);
+
+/* Whether the descriptor is a terminal that has colours, and NO_COLOR is not set. */
+bool colour_is_wanted(int descriptor);
+/* Appends the text for a terminal, with control characters made visible. */
+void colour_write(struct buf *out, const struct coloured *coloured, bool has_colours);
+
+#endif

@@ -1,0 +1,103 @@
+#include "shell/repl/repl_region.h"
+
+#include "shell/repl/repl_internal.h"
+
+#include <unistd.h>
+
+struct repl_region_row {
+    struct bytes codes; /* as they were written */
+    size_t width;
+};
+
+void repl_region_forget(struct repl_region *region)
+{
+    arena_free(region->arena);
+    *region = (struct repl_region){0};
+}
+
+/* Going down by newlines scrolls at the bottom of the terminal. */
+static void move_to_row(struct repl_region *region, struct buf *out, size_t row)
+{
+    if (row < region->cursor_row) buf_printf(out, "\x1b[%zuA", region->cursor_row - row);
+    for (; region->cursor_row < row; region->cursor_row++) buf_append_byte(out, '\n');
+    region->cursor_row = row;
+    buf_append_byte(out, '\r');
+}
+
+/* Terminals break the rows that no longer fit when they become narrower. */
+static void erase_after_resize(struct repl_region *region, struct buf *out, size_t columns)
+{
+    size_t above = region->cursor_column / columns;
+    for (size_t i = 0; i < region->cursor_row; i++)
+        above += region->rows[i].width > columns ? (region->rows[i].width + columns - 1) / columns : 1;
+    region->cursor_row = above;
+    move_to_row(region, out, 0);
+    buf_append_string(out, "\x1b[J");
+    region->count = 0;
+}
+
+static void write_rows(struct repl_region *region, struct buf *out, const struct txn_row *rows, size_t count)
+{
+    size_t columns = repl_columns();
+    if (region->count > 0 && columns > 0 && columns != region->columns)
+        erase_after_resize(region, out, columns);
+    struct arena *arena = arena_new();
+    struct repl_region_row *written = arena_alloc(arena, (count + 1) * sizeof(*written));
+    struct buf codes = {0};
+    bool has_colours = colour_is_wanted(STDOUT_FILENO);
+    for (size_t i = 0; i < count; i++) {
+        buf_clear(&codes);
+        colour_write(&codes, &rows[i].text, has_colours);
+        written[i] = (struct repl_region_row){arena_copy(arena, buf_bytes(&codes)),
+                                              print_text_width(buf_bytes(&rows[i].text.text))};
+        if (i < region->count && bytes_equal(region->rows[i].codes, written[i].codes)) continue;
+        move_to_row(region, out, i);
+        buf_append_string(out, "\x1b[K");
+        buf_append_bytes(out, written[i].codes);
+    }
+    if (count < region->count) {
+        move_to_row(region, out, count);
+        buf_append_string(out, "\x1b[J");
+    }
+    buf_deinit(&codes);
+    arena_free(region->arena);
+    region->arena = arena;
+    region->rows = written;
+    region->count = count;
+    region->columns = columns;
+}
+
+static void flush(struct buf *out)
+{
+    if (out->size > 0) fwrite(out->data, 1, out->size, stdout);
+    fflush(stdout);
+    buf_deinit(out);
+}
+
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout)
+{
+    enum { AROUND = 3 }; /* rows above and below the cursor that stay visible */
+    size_t count = layout->count < repl_rows() ? layout->count : repl_rows(), row = layout->cursor_row;
+    size_t margin = count > 2 * AROUND ? AROUND : 0;
+    if (row < region->top + margin) region->top = row > margin ? row - margin : 0;
+    if (row + margin >= region->top + count) region->top = row + margin + 1 - count;
+    if (region->top + count > layout->count) region->top = layout->count - count;
+    struct buf out = {0};
+    write_rows(region, &out, layout->rows + region->top, count);
+    if (out.size > 0 || region->cursor_row != row - region->top ||
+        region->cursor_column != layout->cursor_column) {
+        move_to_row(region, &out, row - region->top);
+        if (layout->cursor_column > 0) buf_printf(&out, "\x1b[%zuC", layout->cursor_column);
+        region->cursor_column = layout->cursor_column;
+    }
+    flush(&out);
+}
+
+void repl_region_leave(struct repl_region *region, const struct txn_layout *layout)
+{
+    struct buf out = {0};
+    write_rows(region, &out, layout->rows, layout->count);
+    move_to_row(region, &out, layout->count);
+    flush(&out);
+    repl_region_forget(region);
+}

@@ -1,0 +1,27 @@
+/* repl_region: the last rows of the terminal, redrawn in place. What stands above them stays, and so do they when the
+ * region is left. Only the rows that differ are written, so a program that reads the output sees each prompt once. */
+#ifndef SHELL_REPL_REPL_REGION_H
+#define SHELL_REPL_REPL_REGION_H
+
+#include "shell/txn/layout.h"
+
+struct repl_region_row;
+
+/* Zero-initialised: nothing is drawn, and the cursor is at the start of a row. */
+struct repl_region {
+    struct arena *arena;
+    struct repl_region_row *rows;
+    size_t count;
+    size_t top; /* the row of the layout that is the first one here */
+    size_t cursor_row, cursor_column;
+    size_t columns; /* of the terminal at that time */
+};
+
+/* Shows as many rows around the cursor as the terminal has. */
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout);
+/* Shows all rows, and leaves the cursor below them. The region is then empty. */
+void repl_region_leave(struct repl_region *region, const struct txn_layout *layout);
+/* For when something else has written to the terminal: the next rows are drawn below that. */
+void repl_region_forget(struct repl_region *region);
+
+#endif

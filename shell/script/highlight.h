@@ -1,0 +1,21 @@
+/* highlight: colours a line while it is being typed.
+ *
+ * It follows the syntax of base/line.h, but accepts any bytes and judges only the names of commands. What a line
+ * means is for the parser alone to say. There is no I/O here. */
+#ifndef SHELL_SCRIPT_HIGHLIGHT_H
+#define SHELL_SCRIPT_HIGHLIGHT_H
+
+#include "shell/base/line.h"
+#include "shell/present/colour.h"
+
+/* Where a text ends. */
+struct highlight_end {
+    enum line_part_name part; /* of a transaction; LINE_PARTS: in none */
+    size_t item;              /* the offset of the comparison or operation that is being typed */
+};
+
+struct highlight_end highlight_statements(struct coloured *text);
+/* For one comparison or operation in etcd's form, where there are no keywords and no operators. */
+void highlight_item(struct coloured *text, enum line_part_name part);
+
+#endif

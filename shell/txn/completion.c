@@ -1,0 +1,273 @@
+#include "shell/txn/completion.h"
+
+#include "api/message.h"
+#include "base/text.h"
+#include "shell/base/completions.h"
+#include "shell/commands/commands.h"
+#include "shell/commands/txn_grammar.h"
+#include "shell/transfer/paced.h"
+
+enum { VALUE_INSERTED_MAX = 4096 };
+
+struct txn_completion {
+    struct arena *arena;
+    enum line_part_name part;
+    enum txn_reader reader;
+    struct bytes before;
+    size_t start; /* of the word that is completed */
+    enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_VALUE } wants;
+    struct completions found;
+    bool has_failed;
+    /* For a value: */
+    struct bytes key;
+    Etcdserverpb__Compare__CompareTarget target;
+    bool has_record;
+    const struct record *record;
+};
+
+static struct bytes from(struct bytes text, size_t start)
+{
+    return start == text.size ? BYTES_EMPTY : bytes_of(text.data + start, text.size - start);
+}
+
+static size_t skip(struct bytes text, size_t at, const char *set, bool is_in_set)
+{
+    while (at < text.size && (text.data[at] != 0 && strchr(set, text.data[at]) != NULL) == is_in_set) at++;
+    return at;
+}
+
+static bool is_quote(struct bytes text, size_t at)
+{
+    return at < text.size && (text.data[at] == '"' || text.data[at] == '\'');
+}
+
+/* The end of the word at `at`; SIZE_MAX if its quote is open. */
+static size_t word_end(struct bytes text, size_t at, const char *ends)
+{
+    if (!is_quote(text, at)) return skip(text, at, ends, false);
+    size_t size = txn_quoted_size(from(text, at));
+    return size > 0 ? at + size : SIZE_MAX;
+}
+
+static void want(struct txn_completion *completion, size_t start, const char *const *names)
+{
+    completion->start = start;
+    completion->wants = WANTS_NAME;
+    completions_init(&completion->found, completion->arena, from(completion->before, start));
+    for (; *names != NULL; names++) completions_add_string(&completion->found, *names);
+}
+
+static void want_key(struct txn_completion *completion, size_t start)
+{
+    struct bytes typed = from(completion->before, start);
+    struct words words = {0};
+    if (is_quote(typed, 0)) {
+        const char *closed =
+            arena_printf(completion->arena, "%s%c", arena_string(completion->arena, typed), typed.data[0]);
+        if (!txn_split_words(bytes_from_string(closed), completion->arena, &words) || words.count != 1)
+            return;
+        typed = words.items[0];
+    }
+    completion->start = start;
+    completion->wants = WANTS_KEY;
+    completions_init(&completion->found, completion->arena, typed);
+}
+
+/* ---- What is being typed ---- */
+
+/* The line is parsed with a value in place of the missing one. */
+static void want_compared_value(struct txn_completion *completion, size_t start)
+{
+    struct arena *arena = completion->arena;
+    struct line_part part = {0};
+    struct buf ignored = {0};
+    size_t at = 0, wrong = 0;
+    const char *whole = arena_printf(arena, "%.*s 0", (int)start, (const char *)completion->before.data);
+    bool is_valid = line_parse_comparison(bytes_from_string(whole), &at, arena, &part, &ignored) &&
+                    txn_check_comparison(&part.items[0].words, arena, &wrong) == NULL;
+    if (is_valid) {
+        completion->start = start;
+        completion->wants = WANTS_VALUE;
+        completion->key = part.items[0].words.items[LINE_KEY];
+        completion->target = txn_target_named(part.items[0].words.items[LINE_TARGET]);
+    }
+    buf_deinit(&ignored);
+}
+
+static void look_at_comparison(struct txn_completion *completion)
+{
+    static const char *const targets[] = {"value(\"", "version(\"", "create(\"", "mod(\"", "lease(\"", NULL};
+    static const char *const signs[] = {"= ", "!= ", "< ", "> ", NULL};
+    struct bytes text = completion->before;
+    size_t key = skip(text, 0, "(", false) + 1;
+    if (key > text.size) {
+        want(completion, skip(text, 0, " ", true), targets);
+        return;
+    }
+    size_t end = word_end(text, key, ")");
+    if (end == SIZE_MAX || (end == text.size && !is_quote(text, key))) {
+        want_key(completion, key);
+        return;
+    }
+    size_t sign = skip(text, end, ") ", true), sign_end = skip(text, sign, "=!<>", true);
+    size_t value = skip(text, sign_end, " ", true);
+    if (end == text.size)
+        want(completion, end, (const char *const[]){") = ", NULL});
+    else if (sign_end == text.size)
+        want(completion, sign, signs);
+    else if (value == text.size || (value + 1 == text.size && is_quote(text, value)))
+        want_compared_value(completion, value);
+}
+
+static void want_option(struct txn_completion *completion, size_t start, const struct command *command)
+{
+    want(completion, start, (const char *const[]){NULL});
+    for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
+        if (txn_takes_option(flag->name))
+            completions_add_string(&completion->found, arena_printf(completion->arena, "--%s%c", flag->name,
+                                                                    flag->type == FLAG_BOOL ? ' ' : '='));
+}
+
+static void look_at_operation(struct txn_completion *completion)
+{
+    static const char *const names[] = {"put ", "get ", "del ", NULL};
+    struct bytes text = completion->before;
+    size_t start = skip(text, 0, " ", true);
+    for (size_t end = 0; (end = word_end(text, start, " ")) < text.size;) start = skip(text, end, " ", true);
+    struct words words;
+    struct invocation line;
+    if (!txn_split_words(bytes_of(text.data, start), completion->arena, &words)) return;
+    if (words.count == 0) want(completion, start, names);
+    const struct command *command =
+        words.count > 0 ? command_child(&command_transaction_root, words.items[0]) : NULL;
+    if (command == NULL) return;
+    words.items[0] = bytes_from_string(command->name);
+    if (start < text.size && text.data[start] == '-') {
+        want_option(completion, start, command);
+    } else if (command_parse(&words, completion->arena, &line) && line.words.count < COMMAND_WORDS_MAX) {
+        if (command->takes[line.words.count] == WORD_KEY) want_key(completion, start);
+        if (command->takes[line.words.count] != WORD_VALUE || start < text.size) return;
+        completion->start = start;
+        completion->wants = WANTS_VALUE;
+        completion->key = line.words.items[0];
+        completion->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+    }
+}
+
+struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before,
+                                          enum txn_reader reader)
+{
+    struct arena *arena = arena_new();
+    struct txn_completion *completion = arena_zalloc(arena, sizeof(*completion));
+    completion->arena = arena;
+    completion->part = part;
+    completion->reader = reader;
+    completion->before = bytes_of(arena_string(arena, before), before.size);
+    (part == LINE_IF ? look_at_comparison : look_at_operation)(completion);
+    return completion;
+}
+
+void txn_completion_free(struct txn_completion *completion)
+{
+    if (completion != NULL) arena_free(completion->arena);
+}
+
+/* ---- Reading ---- */
+
+bool txn_completion_wants(struct txn_completion *completion, Etcdserverpb__RangeRequest *request)
+{
+    if (completion->wants == WANTS_KEY) return completions_want_keys(&completion->found, request);
+    *request = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request->key = message_binary(completion->key);
+    return completion->wants == WANTS_VALUE && !completion->has_record;
+}
+
+void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
+{
+    completion->has_failed = response == NULL;
+    if (completion->wants == WANTS_KEY) {
+        completions_take_keys(&completion->found, response);
+        return;
+    }
+    completion->has_record = true;
+    if (response == NULL || response->n_kvs == 0) return;
+    struct record record = paced_record(response->kvs[0]);
+    completion->record = record_copy(&record, completion->arena);
+}
+
+/* ---- The result ---- */
+
+/* These write the word, and return NULL or why they cannot. */
+static const char *write_value(const struct txn_completion *completion, struct buf *out)
+{
+    const struct record *record = completion->record;
+    if (completion->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) {
+        buf_append_byte(out, '"');
+        txn_text_number(out, completion->target, record);
+        buf_append_byte(out, '"');
+        return NULL;
+    }
+    if (record == NULL) return "there is no such key";
+    if (record->value.size > VALUE_INSERTED_MAX) return "the value is too long to be inserted";
+    if (value_holds_secret(record->key, record->value)) return "the value is a Secret";
+    size_t start = out->size;
+    txn_text_word(out, record->value, completion->reader);
+    if (completion->part == LINE_IF && !is_quote(buf_bytes(out), start)) {
+        out->size = start;
+        text_go_quote(out, record->value);
+    }
+    return NULL;
+}
+
+static const char *write_key(const struct txn_completion *completion, struct buf *out)
+{
+    const struct completions *found = &completion->found;
+    if (found->count == 0) return "no key begins with this";
+    bool is_whole = found->count == 1 && !found->is_cut && found->common.size > 0 &&
+                    found->common.data[found->common.size - 1] != '/';
+    bool has_grown = found->common.size > found->typed.size;
+    size_t start = out->size;
+    if (!has_grown && !is_whole) {
+        buf_append_bytes(out, from(completion->before, completion->start));
+        return NULL;
+    }
+    txn_text_word(out, found->common, completion->reader);
+    if (is_quote(completion->before, completion->start) && !is_quote(buf_bytes(out), start)) {
+        out->size = start;
+        text_go_quote(out, found->common);
+    }
+    /* A second Tab closes the key of a comparison, for those who type the rest themselves. */
+    if (is_whole && (completion->part != LINE_IF || !has_grown))
+        buf_append_string(out, completion->part == LINE_IF ? ") = " : " ");
+    else if (is_quote(buf_bytes(out), start))
+        out->size--;
+    return NULL;
+}
+
+static const char *write_name(const struct txn_completion *completion, struct buf *out)
+{
+    buf_append_bytes(out, completion->found.common);
+    return completion->found.count == 0 ? "" : NULL;
+}
+
+void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices)
+{
+    const struct completions *found = &completion->found;
+    struct buf word = {0};
+    const char *obstacle = completion->has_failed && found->count == 0 ? "the keys could not be read"
+                           : completion->wants == WANTS_VALUE          ? write_value(completion, &word)
+                           : completion->wants == WANTS_KEY            ? write_key(completion, &word)
+                                                                       : write_name(completion, &word);
+    buf_append(completed, completion->before.data,
+               obstacle == NULL ? completion->start : completion->before.size);
+    buf_append_bytes(obstacle == NULL ? completed : choices,
+                     obstacle == NULL ? buf_bytes(&word) : bytes_from_string(obstacle));
+    for (size_t i = 0; found->count > 1 && i < found->count; i++) {
+        struct bytes choice = found->words[i];
+        if (completion->wants == WANTS_NAME) choice.size = skip(choice, 0, " (", false);
+        if (i > 0) buf_append_string(choices, "  ");
+        buf_append_bytes(choices, choice);
+    }
+    if (found->is_cut) buf_append_string(choices, "  and more");
+    buf_deinit(&word);
+}

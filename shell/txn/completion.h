@@ -1,0 +1,30 @@
+/* completion: Tab in a comparison or an operation.
+ *
+ * It completes targets, operators, operations, options and keys. Where a value begins, it inserts the key's present
+ * one. There is no I/O here:
+ *
+ *     completion = txn_completion_new(part, before, reader);
+ *     while (txn_completion_wants(completion, &request)) txn_completion_take(completion, response or NULL);
+ *     txn_completion_finish(completion, &completed, &choices);
+ */
+#ifndef SHELL_TXN_COMPLETION_H
+#define SHELL_TXN_COMPLETION_H
+
+#include "shell/commands/txn_text.h"
+
+struct txn_completion;
+
+/* `before` is the line up to the cursor, and is copied. */
+struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before,
+                                          enum txn_reader reader)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Accepts NULL. */
+void txn_completion_free(struct txn_completion *completion);
+
+/* The request borrows from the completion. */
+bool txn_completion_wants(struct txn_completion *completion, Etcdserverpb__RangeRequest *request);
+void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response);
+/* Writes what takes the place of `before`, and the choices or why there are none. */
+void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices);
+
+#endif

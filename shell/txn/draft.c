@@ -1,0 +1,241 @@
+#include "shell/txn/draft.h"
+
+#include "api/message.h"
+#include "base/memory.h"
+#include "mvcc/kv_check.h"
+#include "shell/base/advice.h"
+#include "shell/commands/txn_grammar.h"
+#include "shell/commands/txn_text.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* ---- One line ---- */
+
+static void line_deinit(struct txn_line *line)
+{
+    arena_free(line->arena);
+    arena_free(line->keys.arena);
+}
+
+static void find_keys(struct txn_line *line)
+{
+    const Etcdserverpb__RequestOp *operation = line->operation;
+    if (operation == NULL) {
+        line->key = message_bytes(line->compare->key);
+    } else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+        line->key = message_bytes(operation->request_put->key);
+    } else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+        line->key = message_bytes(operation->request_range->key);
+        line->range_end = message_bytes(operation->request_range->range_end);
+    } else {
+        line->key = message_bytes(operation->request_delete_range->key);
+        line->range_end = message_bytes(operation->request_delete_range->range_end);
+    }
+    line->keys.is_due = true;
+}
+
+/* Makes the request as the command txn will, and the words that stand for it. Returns false if txn refuses it. */
+static bool make_request(struct txn_line *line, enum line_part_name part, struct bytes text)
+{
+    struct buf ignored = {0};
+    struct txn_operation parsed;
+    Etcdserverpb__Compare compare;
+    Etcdserverpb__RequestOp operation;
+    int status = part == LINE_IF
+                     ? txn_parse_compare(text, line->arena, &compare, NULL, &ignored)
+                     : txn_parse_operation(text, line->arena, &operation, &parsed, &ignored, &ignored);
+    buf_deinit(&ignored);
+    /* Four words cannot stand for the comparison of a range, which only etcdtop makes. */
+    if (status != SHELL_OK || (part == LINE_IF && compare.range_end.len > 0)) return false;
+    if (part == LINE_IF) {
+        line->compare = memcpy(arena_alloc(line->arena, sizeof(compare)), &compare, sizeof(compare));
+        line->words = txn_comparison_words(line->compare, line->arena);
+    } else {
+        line->operation = memcpy(arena_alloc(line->arena, sizeof(operation)), &operation, sizeof(operation));
+        (void)txn_split_words(text, line->arena, &line->words);
+    }
+    find_keys(line);
+    return true;
+}
+
+static bool begins_with_keyword(struct bytes text)
+{
+    const uint8_t *space = memchr(text.data, ' ', text.size);
+    if (space != NULL) text.size = (size_t)(space - text.data);
+    return advice_is_listed("if then else end", text, true);
+}
+
+static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
+{
+    struct bytes text = txn_trim(line->text);
+    if (text.size == 0) return;
+    struct script script;
+    struct words words;
+    if (script_parse_item(line->text, part, draft->variables, line->arena, &script, &words)) {
+        struct buf exact = {0};
+        script_write_item(&exact, part, &words);
+        if (!make_request(line, part, arena_copy(line->arena, buf_bytes(&exact))))
+            line->mistake.text = "this is no request";
+        if (script.warning_count > 0) line->warning = script.warnings[0].text;
+        buf_deinit(&exact);
+    } else if (draft->accepts_etcd && make_request(line, part, text)) {
+        line->warning = script.mistake.text;
+    } else if (begins_with_keyword(text)) {
+        line->mistake.text = "there is no if, then, else or end here: an empty line ends each part";
+    } else {
+        line->mistake = script.mistake;
+    }
+}
+
+/* ---- The lists ---- */
+
+void txn_draft_clear(struct txn_draft *draft)
+{
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        for (size_t i = 0; i < draft->counts[part]; i++) line_deinit(&draft->lines[part][i]);
+        free(draft->lines[part]);
+        draft->lines[part] = NULL;
+        draft->counts[part] = 0;
+    }
+}
+
+struct txn_line *txn_draft_line(const struct txn_draft *draft, struct txn_place place)
+{
+    return place.part < LINE_PARTS && place.line < draft->counts[place.part]
+               ? &draft->lines[place.part][place.line]
+               : NULL;
+}
+
+void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes text)
+{
+    struct txn_line *line = &draft->lines[place.part][place.line], old = *line;
+    *line = (struct txn_line){.arena = arena_new(), .serial = ++draft->last_serial};
+    line->text = bytes_of(arena_string(line->arena, text), text.size);
+    parse(draft, line, place.part);
+    /* What is known of the key stays while its value is typed. */
+    if (line->key.size > 0 && bytes_equal(line->key, old.key) &&
+        bytes_equal(line->range_end, old.range_end)) {
+        line->keys = old.keys;
+        old.keys.arena = NULL;
+    }
+    line_deinit(&old);
+}
+
+bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct bytes text)
+{
+    size_t count = draft->counts[place.part];
+    if (count == TXN_LINES_MAX) return false;
+    if (place.line > count) place.line = count;
+    struct txn_line *lines = draft->lines[place.part];
+    if ((count & (count - 1)) == 0) lines = mem_realloc(lines, (2 * count + 1) * sizeof(*lines));
+    memmove(lines + place.line + 1, lines + place.line, (count - place.line) * sizeof(*lines));
+    lines[place.line] = (struct txn_line){0};
+    draft->lines[place.part] = lines;
+    draft->counts[place.part]++;
+    txn_draft_set(draft, place, text);
+    return true;
+}
+
+void txn_draft_remove(struct txn_draft *draft, struct txn_place place)
+{
+    struct txn_line *line = &draft->lines[place.part][place.line];
+    line_deinit(line);
+    memmove(line, line + 1, (--draft->counts[place.part] - place.line) * sizeof(*line));
+}
+
+/* ---- Mistakes ---- */
+
+static bool first_lines_clash(const struct txn_line *lines, size_t count, Etcdserverpb__RequestOp **room)
+{
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    request.success = room;
+    for (size_t i = 0; i < count; i++)
+        if (lines[i].operation != NULL) room[request.n_success++] = lines[i].operation;
+    return kv_check_txn(&request, UINT64_MAX) == API_ERROR_DUPLICATE_KEY;
+}
+
+static void mark_first_clash(struct txn_line *lines, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (lines[i].clashes) lines[i].mistake.text = NULL;
+        lines[i].clashes = false;
+    }
+    Etcdserverpb__RequestOp **room = mem_zalloc(count + 1, sizeof(*room));
+    if (first_lines_clash(lines, count, room)) {
+        size_t good = 0, bad = count;
+        while (good + 1 < bad) {
+            size_t middle = (good + bad) / 2;
+            *(first_lines_clash(lines, middle, room) ? &bad : &good) = middle;
+        }
+        lines[good].clashes = true;
+        lines[good].mistake = (struct script_remark){0, "another line above changes this key already"};
+    }
+    free(room);
+}
+
+void txn_draft_check(struct txn_draft *draft)
+{
+    for (enum line_part_name part = LINE_THEN; part < LINE_PARTS; part++)
+        mark_first_clash(draft->lines[part], draft->counts[part]);
+}
+
+bool txn_draft_is_empty(const struct txn_draft *draft)
+{
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < draft->counts[part]; i++)
+            if (txn_trim(draft->lines[part][i].text).size > 0) return false;
+    return true;
+}
+
+bool txn_draft_find_mistake(const struct txn_draft *draft, struct txn_place *place)
+{
+    for (place->part = LINE_IF; place->part < LINE_PARTS; place->part++)
+        for (place->line = 0; place->line < draft->counts[place->part]; place->line++)
+            if (draft->lines[place->part][place->line].mistake.text != NULL) return true;
+    return false;
+}
+
+/* ---- Other forms ---- */
+
+void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts)
+{
+    struct buf text = {0};
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < parts[part].count; i++) {
+            buf_clear(&text);
+            txn_text_item(&text, part, &parts[part].items[i].words, parts[part].items[i].marks,
+                          TXN_FOR_EDITOR);
+            /* Without one of its lines, the transaction would be another. */
+            if (!txn_draft_insert(draft, (struct txn_place){part, SIZE_MAX}, buf_bytes(&text)))
+                draft->lines[part][TXN_LINES_MAX - 1].mistake.text =
+                    "the editor has no room for the lines after this";
+        }
+    buf_deinit(&text);
+}
+
+void txn_draft_write_blocks(const struct txn_draft *draft, struct buf *out)
+{
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        for (size_t i = 0; i < draft->counts[part]; i++) {
+            const struct txn_line *line = &draft->lines[part][i];
+            assert(line->mistake.text == NULL);
+            if (line->words.count == 0) continue;
+            script_write_item(out, part, &line->words);
+            buf_append_byte(out, '\n');
+        }
+        buf_append_byte(out, '\n');
+    }
+}
+
+void txn_draft_write_statement(const struct txn_draft *draft, struct buf *out)
+{
+    struct arena *arena = arena_new();
+    struct line_part parts[LINE_PARTS] = {0};
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < draft->counts[part]; i++)
+            if (draft->lines[part][i].words.count > 0)
+                line_add_item(&parts[part], arena, 0)->words = draft->lines[part][i].words;
+    txn_text_statement(out, parts);
+    arena_free(arena);
+}

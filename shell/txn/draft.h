@@ -1,0 +1,75 @@
+/* draft: a transaction that is being written, as three lists of lines.
+ *
+ * Each line is parsed once, whenever its text is set. What is shown about it, what goes into the history and what is
+ * sent all come from those same words. There is no I/O here. */
+#ifndef SHELL_TXN_DRAFT_H
+#define SHELL_TXN_DRAFT_H
+
+#include "shell/script/script.h"
+#include "shell/transfer/record.h"
+
+enum { TXN_LINES_MAX = 10000 }; /* in one part */
+
+/* What the cluster has said about the keys of a line. */
+struct txn_keys {
+    enum { TXN_KEYS_UNREAD, TXN_KEYS_KNOWN, TXN_KEYS_UNREADABLE } state;
+    bool is_due; /* they are to be read, or read again */
+    int64_t count;
+    const struct record *record; /* if it is one key that exists */
+    const char *failure;
+    struct arena *arena;
+};
+
+struct txn_line {
+    struct arena *arena;
+    struct bytes text;
+    uint64_t serial;              /* changes with the text */
+    struct script_remark mistake; /* `text` is NULL if there is none; `at` is an offset in the line */
+    const char *warning;          /* or NULL */
+    bool clashes;                 /* the mistake is that a line above changes the same key */
+    /* Unless the line is blank or has a mistake of its own: */
+    struct words words;
+    Etcdserverpb__Compare *compare;     /* in the first part */
+    Etcdserverpb__RequestOp *operation; /* in the others */
+    struct bytes key, range_end;
+    struct txn_keys keys;
+};
+
+struct txn_place {
+    enum line_part_name part;
+    size_t line;
+};
+
+/* Zero-initialised is empty. */
+struct txn_draft {
+    /* A line that etcd's etcdctl sends is accepted, and what the shell would refuse in it is only a warning. */
+    bool accepts_etcd;
+    const struct variables *variables; /* or NULL */
+    struct txn_line *lines[LINE_PARTS];
+    size_t counts[LINE_PARTS];
+    uint64_t last_serial;
+};
+
+/* Frees the lines. */
+void txn_draft_clear(struct txn_draft *draft);
+/* NULL if there is no line at this place. */
+struct txn_line *txn_draft_line(const struct txn_draft *draft, struct txn_place place);
+/* Inserts a line before that place, or at the end of its part. Returns false if the part is full. */
+bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct bytes text);
+void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes text);
+void txn_draft_remove(struct txn_draft *draft, struct txn_place place);
+/* Finds the lines that clash. Call it before looking at mistakes. */
+void txn_draft_check(struct txn_draft *draft);
+
+bool txn_draft_is_empty(const struct txn_draft *draft);
+/* Returns false if no line has a mistake. */
+bool txn_draft_find_mistake(const struct txn_draft *draft, struct txn_place *place);
+
+/* Appends the lines of `txn if ... end`, which may have mistakes. */
+void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts);
+/* These are for a draft without mistakes. The first writes the three blocks that the command txn reads, the second
+ * `if ... then ... else ... end`. */
+void txn_draft_write_blocks(const struct txn_draft *draft, struct buf *out);
+void txn_draft_write_statement(const struct txn_draft *draft, struct buf *out);
+
+#endif

@@ -1,0 +1,415 @@
+#include "shell/txn/editor.h"
+
+#include "api/message.h"
+#include "shell/base/advice.h"
+#include "shell/commands/txn_grammar.h"
+#include "shell/transfer/paced.h"
+#include "shell/txn/completion.h"
+
+/* ---- The cursor ---- */
+
+static struct txn_line *line_here(const struct txn_editor *editor)
+{
+    return txn_draft_line(&editor->draft, editor->at);
+}
+
+static bool is_blank(const struct txn_editor *editor)
+{
+    return txn_trim(buf_bytes(&editor->line)).size == 0;
+}
+
+static void drop_completion(struct txn_editor *editor)
+{
+    txn_completion_free(editor->completion);
+    editor->completion = NULL;
+    if (editor->reads == TXN_READS_COMPLETION) editor->reads = TXN_READS_IN_VAIN;
+    buf_clear(&editor->notice);
+}
+
+static void arrive(struct txn_editor *editor, struct txn_place place)
+{
+    if (place.part < LINE_PARTS && place.line > editor->draft.counts[place.part])
+        place.line = editor->draft.counts[place.part];
+    editor->at = place;
+    if (place.part > editor->reached) editor->reached = place.part;
+    const struct txn_line *line = line_here(editor);
+    buf_clear(&editor->line);
+    if (line != NULL) buf_append_bytes(&editor->line, line->text);
+    editor->cursor = editor->line.size;
+    editor->is_typing = editor->is_refused = false;
+    drop_completion(editor);
+}
+
+/* The screen must show what is sent, and not the name of a variable. */
+static void replace_variables(struct txn_editor *editor, const struct txn_line *line)
+{
+    const struct variables *variables = editor->draft.variables;
+    if (variables == NULL || variables->first == NULL || line->words.count == 0 ||
+        memchr(line->text.data, '$', line->text.size) == NULL)
+        return;
+    struct buf text = {0};
+    txn_text_item(&text, editor->at.part, &line->words, NULL, TXN_FOR_EDITOR);
+    txn_draft_set(&editor->draft, editor->at, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+void txn_editor_go(struct txn_editor *editor, struct txn_place place)
+{
+    const struct txn_line *line = line_here(editor);
+    if (line != NULL && txn_trim(line->text).size == 0) {
+        txn_draft_remove(&editor->draft, editor->at);
+        place.line -= place.part == editor->at.part && place.line > editor->at.line;
+    } else if (line != NULL) {
+        replace_variables(editor, line);
+    }
+    arrive(editor, place);
+}
+
+static struct txn_place below(const struct txn_editor *editor)
+{
+    return line_here(editor) != NULL ? (struct txn_place){editor->at.part, editor->at.line + 1}
+                                     : (struct txn_place){editor->at.part + 1, 0};
+}
+
+static void clear_draft(struct txn_editor *editor)
+{
+    txn_draft_clear(&editor->draft);
+    editor->recalled = 0;
+    arrive(editor, (struct txn_place){LINE_IF, 0});
+}
+
+void txn_editor_clear(struct txn_editor *editor)
+{
+    clear_draft(editor);
+    editor->reached = LINE_IF;
+}
+
+void txn_editor_deinit(struct txn_editor *editor)
+{
+    txn_editor_clear(editor);
+    buf_deinit(&editor->line);
+    buf_deinit(&editor->notice);
+    arena_free(editor->arena);
+}
+
+/* ---- The history ---- */
+
+/* NULL unless the text is one transaction in the shell's form. */
+static const struct line_part *parts_of(struct bytes text, struct arena *arena)
+{
+    struct line *line = arena_alloc(arena, sizeof(*line));
+    struct buf reason = {0};
+    bool is_one = line_parse(text, arena, line, &reason) == LINE_COMPLETE && line->count == 1;
+    buf_deinit(&reason);
+    return is_one ? line->statements[0].parts : NULL;
+}
+
+void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts)
+{
+    clear_draft(editor);
+    txn_draft_add_parts(&editor->draft, parts);
+    for (struct txn_place place = {LINE_IF, 0}; place.part < LINE_PARTS; place = below(editor))
+        txn_editor_go(editor, place);
+    txn_editor_go(editor, (struct txn_place){LINE_IF, 0});
+}
+
+bool txn_editor_load(struct txn_editor *editor, struct bytes text)
+{
+    struct arena *arena = arena_new();
+    const struct line_part *parts = parts_of(text, arena);
+    if (parts != NULL) txn_editor_set_parts(editor, parts);
+    arena_free(arena);
+    return parts != NULL;
+}
+
+void txn_editor_add_history(struct txn_editor *editor, struct bytes text)
+{
+    const struct words *history = &editor->history;
+    if (history->count > 0 && bytes_equal(history->items[history->count - 1], text)) return;
+    struct arena *arena = arena_new();
+    if (editor->arena == NULL) editor->arena = arena_new();
+    if (parts_of(text, arena) != NULL) words_add(&editor->history, editor->arena, text);
+    editor->recalled = 0;
+    arena_free(arena);
+}
+
+/* Returns false if the draft has a mistake, and so cannot be written as a statement. */
+static bool keep_draft(struct txn_editor *editor)
+{
+    struct txn_place wrong;
+    txn_draft_check(&editor->draft);
+    if (txn_draft_find_mistake(&editor->draft, &wrong)) return false;
+    struct buf text = {0};
+    buf_append_string(&text, "txn ");
+    txn_draft_write_statement(&editor->draft, &text);
+    txn_editor_add_history(editor, buf_bytes(&text));
+    editor->recalled = 1;
+    buf_deinit(&text);
+    return true;
+}
+
+void txn_editor_recall(struct txn_editor *editor, int step)
+{
+    drop_completion(editor);
+    if (editor->recalled == 0 && step > 0) return;
+    if (editor->recalled == 0 && !txn_draft_is_empty(&editor->draft) && !keep_draft(editor)) {
+        buf_append_string(&editor->notice, "first fix or clear the lines with a mistake");
+        return;
+    }
+    size_t back = step < 0 ? editor->recalled + 1 : editor->recalled - 1;
+    if (back > editor->history.count) {
+        buf_append_string(&editor->notice, "there is no earlier transaction");
+    } else if (back == 0) {
+        clear_draft(editor);
+    } else {
+        (void)txn_editor_load(editor, editor->history.items[editor->history.count - back]);
+        editor->recalled = back;
+    }
+}
+
+/* ---- Typing ---- */
+
+void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor)
+{
+    if (txn_editor_is_at_end(editor)) return;
+    if (cursor != editor->cursor) drop_completion(editor);
+    editor->cursor = cursor;
+    if (bytes_equal(line, buf_bytes(&editor->line))) return;
+    if (line_here(editor) != NULL) {
+        txn_draft_set(&editor->draft, editor->at, line);
+    } else if (!txn_draft_insert(&editor->draft, editor->at, line)) {
+        arrive(editor, editor->at);
+        buf_printf(&editor->notice, "a part holds %d lines at most", TXN_LINES_MAX);
+        return;
+    }
+    drop_completion(editor);
+    buf_clear(&editor->line);
+    buf_append_bytes(&editor->line, line);
+    editor->is_typing = !editor->is_refused;
+    editor->recalled = 0;
+}
+
+/* Whether the line is the command, as in "$ etcdctl txn -i". */
+static bool is_command(struct bytes line)
+{
+    struct arena *arena = arena_new();
+    struct words words;
+    bool has_txn = false, has_more = !txn_split_words(line, arena, &words);
+    for (size_t i = 0; i < words.count; i++) {
+        has_txn = has_txn || bytes_equal(words.items[i], BYTES_LITERAL("txn"));
+        has_more = has_more || (word_string(&words, i)[0] != '-' &&
+                                !advice_is_listed("$ etcdctl txn", words.items[i], false));
+    }
+    arena_free(arena);
+    return has_txn && !has_more;
+}
+
+/* Takes a line that was copied along with a transaction, or that is a whole one. Returns false for others. */
+static bool take_copied_line(struct txn_editor *editor)
+{
+    const struct txn_line *line = line_here(editor);
+    if (line == NULL || line->mistake.text == NULL) return false;
+    struct bytes text = txn_trim(line->text);
+    const size_t *counts = editor->draft.counts;
+    bool is_alone = counts[LINE_IF] + counts[LINE_THEN] + counts[LINE_ELSE] == 1;
+    if (is_alone && txn_editor_load(editor, text)) return true;
+    enum line_part_name part = LINE_IF;
+    while (part < LINE_PARTS && !txn_is_prompt(text, part)) part++;
+    if (part == LINE_PARTS && !(is_alone && is_command(text))) return false;
+    txn_draft_remove(&editor->draft, editor->at);
+    arrive(editor, (struct txn_place){part == LINE_PARTS ? LINE_IF : part, SIZE_MAX});
+    return true;
+}
+
+bool txn_editor_finish(struct txn_editor *editor)
+{
+    struct txn_place wrong;
+    txn_editor_go(editor, (struct txn_place){LINE_PARTS, 0});
+    txn_draft_check(&editor->draft);
+    if (!txn_draft_find_mistake(&editor->draft, &wrong)) return true;
+    arrive(editor, wrong);
+    editor->is_refused = true;
+    buf_append_string(&editor->notice, "not sent: this line has a mistake");
+    return false;
+}
+
+void txn_editor_enter(struct txn_editor *editor, bool more_follows)
+{
+    if (txn_editor_is_at_end(editor) || take_copied_line(editor)) return;
+    const struct txn_line *line = line_here(editor);
+    if (!more_follows) txn_draft_check(&editor->draft);
+    if (line != NULL && line->mistake.text != NULL && !more_follows) {
+        drop_completion(editor);
+        editor->is_typing = false;
+        editor->is_refused = true;
+        return;
+    }
+    /* A line of spaces at the end of a part is its empty line. */
+    if (line != NULL && is_blank(editor) && editor->at.line + 1 == editor->draft.counts[editor->at.part])
+        txn_editor_go(editor, editor->at);
+    if (below(editor).part == LINE_PARTS)
+        (void)txn_editor_finish(editor);
+    else
+        txn_editor_go(editor, below(editor));
+}
+
+void txn_editor_up(struct txn_editor *editor)
+{
+    struct txn_place at = editor->at;
+    if (at.line > 0)
+        txn_editor_go(editor, (struct txn_place){at.part, at.line - 1});
+    else if (at.part > LINE_IF)
+        txn_editor_go(editor, (struct txn_place){at.part - 1, SIZE_MAX});
+    else if (editor->recalled > 0 || txn_draft_is_empty(&editor->draft))
+        txn_editor_recall(editor, -1);
+}
+
+void txn_editor_down(struct txn_editor *editor)
+{
+    if (below(editor).part < LINE_PARTS) txn_editor_go(editor, below(editor));
+}
+
+/* ---- Pasting ---- */
+
+/* Ends the line as Enter does, but makes room for the next one. Returns false at the end of the last part. */
+static bool break_line(struct txn_editor *editor)
+{
+    if (take_copied_line(editor)) return true;
+    if (!is_blank(editor)) {
+        txn_editor_go(editor, below(editor));
+        if (line_here(editor) != NULL && !txn_draft_insert(&editor->draft, editor->at, BYTES_EMPTY))
+            return false;
+        arrive(editor, editor->at);
+        return true;
+    }
+    bool is_last = editor->at.part == LINE_ELSE;
+    txn_editor_go(editor, (struct txn_place){is_last ? LINE_ELSE : editor->at.part + 1, SIZE_MAX});
+    return !is_last;
+}
+
+void txn_editor_paste(struct txn_editor *editor, struct bytes text)
+{
+    if (txn_editor_is_at_end(editor) || (txn_draft_is_empty(&editor->draft) && txn_editor_load(editor, text)))
+        return;
+    struct buf line = {0}, after = {0};
+    buf_append_bytes(&line, buf_bytes(&editor->line));
+    if (editor->cursor < line.size)
+        buf_append(&after, line.data + editor->cursor, line.size - editor->cursor);
+    line.size = editor->cursor;
+    size_t number = 1;
+    bool has_room = true;
+    for (const uint8_t *end; has_room && text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL;
+         number++) {
+        buf_append(&line, text.data, (size_t)(end - text.data));
+        text = bytes_of(end + 1, text.size - (size_t)(end + 1 - text.data));
+        txn_editor_type(editor, buf_bytes(&line), line.size);
+        has_room = editor->line.size == line.size && break_line(editor);
+        buf_clear(&line);
+        buf_append_bytes(&line, buf_bytes(&editor->line));
+    }
+    if (has_room) buf_append_bytes(&line, text);
+    size_t cursor = line.size;
+    buf_append_bytes(&line, buf_bytes(&after));
+    txn_editor_type(editor, buf_bytes(&line), cursor);
+    if (!has_room && txn_trim(text).size > 0)
+        buf_printf(&editor->notice, "not pasted from line %zu on: the transaction ends before it", number);
+    buf_deinit(&line);
+    buf_deinit(&after);
+}
+
+/* ---- Completing, and reading keys ---- */
+
+/* Inserts the result, unless it needs more keys. */
+static void go_on_completing(struct txn_editor *editor)
+{
+    Etcdserverpb__RangeRequest request;
+    if (txn_completion_wants(editor->completion, &request)) return;
+    struct buf line = {0}, choices = {0};
+    txn_completion_finish(editor->completion, &line, &choices);
+    size_t cursor = line.size;
+    if (editor->cursor < editor->line.size)
+        buf_append(&line, editor->line.data + editor->cursor, editor->line.size - editor->cursor);
+    txn_editor_type(editor, buf_bytes(&line), cursor);
+    drop_completion(editor);
+    buf_append_bytes(&editor->notice, buf_bytes(&choices));
+    buf_deinit(&line);
+    buf_deinit(&choices);
+}
+
+void txn_editor_complete(struct txn_editor *editor)
+{
+    if (txn_editor_is_at_end(editor)) return;
+    drop_completion(editor);
+    editor->completion =
+        txn_completion_new(editor->at.part, bytes_of(editor->line.data, editor->cursor), TXN_FOR_EDITOR);
+    go_on_completing(editor);
+}
+
+/* With a serial of 0, the first line whose keys are due. A range is not counted while it is still being typed. */
+static struct txn_line *find_line(const struct txn_editor *editor, uint64_t serial)
+{
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < editor->draft.counts[part]; i++) {
+            struct txn_line *line = &editor->draft.lines[part][i];
+            bool waits = line == line_here(editor) && editor->is_typing && line->range_end.size > 0;
+            if (serial != 0 ? line->serial == serial : line->keys.is_due && !waits) return line;
+        }
+    return NULL;
+}
+
+bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request)
+{
+    if (editor->reads != TXN_READS_NOTHING) return false;
+    if (editor->completion != NULL && txn_completion_wants(editor->completion, request)) {
+        editor->reads = TXN_READS_COMPLETION;
+        return true;
+    }
+    const struct txn_line *line = find_line(editor, 0);
+    if (line == NULL) return false;
+    editor->reads = TXN_READS_LINE;
+    editor->read_serial = line->serial;
+    *request = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request->key = message_binary(line->key);
+    request->range_end = message_binary(line->range_end);
+    request->count_only = line->range_end.size > 0;
+    return true;
+}
+
+static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *response, const char *failure)
+{
+    arena_free(keys->arena);
+    *keys = (struct txn_keys){.state = response != NULL ? TXN_KEYS_KNOWN : TXN_KEYS_UNREADABLE,
+                              .arena = arena_new()};
+    if (response == NULL) {
+        keys->failure = arena_string(keys->arena, bytes_from_string(failure));
+        return;
+    }
+    keys->count = response->count;
+    if (response->n_kvs == 0) return;
+    struct record record = paced_record(response->kvs[0]);
+    keys->record = record_copy(&record, keys->arena);
+}
+
+void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeResponse *response,
+                     const char *failure)
+{
+    struct txn_line *line = editor->reads == TXN_READS_LINE ? find_line(editor, editor->read_serial) : NULL;
+    bool completes = editor->reads == TXN_READS_COMPLETION;
+    editor->reads = TXN_READS_NOTHING;
+    if (line != NULL) take_keys(&line->keys, response, failure);
+    if (!completes) return;
+    txn_completion_take(editor->completion, response);
+    go_on_completing(editor);
+}
+
+void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges)
+{
+    /* The last lines of a long transaction must have their turn. */
+    if (!counts_ranges && find_line(editor, 0) != NULL) return;
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < editor->draft.counts[part]; i++) {
+            struct txn_line *line = &editor->draft.lines[part][i];
+            if (line->words.count > 0 && (counts_ranges || line->range_end.size == 0))
+                line->keys.is_due = true;
+        }
+}

@@ -1,0 +1,129 @@
+#include "shell/txn/note.h"
+
+#include "api/message.h"
+#include "shell/commands/txn_text.h"
+
+static void note_comparison(struct coloured *out, const struct txn_line *line,
+                            const struct value_options *values, bool is_ascii)
+{
+    const struct record *record = line->keys.record;
+    struct buf present = {0};
+    if (record != NULL) txn_text_compared(&present, line->compare->target, record, values);
+    if (!record_satisfies(record, line->compare)) {
+        coloured_printf(out, COLOUR_BAD, "%s ", is_ascii ? "x" : "✘");
+        coloured_printf(out, COLOUR_BAD, record != NULL ? "is %s now" : "no such key%s",
+                        buf_string(&present));
+    } else {
+        coloured_printf(out, COLOUR_GOOD, "%s holds now", is_ascii ? "+" : "✔");
+        if (record == NULL)
+            coloured_printf(out, COLOUR_DIM, ": no such key");
+        else if (line->compare->result != ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL)
+            coloured_printf(out, COLOUR_DIM, ": is %s", buf_string(&present));
+    }
+    buf_deinit(&present);
+}
+
+static void note_value(struct coloured *out, const char *verb, const struct record *record,
+                       const struct value_options *values)
+{
+    struct buf value = {0};
+    txn_text_value(&value, record, values);
+    coloured_printf(out, COLOUR_DIM, "%s %s", verb, buf_string(&value));
+    buf_deinit(&value);
+}
+
+static void note_put(struct coloured *out, const struct txn_line *line, const struct value_options *values)
+{
+    const Etcdserverpb__PutRequest *put = line->operation->request_put;
+    const struct record *record = line->keys.record;
+    /* The line does not say what etcd makes of it. */
+    if (line->warning != NULL && !put->ignore_value) {
+        note_value(out, "puts", &(struct record){.key = line->key, .value = message_bytes(put->value)},
+                   values);
+        coloured_printf(out, COLOUR_DIM, ", ");
+    }
+    if (record == NULL) {
+        bool needs_key = put->ignore_value || put->ignore_lease;
+        coloured_printf(out, needs_key ? COLOUR_BAD : COLOUR_DIM,
+                        needs_key ? "no such key, so this fails" : "new key");
+        return;
+    }
+    if (record->lease != 0 && put->lease == 0 && !put->ignore_lease)
+        coloured_printf(out, COLOUR_BAD, "loses its lease, ");
+    note_value(out, put->ignore_value ? "stays" : "was", record, values);
+}
+
+static bool deletes(const struct txn_line *line)
+{
+    return line->operation != NULL &&
+           line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+}
+
+static const char *plural(int64_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+void txn_note_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
+                   bool is_ascii)
+{
+    const struct txn_keys *keys = &line->keys;
+    if (keys->state == TXN_KEYS_UNREAD) return;
+    if (keys->state == TXN_KEYS_UNREADABLE)
+        coloured_printf(out, COLOUR_DIM, "? %s", keys->failure);
+    else if (line->compare != NULL)
+        note_comparison(out, line, values, is_ascii);
+    else if (line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+        note_put(out, line, values);
+    else if (line->range_end.size > 0)
+        coloured_printf(out, deletes(line) && keys->count > 0 ? COLOUR_DANGER : COLOUR_DIM, "%lld key%s",
+                        (long long)keys->count, plural(keys->count));
+    else if (keys->record == NULL)
+        coloured_printf(out, COLOUR_DIM, "no such key");
+    else
+        note_value(out, deletes(line) ? "1 key, was" : "is", keys->record, values);
+}
+
+static void note_comparisons(struct coloured *out, const struct txn_draft *draft)
+{
+    size_t known = 0, failing = 0;
+    for (size_t i = 0; i < draft->counts[LINE_IF]; i++) {
+        const struct txn_line *line = &draft->lines[LINE_IF][i];
+        known += line->keys.state == TXN_KEYS_KNOWN;
+        failing += line->keys.state == TXN_KEYS_KNOWN && !record_satisfies(line->keys.record, line->compare);
+    }
+    if (failing > 0)
+        coloured_printf(out, COLOUR_BAD, "The comparisons fail now. ");
+    else if (known > 0 && known == draft->counts[LINE_IF])
+        coloured_printf(out, COLOUR_GOOD, "The comparisons hold now. ");
+}
+
+static void note_deletions(struct coloured *out, const struct txn_draft *draft, enum line_part_name part)
+{
+    size_t lines = 0;
+    int64_t count = 0;
+    bool has_range = false, is_known = true;
+    for (size_t i = 0; i < draft->counts[part]; i++) {
+        const struct txn_line *line = &draft->lines[part][i];
+        if (!deletes(line)) continue;
+        lines++;
+        count += line->keys.count;
+        has_range = has_range || line->range_end.size > 0;
+        is_known = is_known && line->keys.state == TXN_KEYS_KNOWN &&
+                   (line->range_end.size == 0 || !line->keys.is_due);
+    }
+    if (!has_range || (is_known && count == 0)) return;
+    const char *when = part == LINE_ELSE ? " on failure" : draft->counts[LINE_IF] > 0 ? " on success" : "";
+    if (is_known) /* ranges may overlap */
+        coloured_printf(out, COLOUR_DANGER, "It deletes %s%lld key%s%s. ", lines > 1 ? "up to " : "",
+                        (long long)count, plural(count), when);
+    else
+        coloured_printf(out, COLOUR_DANGER, "It deletes keys that are not counted%s. ", when);
+}
+
+void txn_note_draft(struct coloured *out, const struct txn_draft *draft)
+{
+    note_comparisons(out, draft);
+    note_deletions(out, draft, LINE_THEN);
+    note_deletions(out, draft, LINE_ELSE);
+}

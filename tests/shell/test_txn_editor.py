@@ -1,0 +1,122 @@
+"""The editor of transactions in `etcdctl txn -i` and in the shell. test_txn_faces.py has its generator."""
+import signal
+
+import pytest
+from harness.programs import ETCD35, OURS
+from harness.terminal import CLEAR, ENTER, TAB, UP, like, paste
+
+PROMPTS = ["compares:", r"success requests \(get, put, del\):", r"failure requests \(get, put, del\):"]
+
+
+def stored(server):
+    return {kv.key.decode(): kv.value.decode() for kv in server.client.everything().kvs}
+
+
+@pytest.fixture
+def one_shot(terminal, server):
+    def start(program=OURS.etcdctl, **settings):
+        return terminal(program, f"--endpoints={server.address}", "txn", "-i", INPUTRC="/dev/null", **settings)
+    return start
+
+
+@pytest.mark.quick
+def test_lines_are_completed_judged_and_fixed_in_place(one_shot, server):
+    server.client.fill([(b"/app/mode", b"blue"), (b"/app/cache/1", b""), (b"/app/cache/2", b"")])
+    editor = one_shot()
+    editor.wait("compares:", absent="success")
+    editor.send("val", TAB, "/app/m", TAB, TAB, TAB, ENTER).wait(like(r'^value\("/app/mode"\) = "blue" +✔ holds now$'))
+    editor.send("mod(/app/mode) <= 1", ENTER).wait(like(r"^ {15}\^ there is no <="))
+    editor.send(CLEAR, "version(/app/mode) = 0", ENTER, ENTER).wait("✘ is 1 now", "success requests")
+    editor.send("put /app/mode green", ENTER, "del --pref", TAB, "/app/c", TAB, ENTER, ENTER)
+    editor.wait(like(r'^put /app/mode green +was "blue"$'), like("^del --prefix /app/cache/ +2 keys$"), "It deletes 2 keys on success")
+    server.client.put(b"/app/mode", b"red")
+    editor.wait('✘ is "red" now')
+    editor.send("put /app/mode grey", ENTER, ENTER).wait("FAILURE", '(value("/app/mode") = "blue" did not hold: it was "red")',
+                                                        '(version("/app/mode") = "0" did not hold: it was 2)', absent="Ctrl-C")
+    assert editor.ended() == 0
+
+
+@pytest.mark.parametrize("program, settings", [(OURS, {}), (OURS, {"TERM": "dumb"}), (ETCD35, {})], ids=["editor", "dumb", "etcd"])
+@pytest.mark.parametrize("at_once", [False, True])
+def test_the_keystrokes_of_etcd_send_the_same(one_shot, server, program, settings, at_once):
+    editor = one_shot(program.etcdctl, **settings)
+    parts = ['ver("a") = "0" and more\r\r', 'put a 1 2\nput b "x\ty"\r\n', " \r"]
+    for prompt, part in zip(PROMPTS, ["".join(parts), "", ""] if at_once else parts):
+        editor.expect(rf"{prompt}\r\n")
+        editor.send(part)
+    editor.expect(r"SUCCESS\r\n\r\nOK\r\n\r\nOK\r\n")
+    assert (editor.ended(), stored(server)) == (0, {"a": "1", "b": "x\ty"})
+    assert (b"\x1b" in editor.raw) == (program == OURS and not settings)
+
+
+def test_what_follows_a_transaction_is_left_for_the_next_program(terminal, server):
+    command = " ".join(map(str, server.ctl_command("txn", "-i")))
+    editor = terminal("/bin/sh", "-c", f"{command}; read line; echo next: $line")
+    editor.wait("Ctrl-C cancels")
+    editor.send("\nput a 1\n\n\nhello\n").wait("SUCCESS", "next: hello")
+
+
+def test_a_paste_with_a_mistake_is_not_sent_and_none_of_it_escapes(one_shot, server):
+    server.client.put(b"k", b"1")
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    editor.send('valeu("k") = "9"\r\rdel k\r\r\r\r\rls\r').wait("not sent", "^ there is no valeu()", like("^del k +1 key"))
+    editor.send(CLEAR, 'value("k") = "9"', ENTER, ENTER, ENTER, ENTER, ENTER).wait("FAILURE")
+    assert stored(server) == {"k": "1"}
+
+
+def test_a_marked_paste_of_a_manual_waits_for_enter(one_shot, server):
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    editor.send(paste('$ etcdctl txn --interactive\n\ncompares:\nvalue("u") = "bad"\n\nsuccess requests (get, put, delete):\ndel u\n\n'
+                      "failure requests (get, put, delete):\nput u good\n\n")).wait("Enter sends it")
+    assert stored(server) == {}
+    assert (editor.send(ENTER).ended(), stored(server)) == (0, {"u": "good"})
+
+
+def test_it_ends_as_etcd_does_without_sending(one_shot, server):
+    for key, ending in ("\x04", (3, None)), ("\x03", (None, signal.SIGINT)):
+        editor = one_shot()
+        editor.wait("Ctrl-C cancels")
+        editor.send(ENTER, "put a 1", ENTER, key)
+        assert (editor.ended(), editor.child.signalstatus, stored(server)) == (*ending, {})
+
+
+def test_a_transaction_is_one_entry_of_the_history_of_both(one_shot, start_shell, server):
+    server.client.put(b"k", b"1")
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    assert editor.send("value(k) = 9\r\rdel k\r\r\r").ended() == 0
+    shell = start_shell()
+    shell.send(UP).wait('> txn if value("k") = "9" then del k end')
+    assert 'did not hold: it was "1"' in shell.run("")
+    shell.enter("txn --dry-run").wait("Up recalls")
+    shell.send(UP, CLEAR, "value(k) = 1", "\x18").wait("The comparisons hold now", "send?")
+    assert "would be" in shell.run("y")
+    shell.send(UP).wait('> txn --dry-run=true if value("k") = "1" then del k end')
+    assert stored(server) == {"k": "1"}
+
+
+def test_a_dropped_transaction_comes_back_in_the_editor(shell, server):
+    server.client.fill((b"/d/%d" % number, b"") for number in range(37))
+    shell.enter("txn", "", "put a 1", "put a 2").wait("^ another line above changes this key already")
+    shell.enter(f"{CLEAR}del --prefix /d/", "", "").wait("It deletes 37 keys.", "send?")
+    assert "not sent" in shell.run("n")
+    shell.send("\x0c", UP, ENTER).wait("txn -i then put a 1; del --prefix /d/ end", "37 keys", "Ctrl-C cancels")
+    assert len(stored(server)) == 37
+    shell.send("\x18").wait("send?")
+    shell.enter("y").wait("SUCCESS")
+    assert stored(server) == {"a": "1"}
+
+
+def test_the_shell_has_the_editor_on_a_terminal_that_only_prints(start_shell, server):
+    shell = start_shell(TERM="dumb")
+    shell.enter("txn", "", "putt a 1").expect(r"\^ a transaction has only put")
+    shell.enter(f"{CLEAR}put a 1", "", "").expect(r"(?s)put a 1 +new key.*send\? ")
+    assert "SUCCESS" in shell.run("y")
+    assert b"\x1b" not in shell.raw
+
+
+def test_tab_completes_within_the_form_of_one_line(shell, server):
+    server.client.put(b"/app/mode", b"blue")
+    shell.complete("txn if val\t/app/m\t\t\t then del /app/\t", r'value\("/app/mode"\) = "blue" then del /app/mode')

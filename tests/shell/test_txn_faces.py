@@ -1,0 +1,206 @@
+"""A generator types transactions with typos, history and pastes into the three faces of the editor. What the member
+then has in its log must be what plain `etcdctl txn` makes of the lines on the last screen, and the notes must be true."""
+import json
+import random
+import re
+
+import pytest
+from harness.options import seeds
+from harness.programs import OURS, run
+from harness.terminal import BACKSPACE, CLEAR, DOWN, ENTER, LEFT, PAGE_DOWN, TAB, UP, paste
+
+WIDTH, HEIGHT, NOTE_COLUMN = 120, 70, 50
+RECALL = "\x12"
+PROMPTS = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"]
+KEYS = ["/a/1", "/a/2", "/b", "/c d", "end", "/é"]
+VALUES = ["1", "x y", '{"n": 1}', "it's", "then", "$HOME", "é"]
+STORED = {"/a/1": "1", "/a/2": "x y", "/b": "1", "end": "then"}
+
+
+class Writer:
+    """Makes lines, most of them right."""
+
+    def __init__(self, chance):
+        self.chance = chance
+
+    def word(self, choices):
+        word = self.chance.choice(choices)
+        if re.fullmatch(r"[/\dé]+|/a/\d|/b", word) and self.chance.random() < 0.6:
+            return word
+        return f"'{word}'" if "'" not in word and self.chance.random() < 0.5 else json.dumps(word, ensure_ascii=False)
+
+    def line(self, part):
+        pick, key = self.chance.choice, self.word(KEYS)
+        if part == 0:
+            return pick([f"value({key}) {pick(['=', '!=', '=='])} {self.word(VALUES)}", f"version({key}){pick('=<>')}{pick('012')}"])
+        return pick([f"put {key} {self.word(VALUES)}"] * 3 + [f"del {key}", f"get {key}", "del --prefix /a/", "get /a --prefix"])
+
+    def typo(self, part):
+        line, at = self.line(part), self.chance.randrange(6)
+        return self.chance.choice([line[:at] + line[at + 1:], line[:-1], line + " x", line + '"', self.line(1 - min(part, 1)),
+                                   line.replace("--", "\u2014"), "then"])
+
+    def parts(self):
+        return [[(self.typo if self.chance.random() < 0.1 else self.line)(part) for _ in range(self.chance.randrange(3))]
+                for part in range(3)]
+
+    def text(self):
+        parts, form = self.parts(), self.chance.randrange(3)
+        if form == 0 and parts[0]:
+            return f"txn if {' and '.join(parts[0])}\nthen {'; '.join(parts[1])} else {'; '.join(parts[2])} end"
+        return "\n".join("".join(f"{line}\n" for line in [PROMPTS[part]] * (form == 1) + lines) for part, lines in enumerate(parts))
+
+
+class Face:
+    headings = PROMPTS
+    indent = 0
+    takes_unmarked_pastes = True
+
+    def __init__(self, sandbox, server):
+        self.sandbox, self.server, self.terminal = sandbox, server, None
+
+    def start(self, program, *words):
+        self.terminal = self.sandbox.terminal(program, f"--endpoints={self.server.address}", *words, width=WIDTH, height=HEIGHT,
+                                              INPUTRC="/dev/null", XDG_CONFIG_HOME=self.sandbox.folder, PAGER="cat")
+
+    def rows(self):
+        return self.terminal.text().split("\n")
+
+    def starts(self):
+        """The rows of the headings."""
+        rows = [row.strip() for row in self.rows()]
+        first = max(at for at, row in enumerate(rows) if row == self.headings[0])
+        return [first] + [rows.index(heading, first) for heading in self.headings[1:] if heading in rows[first:]]
+
+    def part(self):
+        return sum(start < self.terminal.screen.cursor.y for start in self.starts()) - 1
+
+    def line_here(self):
+        return self.rows()[self.terminal.screen.cursor.y][self.indent:NOTE_COLUMN].strip()
+
+    def shown(self):
+        """For each part, its lines and their notes."""
+        rows, parts = self.rows(), []
+        for start in self.starts():
+            lines = rows[start + 1:]
+            lines = [(row[self.indent:NOTE_COLUMN - 1].strip(), row[NOTE_COLUMN - 1:].strip()) for row in lines[:lines.index("")]]
+            assert not any(line.startswith("^") for line, _ in lines), "it was sent with a mistake"
+            parts.append([(line, note) for line, note in lines if line and line[0] != "▲"])
+        return parts
+
+
+class OneShot(Face):
+    def open(self):
+        self.start(OURS.etcdctl, "txn", "-i")
+        self.terminal.wait("Ctrl-C cancels")
+
+    def is_at_end(self):
+        return re.search("SUCCESS|FAILURE", self.terminal.text())
+
+    def send(self):
+        assert self.terminal.ended() == 0
+        return self.shown(), "FAILURE" not in self.terminal.text()
+
+
+class Shell(Face):
+    def open(self):
+        if self.terminal is None:
+            self.start(OURS.etcdctl)
+        self.terminal.wait(re.compile(r"> *\s*\Z"))
+        self.terminal.send("\x0c", "txn", ENTER).wait("Ctrl-C cancels")
+
+    def is_at_end(self):
+        return "send?" in self.terminal.text()
+
+    def send(self):
+        shown = self.shown()
+        return shown, "SUCCESS" in self.terminal.send("y", ENTER).wait(re.compile("SUCCESS|FAILURE"))
+
+
+class Top(Face):
+    headings = ["if all of these hold", "then", "else"]
+    indent = 5
+    takes_unmarked_pastes = False
+
+    def open(self):
+        if self.terminal is None:
+            self.start(OURS.etcdtop)
+            self.terminal.wait("HEALTHY")
+            self.terminal.send(":txn", ENTER)
+        self.terminal.send("\x0e").wait("not complete")
+
+    def is_at_end(self):
+        return "Enter sends it" in self.terminal.text()
+
+    def send(self):
+        shown = self.shown()
+        if not any(shown):
+            return shown, True
+        text = self.terminal.send(ENTER).wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))
+        while not re.search("SUCCESS|FAILURE", text):
+            text = self.terminal.send("y").wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))
+        if "[ send ]" not in text:
+            self.terminal.send("q")
+        return shown, "SUCCESS" in text
+
+
+def act(face, writer, is_hurried):
+    chance, part = writer.chance, face.part()
+    is_empty = not face.line_here()
+    if is_hurried:
+        return [CLEAR, ENTER] if "^ " in face.rows()[face.terminal.screen.cursor.y + 1] else [ENTER]
+    actions = [[ENTER], [UP], [UP, UP], [DOWN], [RECALL], [PAGE_DOWN], [paste(writer.text())]]
+    actions += [[*[CLEAR] * (not is_empty), writer.line(part), ENTER]] * 6 + [[CLEAR, writer.typo(part), ENTER]] * 2
+    if is_empty:
+        actions += [["val", TAB, "/b", TAB, TAB, ENTER] if part == 0 else ["pu", TAB, "/a", TAB, "2", TAB, TAB, ENTER]]
+        actions += [[writer.text().replace("\n", "\r")]] * face.takes_unmarked_pastes
+    else:
+        actions += [[BACKSPACE, ENTER], [LEFT, LEFT, "1", "\x05", DOWN]]
+    return chance.choice(actions)
+
+
+def type_to_the_end(face, writer):
+    actions = writer.chance.randrange(4, 16)
+    for step in range(200):
+        for key in act(face, writer, step >= actions):
+            face.terminal.send(key)
+            # The editor waits a moment to tell typing from a paste.
+            face.terminal.pump(0.08 if ENTER in key else 0)
+            if face.is_at_end():
+                return
+    pytest.fail(f"Enter does not lead to the end:\n{face.terminal.text()}")
+
+
+def as_etcd_reads_it(part, line):
+    """Adds the quotes that etcd needs in a comparison and round JSON."""
+    def quoted(word):
+        return word if word[0] == '"' else json.dumps(word[1:-1] if word[0] == "'" else word, ensure_ascii=False)
+    if part > 0:
+        return re.sub(r'(?<= )\{"n": 1\}$', lambda found: quoted(found[0]), line)
+    target, key, sign, value = re.fullmatch(r"(\w+) ?\((.*?)\) *([=!<>]+) *(.*)", line).groups()
+    return f"{target}({quoted(key)}) {sign.replace('==', '=')} {quoted(value)}"
+
+
+def logged_transactions(server):
+    entries = map(json.loads, run(OURS.etcdutl, "log", server.data, "--values", "-w", "json").stdout.splitlines())
+    return [entry["request"] for entry in entries if entry["kind"] == "txn"]
+
+
+@pytest.mark.parametrize("kind", [OneShot, Shell, Top])
+def test_what_is_sent_is_what_the_last_screen_showed(sandbox, member, kind):
+    face = kind(sandbox, member)
+    for seed in seeds(range(1, 5), share=1 / 3):
+        member.client.delete(b"\0", range_end=b"\0")
+        for key, value in STORED.items():
+            member.client.put(key.encode(), value.encode())
+        before = len(logged_transactions(member))
+        face.open()
+        type_to_the_end(face, Writer(random.Random(seed)))
+        shown, succeeded = face.send()
+        story = f"--seed={seed}\n{face.terminal.text()}"
+        sent = logged_transactions(member)[before:]
+        member.ctl("txn", input="".join("".join(f"{as_etcd_reads_it(part, line)}\n" for line, _ in lines) + "\n"
+                                        for part, lines in enumerate(shown)))
+        assert sent == logged_transactions(member)[before + len(sent):], story
+        assert succeeded == all(note.startswith("✔") for _, note in shown[0]), story
+        assert all(note == "2 keys" for line, note in shown[1] + shown[2] if line == "del --prefix /a/"), story
