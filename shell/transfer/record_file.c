@@ -57,7 +57,6 @@ struct reader {
     size_t of_get_count;
     enum record_encoding encoding;
     size_t first_line, encoded_count; /* of the other records; how many look like those of get */
-    size_t open_line;                 /* of the last record, if that has no value; else 0 */
 };
 
 static struct error *wrong(const struct reader *reader, size_t line, const char *what)
@@ -197,7 +196,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         reader->of_get[reader->of_get_count++] = *draft;
         return NULL;
     }
-    reader->open_line = draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;
+    draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;
     if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
         return wrong(reader, draft->line,
                      "ttl is the time of a lease, but the record has none; add an id, as in lease: \"1a\"");
@@ -504,6 +503,10 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
             name = NULL;
         }
         yaml_event_delete(&event);
+        /* In JSON a missing value is empty. Here it may be the end of a file that was cut short, or of an open quote. */
+        if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, MEMBER_VALUE))
+            return wrong(reader, draft.line,
+                         "the record has no value: is the file cut short? An empty value is written \"\"");
         if (ends) return finish(reader, &draft);
         if (mistake != NULL) return wrong(reader, line, mistake);
     }
@@ -587,10 +590,6 @@ struct error *record_file_parse(const char *name, struct bytes text, enum record
         return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
                          name);
     TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
-    /* In JSON, the closing brace shows that a record is whole. */
-    if (!is_json(start) && reader.open_line > 0)
-        return wrong(&reader, reader.open_line,
-                     "the record has no value: is the file cut short? An empty value is written \"\"");
     if (encoding == RECORD_DETECT && reader.encoded_count > 0 && reader.encoded_count == file->records.count)
         return wrong(&reader, reader.first_line,
                      "all keys and values seem to be in base64, as get -w json prints them: import takes "

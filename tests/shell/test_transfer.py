@@ -136,7 +136,7 @@ def test_import_names_the_line_and_writes_nothing(server, text, reason):
 
 def test_a_record_without_a_value_makes_an_empty_key_but_erases_nothing(server):
     server.ctl("import", "-", input='{"key":"a"}\n')
-    server.ctl("import", "-", input="- key: b\n- key: c\n  value: 1\n")
+    server.ctl("import", "-", input='{"key":"b"}{"key":"c","value":"1"}')
     assert "line 1: the record has no value" in server.ctl("import", "-", input='{"key":"d"}{"key":"c"}', status=3).stderr
     assert [(kv.key, kv.value) for kv in server.client.everything().kvs] == [(b"a", b""), (b"b", b""), (b"c", b"1")]
 
