@@ -11,7 +11,7 @@ def take_client_pictures(sandbox, folder):
 
     cluster = sandbox.cluster().start()
     crowd = Crowd(cluster.members)
-    top = sandbox.terminal(OURS.etcdtop, "--endpoints", cluster[0].address, width=120, height=18)
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", cluster[0].address, width=120, height=18)
     top.wait("★ leader")
     crowd.misbehave()
     top.send("W").wait("Watch /events/", "LeaseGrant")

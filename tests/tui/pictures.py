@@ -3,7 +3,9 @@
 
 Runs in the build folder. `make pictures` calls it.
 """
+import math
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -43,16 +45,27 @@ def take_pictures(sandbox, folder):
             cluster[i % 3].client.put(b"/config/limits", value)
             top.pump(0.02)
 
+    def make_waves(seconds):
+        """Load for the charts."""
+        end = time.monotonic() + seconds
+        while (now := time.monotonic()) < end:
+            for i in range(round(9 + 5 * math.sin(now / 1.5) + 2 * math.sin(now * 2))):
+                cluster[i % 3].client.get(b"/config/limits")
+                if i % 3 == 0:
+                    cluster[i // 3 % 3].client.put(b"/services/web/0", b'{"host":"10.0.0.10","port":8000}')
+            top.read(0)
+            time.sleep(0.1)
+
     cluster = sandbox.cluster().start()
     client = cluster[0].client
     fill(client)
-    top = sandbox.terminal(OURS.etcdtop, "--endpoints", ",".join(member.address for member in cluster), "-d", "400ms",
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", ",".join(member.address for member in cluster), "-d", "400ms",
                            width=120, height=36, HOST_ROOT=host_of(sandbox, cluster[2]))
     top.settle_limit = 0.1  # a busy cluster never rests
     top.wait("● HEALTHY", "★ leader")
-    keep_busy(b'{"rps":%d,"burst":50}' % (500 + i % 7) for i in range(40))
+    make_waves(20)
     cluster.move_leader(cluster.followers()[0])
-    keep_busy(b'{"rps":%d,"burst":50}' % (500 + i % 7) for i in range(40))
+    make_waves(12)
     take("overview")
     top.resize(100, 26)
     top.send("K").wait("/config/")
@@ -72,7 +85,11 @@ def take_pictures(sandbox, folder):
     keep_busy(b'{"rps":%d}' % i for i in range(60))
     top.pump(1)
     take("raft")
-    client.grant(600)
+    client.put(b"/locks/leader", b"web-1", lease=client.grant(600).ID)
+    for words in (["user", "add", "ann:made-up"], ["role", "add", "readers"], ["user", "grant-role", "ann", "readers"],
+                  ["role", "grant-permission", "readers", "--prefix", "read", "/config/"]):
+        cluster[0].ctl(*words)
+    top.send("l").wait("/locks/leader")
     for name in "watches", "leases", "members", "database", "users", "metrics":
         top.send(f":{name}", ENTER).wait("defrag" if name == "database" else name)
         top.pump(1)
@@ -97,7 +114,7 @@ def take_pictures_of_values(sandbox, folder):
                        [(b"/registry/events/shop/web.%d" % i, bytes(600)) for i in range(90)] + [(web, deployment())])
     member.client.compact(member.client.revision())
     member.client.fill([(b"/registry/leases/kube-system/scheduler", bytes(500))] * 200 + [(b"/registry/secrets/shop/db", secret())])
-    top = sandbox.terminal(OURS.etcdtop, "--endpoints", member.address, width=100, height=24)
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", member.address, width=100, height=24)
     top.wait("HEALTHY")
     top.send("K").wait("largest in it")
     top.send(ENTER).wait("events/")

@@ -96,7 +96,7 @@ def test_browsing_is_not_shown_as_load(etcdtop, member):
     top.send("K").wait("10 keys")
     top.send(ENTER, "j").wait("version 1")
     top.pump(1)
-    top.send(ESCAPE).wait(like("requests/s ─+ 0.10 "), like(r"range \.*▁+ +0 "), "watch 0", absent="(etcdtop/")
+    top.send(ESCAPE).wait(like("requests/s ─+ 0.10 "), like(r"get \.*▁+ +0 "), "watch 0", absent="(etcdtop/")
 
 
 @pytest.mark.parametrize(("variable", "answer", "green"), [

@@ -361,8 +361,7 @@ static void no_lane_hides_another_and_no_peak_is_lost(void **state)
     (void)state;
     for (int round = 0; round < 300; round++) {
         struct ring times = {0}, flat = {0}, peaked = {0};
-        int count = between(1, 2 * RING_SIZE),
-            age = between(0, count < RING_SIZE ? count - 1 : RING_SIZE - 1);
+        int count = between(1, 2 * RING_SIZE), age = between(0, (count < RING_SIZE ? count : RING_SIZE) / 2);
         double level = between(0, 1000);
         for (int i = count - 1; i >= 0; i--) {
             ring_push(&times, count - i);

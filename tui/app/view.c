@@ -122,6 +122,12 @@ static const char *answer_name(enum model_answer answer)
     return names[answer];
 }
 
+/* Then the tolerance is the news, and the title matters more than saying so. */
+static bool serves(const struct model_verdict *verdict, bool is_report)
+{
+    return !is_report && verdict->writes == MODEL_YES && verdict->reads == MODEL_YES;
+}
+
 /* Writes the verdict. `words` sets the length, from 0 to 2. */
 static void say_verdict(const struct model_verdict *verdict, const struct glyphs *glyphs, int words,
                         bool is_report, struct buf *out)
@@ -132,11 +138,10 @@ static void say_verdict(const struct model_verdict *verdict, const struct glyphs
         if (words > 0) buf_printf(out, "  %s", verdict->why);
         return;
     }
-    /* "HEALTHY" says already that writes and reads work. */
-    bool is_well = verdict->health == MODEL_HEALTHY && !is_report;
-    if (words > 0 && !is_well)
+    bool works = serves(verdict, is_report);
+    if (works ? words == 2 && verdict->health != MODEL_HEALTHY : words > 0)
         buf_printf(out, "  write %s  read %s", answer_name(verdict->writes), answer_name(verdict->reads));
-    if (words <= !is_well || verdict->spare < 0) return;
+    if (words < (works ? 1 : 2) || verdict->spare < 0) return;
     if (is_report)
         buf_printf(out, "  %d may fail", verdict->spare);
     else if (verdict->spare == 0)
@@ -169,7 +174,8 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is
         buf_clear(&text);
         say_verdict(&model->verdict, canvas->glyphs, words, is_report, &text);
         width = canvas_text_width(canvas, buf_bytes(&text)) + 1;
-        if (least + GAP + width <= canvas->width) break;
+        if ((words == 2 && serves(&model->verdict, is_report) ? title : least) + GAP + width <= canvas->width)
+            break;
     }
     int x = width < canvas->width ? canvas->width - width : 0;
     if (title + GAP > x && x > GAP) {

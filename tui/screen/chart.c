@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { VALUE_WIDTH = 5, TICK_DISTANCE = 11, NAME_SHOWN = 12 };
+enum { VALUE_WIDTH = 5, TICK_DISTANCE = 11, NAME_USUAL = 4, NAME_SHOWN = 12 };
 
 /* The place of the graphs, and how values map to it. */
 struct plot {
@@ -177,7 +177,7 @@ static int names_width(const struct canvas *canvas, const struct lane *all, size
         int own = canvas_text_width(canvas, bytes_from_string(all->series[i].name));
         if (own > most) most = own;
     }
-    return most == 0 ? 0 : 1 + (most < limit ? most : limit);
+    return most < NAME_USUAL ? NAME_USUAL : 1 + (most < limit ? most : limit);
 }
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart)
@@ -186,8 +186,7 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
     struct panel rest = panel_inside(panel);
     if (panel.width < CHART_WIDTH_LEAST || rest.height == 0) return;
     const struct lane all = {chart->series, chart->series_count, rest};
-    double peak = largest(&all, 0, RING_SIZE);
-    if (isnan(peak)) {
+    if (isnan(largest(&all, 0, RING_SIZE))) {
         canvas_left(canvas, rest.x, rest.y + (rest.height - 1) / 2, rest.width, STYLE_DIM, chart->if_empty);
         return;
     }
@@ -196,11 +195,12 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
     struct plot plot = {
         chart, canvas, {rest.x + names, rest.y, rest.width - names - VALUE_WIDTH - 1, rest.height},
         1,     0,      NAN};
-    /* The step divides the size of the ring, whose next place then tells how full the last column is. */
-    while (RING_SIZE % plot.step != 0 || plot.step * (size_t)(plot.area.width - 1) + 1 < chart->times->count)
-        plot.step++;
+    /* Charts side by side get the same step, whatever their names take. It divides the size of the ring, whose next
+     * place then tells how full the last column is. */
+    size_t columns = (size_t)(rest.width - NAME_USUAL - VALUE_WIDTH - 2);
+    while (RING_SIZE % plot.step != 0 || plot.step * columns + 1 < chart->times->count) plot.step++;
     plot.ahead = (RING_SIZE - chart->times->next) % plot.step;
-    peak = fmin(fmax(peak, chart->floor), 1e18);
+    double peak = fmin(fmax(largest(&all, 0, age_at(&plot, -1)), chart->floor), 1e18);
     double unit = chart->format == units_bytes ? pow(1024, floor(log2(peak) / 10)) : 1;
     plot.top = unit * round_up(peak / unit);
     draw_scale(&plot, panel, title_end);

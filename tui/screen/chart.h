@@ -3,7 +3,7 @@
  * The bottom edge is the time axis, on which events are marked. Lanes that do not fit become one, with the largest
  * of their values.
  *
- * It shows all that the rings hold. Where a column stands for several values it has the largest, so that no peak is
+ * It shows all that the rings hold, less what long names take. Where a column stands for several values it has the largest, so that no peak is
  * lost. */
 #ifndef TUI_SCREEN_CHART_H
 #define TUI_SCREEN_CHART_H

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "triage/units.h"
-#include "tui/views/field.h"
 #include "tui/app/sheet.h"
+#include "tui/views/field.h"
 #include "tui/views/panels.h"
 
 #include <stdio.h>

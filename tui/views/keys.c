@@ -2,8 +2,8 @@
 #include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
-#include "tui/views/field.h"
 #include "tui/views/deleted.h"
+#include "tui/views/field.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/sizes.h"
 

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "triage/units.h"
-#include "tui/views/field.h"
 #include "tui/app/sheet.h"
+#include "tui/views/field.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
@@ -126,7 +126,8 @@ static void tick(struct view *view, struct app *app)
     leases->refresh = true;
     /* Their clients may have renewed them. */
     for (size_t i = 0; i < leases->known_count; i++)
-        if (app_model(app)->now - leases->known[i].at > MODEL_LEASES_SECONDS * SECOND) leases->known[i].asked = false;
+        if (app_model(app)->now - leases->known[i].at > MODEL_LEASES_SECONDS * SECOND)
+            leases->known[i].asked = false;
 }
 
 /* ---- the page ---- */

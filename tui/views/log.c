@@ -140,8 +140,9 @@ static void draw_detail(const struct log_view *own, const struct model *model, s
     const struct member_log_line *line = &own->shown.lines[own->rows.selected];
     int y = HEADER + (int)own->rows.height, end = y + own->detail_rows;
     view_draw_rule(canvas, y);
+    int x = 1 + canvas_printf(canvas, 1, y, STYLE_DIM, " %s ", own->source.log.source);
     if (line->count > 1)
-        canvas_printf(canvas, 1, y, STYLE_ACCENT, " the last of %zu since %s ", line->count,
+        canvas_printf(canvas, x, y, STYLE_ACCENT, " the last of %zu since %s ", line->count,
                       time_of(model, line->first_wall).text);
     y = draw_wrapped(canvas, y + 1, end, view_severity_style(severity_of(line)), line->message);
     draw_wrapped(canvas, y, end, STYLE_NORMAL, line->details);
@@ -164,13 +165,11 @@ static void draw(const struct view *view, const struct model *model, struct canv
     x += canvas_text(canvas, x, 0, STYLE_ACCENT, own->source.name) + 2;
     if (view->filter[0] != 0) x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s", view->filter) + 2;
     if (own->only_trouble) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
-    if (own->stands_still) x += canvas_text(canvas, x, 0, STYLE_WARNING, "held: End follows") + 2;
+    if (own->stands_still) canvas_text(canvas, x, 0, STYLE_WARNING, "held: End follows");
     if (own->shown.count == 0) {
         draw_wrapped(canvas, HEADER, canvas->height - 1, STYLE_DIM, why_empty(own));
         return;
     }
-    canvas_middle(canvas, x, 0, canvas->width - VIEW_VERDICT_WIDTH - x, STYLE_DIM,
-                  bytes_from_string(own->source.log.source));
     for (size_t i = 0; i < own->rows.height && own->rows.top + i < own->shown.count; i++) {
         int y = HEADER + (int)i;
         draw_line(canvas, y, model, &own->shown.lines[own->rows.top + i]);

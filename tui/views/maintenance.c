@@ -2,10 +2,10 @@
 #include "base/moment.h"
 #include "triage/findings.h"
 #include "triage/units.h"
-#include "tui/views/field.h"
 #include "tui/app/sheet.h"
 #include "tui/data/hash_verdict.h"
 #include "tui/screen/bar.h"
+#include "tui/views/field.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>

@@ -46,7 +46,7 @@ static void say_status(struct page *page, const struct model *model, const struc
     page_say(page, "raft term", fresh ? units_grouped((int64_t)member->term).text : "?");
     page_say(page, "raft index", fresh ? units_grouped((int64_t)member->index).text : "?");
     page_say(page, "applied index", fresh ? units_grouped((int64_t)member->applied).text : "?");
-    page_say(page, "behind the leader", units_count(member->lag).text);
+    page_say(page, "behind the leader", units_whole(member->lag).text);
     page_say(page, "revision", fresh ? units_grouped(member->revision).text : "?");
     page_say(page, "database", fresh ? units_bytes((double)member->db_size).text : "?");
     page_say(page, "in use", fresh ? units_bytes((double)member->db_in_use).text : "?");
@@ -65,18 +65,18 @@ static void say_metrics(struct page *page, const struct model *model, const stru
              isnan(member->fsync) ? page->glyphs->none : units_seconds(member->fsync).text);
     page_say(page, "commit p99",
              isnan(member->commit) ? page->glyphs->none : units_seconds(member->commit).text);
-    page_say(page, "put/s", units_count(member->put_rate).text);
-    page_say(page, "range/s", units_count(member->range_rate).text);
-    page_say(page, "delete/s", units_count(member->delete_rate).text);
-    page_say(page, "txn/s", units_count(member->txn_rate).text);
-    page_say(page, "failed calls/s", units_count(member->failure_rate).text);
-    page_say(page, "proposals pending", units_count(scrape->proposals_pending).text);
-    page_say(page, "proposals failed", units_count(scrape->proposals_failed).text);
-    page_say(page, "leader changes", units_count(scrape->leader_changes).text);
-    page_say(page, "slow applies", units_count(scrape->slow_applies).text);
-    page_say(page, "watchers", units_count(scrape->watchers).text);
-    page_say(page, "slow watchers", units_count(scrape->slow_watchers).text);
-    page_say(page, "open files", units_count(scrape->open_files).text);
+    page_say(page, "put/s", units_whole(member->put_rate).text);
+    page_say(page, "range/s", units_whole(member->range_rate).text);
+    page_say(page, "delete/s", units_whole(member->delete_rate).text);
+    page_say(page, "txn/s", units_whole(member->txn_rate).text);
+    page_say(page, "failed calls/s", units_whole(member->failure_rate).text);
+    page_say(page, "proposals pending", units_whole(scrape->proposals_pending).text);
+    page_say(page, "proposals failed", units_whole(scrape->proposals_failed).text);
+    page_say(page, "leader changes", units_whole(scrape->leader_changes).text);
+    page_say(page, "slow applies", units_whole(scrape->slow_applies).text);
+    page_say(page, "watchers", units_whole(scrape->watchers).text);
+    page_say(page, "slow watchers", units_whole(scrape->slow_watchers).text);
+    page_say(page, "open files", units_whole(scrape->open_files).text);
     page_say(page, "resident memory", units_bytes(scrape->resident).text);
     page_say(page, "CPU", units_percent(member->cpu).text);
 }

@@ -238,14 +238,19 @@ static void cell_slow(const struct source *from, struct cell *cell)
     say_metric(from, cell, value, units_count(value));
 }
 
+static void say_rate(const struct source *from, struct cell *cell, double rate)
+{
+    say_metric(from, cell, rate, from->is_report ? units_count(rate) : units_whole(rate));
+}
+
 static void cell_puts(const struct source *from, struct cell *cell)
 {
-    say_metric(from, cell, from->member->put_rate, units_count(from->member->put_rate));
+    say_rate(from, cell, from->member->put_rate);
 }
 
 static void cell_ranges(const struct source *from, struct cell *cell)
 {
-    say_metric(from, cell, from->member->range_rate, units_count(from->member->range_rate));
+    say_rate(from, cell, from->member->range_rate);
 }
 
 static void cell_commit(const struct source *from, struct cell *cell)

@@ -161,8 +161,8 @@ static void pager_draw(const struct view *view, const struct model *model, struc
         while (cut < line.size && canvas_text_width(canvas, bytes_of(line.data, cut)) < (int)pager->side)
             cut++;
         while (cut > 0 && cut < line.size && (line.data[cut] & 0xc0) == 0x80) cut++;
-        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1, style_of(pager, pager->shown[pager->top + i]),
-                   bytes_of(line.data + cut, line.size - cut));
+        canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1,
+                   style_of(pager, pager->shown[pager->top + i]), bytes_of(line.data + cut, line.size - cut));
     }
 }
 

@@ -139,7 +139,7 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
     if (which == CHART_LEASES)
         series[chart.series_count++] = (struct chart_series){"", &model->lease_history, 0};
     if (which == CHART_REQUESTS) {
-        series[chart.series_count++] = (struct chart_series){"range", &model->range_rate_history, 0};
+        series[chart.series_count++] = (struct chart_series){"get", &model->range_rate_history, 0};
         series[chart.series_count++] = (struct chart_series){"put", &model->put_history, 1};
     }
     draw(canvas, panel, model, chart);

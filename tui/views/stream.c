@@ -313,9 +313,9 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
         buf_append_string(&state, "opening");
     else if (stream->window.paused != 0)
         buf_printf(&state, "paused, %s new",
-                   units_count((double)(stream->next - stream->window.paused)).text);
+                   units_whole((double)(stream->next - stream->window.paused)).text);
     else
-        buf_printf(&state, "%s/s", units_count(ring_at(&stream->rates, 0)).text);
+        buf_printf(&state, "%s/s", units_whole(ring_at(&stream->rates, 0)).text);
     if (stream->file != NULL) buf_printf(&state, ", saved to %s", stream->file);
     if (stream->file_error != 0) buf_append_string(&state, ", SAVING FAILED");
     if (own->view.filter[0] != 0) buf_printf(&state, "  /%s", own->view.filter);

@@ -146,7 +146,7 @@ static void write_rows(struct page *page, const char *label, const struct traffi
         if (y < 0) continue;
         canvas_left(page->canvas, x, y, 16, STYLE_DIM, i == 0 ? label : "");
         canvas_printf(page->canvas, x + 17, y, STYLE_NORMAL, "%5s/s  %5s writes/s",
-                      units_bytes(top[i]->bytes / seconds).text, units_count(top[i]->writes / seconds).text);
+                      units_bytes(top[i]->bytes / seconds).text, units_whole(top[i]->writes / seconds).text);
         canvas_put(page->canvas, x + 41, y, page->width - 44, STYLE_ACCENT, traffic_row_key(top[i]));
     }
 }
@@ -167,9 +167,10 @@ static void write_load(struct page *page, const struct model *model)
         int x = page->x + 2;
         canvas_left(page->canvas, x, y, 16, STYLE_ACCENT, model_member_label(member).text);
         canvas_printf(page->canvas, x + 17, y, STYLE_NORMAL,
-                      "%5s/s sent %5s %-8s %5s behind %4s new leases/s", units_bytes(ring_at(&member->sent_history, 0)).text,
-                      units_count(scrape->watchers).text, scrape->watchers == 1 ? "watcher" : "watchers",
-                      units_count(scrape->slow_watchers).text, units_count(member->grant_rate).text);
+                      "%5s/s sent %5s %-8s %5s behind %4s new leases/s",
+                      units_bytes(ring_at(&member->sent_history, 0)).text, units_whole(scrape->watchers).text,
+                      scrape->watchers == 1 ? "watcher" : "watchers", units_whole(scrape->slow_watchers).text,
+                      units_whole(member->grant_rate).text);
         canvas_live(page->canvas, x + 17, y, page->width - 19);
     }
 }

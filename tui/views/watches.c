@@ -57,10 +57,10 @@ static void stream_cell(const struct stream *stream, enum stream_column column, 
         stream_name(stream, text);
         break;
     case STREAM_RATE:
-        buf_append_string(text, units_count(ring_at(&stream->rates, 0)).text);
+        buf_append_string(text, units_whole(ring_at(&stream->rates, 0)).text);
         break;
     case STREAM_COUNT:
-        buf_append_string(text, units_count((double)stream->next).text);
+        buf_append_string(text, units_whole((double)stream->next).text);
         break;
     case STREAM_TIME:
         if (last != NULL) buf_append_string(text, last->wall == 0 ? "earlier" : units_clock(last->wall).text);
@@ -148,7 +148,7 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
                         warn          ? STYLE_WARNING
                         : column == 0 ? STYLE_ACCENT
                                       : STYLE_NORMAL,
-                        column == 0 ? label.text : units_count(value).text);
+                        column == 0 ? label.text : units_whole(value).text);
         canvas_live(page->canvas, layout->shown[place].x, y, layout->shown[place].width);
     }
 }
@@ -186,7 +186,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     if (slow > 0)
         page_note(page, STYLE_WARNING,
                   "%s watchers are behind: their clients read too slowly, or watch an old revision.",
-                  units_count(slow).text);
+                  units_whole(slow).text);
     else if (is_known)
         page_note(page, STYLE_GOOD, "No watcher is behind.");
     else
@@ -204,7 +204,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     size_t own = ((const struct watches *)sheet)->streams->count;
-    buf_printf(out, "%s watcher%s", units_count(model->watchers).text, model->watchers == 1 ? "" : "s");
+    buf_printf(out, "%s watcher%s", units_whole(model->watchers).text, model->watchers == 1 ? "" : "s");
     if (own > 0) buf_printf(out, ", %zu yours", own);
 }
 
