@@ -173,6 +173,55 @@ static void a_leader_that_hands_over_revokes_no_lease(void **state)
     story_free(story);
 }
 
+/* Member 0 imitates etcd and leads. The others take shortcuts. */
+static struct story *story_under_etcd(uint64_t seed)
+{
+    Etcdserverpb__MoveLeaderRequest move = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    struct story *story = story_of(&(const struct sim_cluster_options){
+        .seed = seed, .members = 3, .shortcuts = true, .plain_one_in = 2, .imitates_etcd = true});
+    for (size_t i = 0; i < 3; i++) {
+        while (sim_member_imitates_etcd(sim_cluster_member(story->cluster, i)) != (i == 0)) {
+            sim_cluster_crash(story->cluster, i, FS_SIM_KEEP_ALL);
+            story_start(story, i);
+        }
+    }
+    story_run(story, 5 * SECOND);
+    move.targetid = sim_member_id(sim_cluster_member(story->cluster, 0));
+    assert_non_null(story_ask(story, story_leader(story), NODE_MOVE_LEADER, &move.base));
+    return story;
+}
+
+static bool renews_at(struct story *story, size_t member, int64_t lease)
+{
+    Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    request.id = lease;
+    return story_ask(story, member, NODE_LEASE_KEEP_ALIVE, &request.base) != NULL;
+}
+
+/* The leader is cut off at any moment, and its followers take it for dead. In every other seed a second client renews
+ * the lease once at the successor. */
+static void the_renewals_of_a_deposed_etcd_are_honoured(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct story *story = story_under_etcd(seed);
+        int64_t lease = grant(story), confirmed_until = 0;
+        bool has_second_client = seed % 2 == 0;
+        story_run(story, SECOND + (int64_t)seed * SECOND / 20);
+        story_isolate(story, 0, true);
+        for (size_t i = 1; i < 3; i++)
+            node_peer_gone(story_node(story, i), sim_member_id(sim_cluster_member(story->cluster, 0)));
+        for (; renews_at(story, 0, lease); story_run(story, 20 * MILLISECOND)) {
+            confirmed_until = sim_cluster_now(story->cluster) + TTL * SECOND;
+            if (has_second_client)
+                has_second_client = !renews_at(story, 1, lease) && !renews_at(story, 2, lease);
+        }
+        story_run(story, confirmed_until - sim_cluster_now(story->cluster));
+        assert_int_equal(story_status(story, 1).leases, 1);
+        story_free(story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +231,7 @@ int main(void)
         cmocka_unit_test(a_renewal_cancels_an_earlier_checkpoint),
         cmocka_unit_test(a_lease_expires_in_time_however_often_leaders_change),
         cmocka_unit_test(a_leader_that_hands_over_revokes_no_lease),
+        cmocka_unit_test(the_renewals_of_a_deposed_etcd_are_honoured),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
