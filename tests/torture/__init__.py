@@ -4,6 +4,7 @@
     limits    what etcd and our earlier releases cannot be held to
     faults    the faults
     world     the members, and the waits for their service
+    patience  how long such a wait lasts
     relays    the network between them
     disk      a file system that can lose power
     clients   registers, counters, locks with leases, and watches

@@ -68,7 +68,8 @@ def _summary(results, seconds):
         return f"({', '.join(f'{name} {count}' for name, count in counts.most_common())})"
     operations, struck, mishaps, seeds = total("operations"), total("faults"), total("mishaps"), [result.seed for result in results]
     partners = collections.Counter(schedule.partner_of(seed).name for seed in seeds)
-    return (f"{sum(bool(result.findings) for result in results)} failed of {len(seeds)} seeds from {min(seeds)} to {max(seeds)} "
+    failed, starved = sum(bool(result.findings) for result in results), sum(result.is_starved for result in results)
+    return (f"{failed} failed{f', {starved} broken off' * bool(starved)} of {len(seeds)} seeds from {min(seeds)} to {max(seeds)} "
             f"{listed(partners)} in {seconds:.0f} s: {operations['operations']} operations ({operations['unanswered']} unanswered), "
             f"{operations['events']} events, {struck.total()} faults {listed(struck)}, {mishaps.total()} mishaps of connections "
             f"{listed(mishaps)}, {operations['calms']} looks for an early election")
@@ -92,6 +93,8 @@ def main():
     began, results = time.monotonic(), []
     for result in _results(run, (seed for seed in seeds if schedule.partner_of(seed) in partners), arguments):
         results.append(result)
+        if result.is_starved:
+            print(f"skipped: the rest of seed {result.seed}, because the machine is too busy", flush=True)
         if result.findings:
             print(result.report, flush=True)
     print(_summary(results, time.monotonic() - began))

@@ -172,17 +172,26 @@ class Locker(Client):
     """Tries to take a lock, and renews its lease at one member until that fails. Mostly it then leaves the lease to expire."""
 
     def act(self):
-        member, lease, lock = self.home(), next(self.recorder.ids), self.rng.choice(LOCKS)
-        timeout = self.world.schedule.election_timeout
-        if not self.recorder.lease_call(member, "grant", lease, timeout, ttl=self.rng.choice((1, 2, 3))):
-            return
+        member = self.home()
+        lease = self.take(member)
+        if lease and self.keep(member, lease, self.rng.choice((0, 5, 20, 40))) and self.rng.random() < 0.4:
+            self.lease_call(member, "revoke", lease)
+
+    def lease_call(self, member, kind, lease, ttl=0):
+        return self.recorder.lease_call(member, kind, lease, self.world.schedule.election_timeout, ttl)
+
+    def take(self, member):
+        """Returns the lease, if it was granted."""
+        lease, lock = next(self.recorder.ids), self.rng.choice(LOCKS)
+        if not self.lease_call(member, "grant", lease, ttl=self.rng.choice((1, 2, 3))):
+            return None
         claim = Change(f"{CLAIMS}{lease}", "", lease)
         self.call(member, Request(lock, (Change(lock, "", lease), claim), guard=0, otherwise=(claim,)))
-        for _ in range(self.rng.choice((0, 5, 20, 40))):
-            if self.ended.wait(self.rng.uniform(0, 2 * RENEWAL_PAUSE)) or not self.recorder.lease_call(member, "renew", lease, timeout):
-                return
-        if self.rng.random() < 0.4:
-            self.recorder.lease_call(member, "revoke", lease, timeout)
+        return lease
+
+    def keep(self, member, lease, times, pause=RENEWAL_PAUSE):
+        """Returns whether all renewals were confirmed."""
+        return all(not self.ended.wait(self.rng.uniform(0, 2 * pause)) and self.lease_call(member, "renew", lease) for _ in range(times))
 
 
 class Watcher(Client):

@@ -17,9 +17,10 @@ from typing import NamedTuple
 from harness.client import grpc
 from harness.programs import OURS, run
 
+from .clients import Locker
 from .disk import hanging_syncs
 from .history import Calm
-from .limits import Limit
+from .limits import Limit, limits_of
 from .relays import MISHAPS, Mishaps, Partition, SlowAccept
 from .world import TIMEOUT, Machine
 
@@ -38,16 +39,15 @@ class Fault(NamedTuple):
     run: Callable
     weight: int
     role: Role
-    needs: Limit  # the absence of these limits
     needs_partner: bool
 
 
 FAULTS = []
 
 
-def fault(weight, role=Role.OVERLAPS, needs=Limit.NONE, needs_partner=False):
+def fault(weight, role=Role.OVERLAPS, needs_partner=False):
     def register(function):
-        FAULTS.append(Fault(function.__name__.replace("_", "-"), function, weight, role, needs, needs_partner))
+        FAULTS.append(Fault(function.__name__.replace("_", "-"), function, weight, role, needs_partner))
         return function
     return register
 
@@ -231,13 +231,17 @@ def _look_at_terms(world, seconds):
 
 @fault(4, Role.ALONE)
 def isolated_leader(world, rng):
-    """For as long as it may take to step down, and more."""
+    """For as long as it may take to step down, and more. The holder of a lock stays with it."""
     manner = rng.choice(("silence", "reset", "refusal", "refusal", "kill"))
     leader = _calm_leader(world, rng, manner)
+    locker = Locker(world, rng.random(), threading.Event())
+    if lease := locker.take(leader):
+        threading.Thread(target=locker.keep, args=(leader, lease, 100, 0.05), daemon=True).start()
     with _cut_off(world, leader, manner):
         _look_at_terms(world, world.schedule.election_timeout)
         yield f"{leader} ({leader.release}), by {manner}"
         time.sleep(world.schedule.election_timeout)
+    locker.ended.set()
 
 
 @fault(2, Role.ALONE)
@@ -367,6 +371,10 @@ def member_change(world, rng):
 # elect one that lacks a committed entry, writes are lost, in any Raft. So only two kinds are drawn, in which that cannot happen
 # whatever the timing. In both, nothing may be lost and nobody may need an operator. The members do not change after the copy.
 
+def _resumable(world):
+    return [member for member in world.members if Limit.NO_ROLLBACKS not in limits_of(member.release)]
+
+
 def _copies(world, rng, members):
     """Takes them as snapshots of running machines, and lets them age, perhaps across an election."""
     world.supervise()
@@ -387,11 +395,11 @@ def _resume(world, member, is_emptied=False):
     world.start(member)
 
 
-@fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
+@fault(3, Role.FRAMES)
 def minority_rolled_back(world, rng):
     """Before they start, all other voters have applied a later write. So every majority has a member that knows more than they
     have ever promised. An empty directory is the oldest copy."""
-    victims, is_emptied = _pick(world, rng, world.members, rng.randint(1, (len(world.voters()) - 1) // 2)), rng.random() < 0.25
+    victims, is_emptied = _pick(world, rng, _resumable(world), rng.randint(1, (len(world.voters()) - 1) // 2)), rng.random() < 0.25
     survivors = [voter for voter in world.voters() if voter not in victims]
     if not is_emptied:
         _copies(world, rng, victims)
@@ -405,11 +413,21 @@ def minority_rolled_back(world, rng):
     yield f"{victims}{', emptied' * is_emptied}"
 
 
-@fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
+def _is_noticed(world, leader):
+    unaware = [voter for voter in world.voters() if voter is not leader and not (voter.data / "member/fenced").exists()]
+    return len(unaware) <= len(world.voters()) // 2 or world.recorder.put(leader, "probe", TIMEOUT).revision
+
+
+@fault(3, Role.FRAMES)
 def majority_rolled_back(world, rng):
     """All but the leader, which has every committed entry, if only in its memory; it is paused meanwhile, or may step down. They
-    reach only this member, so nobody is elected without its vote, until a majority has stored a new write."""
-    _copies(world, rng, world.members)
+    reach only this member, so nobody is elected without its vote, until those that do not know of their loss are a minority."""
+    resumable = _resumable(world)
+    if len(world.others(*resumable)) > 1:
+        return
+    _copies(world, rng, resumable)
+    for member in world.others(*resumable):
+        _hand_over(world, member)
     leader, calm = _settle(world)
     victims = world.others(leader)
     with world.network.under(Partition(_between(victims, victims), is_silent=False)):
@@ -418,16 +436,16 @@ def majority_rolled_back(world, rng):
                 leader.freeze()
                 paused.callback(leader.thaw)
             terms = [status.raftTerm for status in world.statuses(victims).values()]
-            if is_latest := terms == [calm.term] * len(victims):
+            if is_safe := terms == [calm.term] * len(victims) and set(victims) <= set(resumable):
                 world.kill(*victims)
                 for victim in victims:
                     _resume(world, victim)
                 time.sleep(rng.choice((0, 0.3, 1.5)) * world.schedule.election_timeout)
-        if is_latest:
+        if is_safe:
             leader.is_taken = True
             yield f"all but {leader}{', which was paused' * is_paused}"
             leader.is_taken = False
             world.network.mend()
-            world.write(leader)
-    for member in world.members:
+            world.wait(f"{leader} takes a write, or the others notice their loss", lambda: _is_noticed(world, leader))
+    for member in resumable:
         shutil.rmtree(member.data.with_name("copy"), ignore_errors=True)

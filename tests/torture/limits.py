@@ -6,7 +6,7 @@ from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, LAST_RELEASE
 
 class Limit(enum.Flag):
     NONE = 0
-    NO_ROLLBACKS = enum.auto()     # no member is resumed from an older copy
+    NO_ROLLBACKS = enum.auto()     # such a member is not resumed from an older copy
     REPEATS_WRITES = enum.auto()   # a write may be applied twice
     ELECTS_EARLY = enum.auto()     # while one is a member, a reset or a refusal may cause an election at once
     LEASES_BY_CLOCK = enum.auto()  # only renewals in a history.Calm are binding
@@ -17,10 +17,10 @@ ETCD = ETCD35, ETCD36, ETCD37
 EARLIER = FIRST_RELEASE, SECOND_RELEASE, LAST_RELEASE
 
 KNOWN = (
-    (ETCD, Limit.NO_ROLLBACKS, "as a follower it panics, and as a leader it never sends again what a follower has acknowledged"),
+    (ETCD, Limit.NO_ROLLBACKS, "it panics if the leader remembers more of its log than it has"),
     (ETCD, Limit.LEASES_BY_CLOCK, "as a leader it renews leases until it notices that it is deposed, however late that is"),
     (ETCD, Limit.MAY_EXIT, "its crashes are not our subject"),
-    (EARLIER, Limit.NO_ROLLBACKS, "it fences a member that is behind"),
+    (EARLIER, Limit.NO_ROLLBACKS, "it fences itself"),
     (EARLIER, Limit.REPEATS_WRITES, "it sends a proposal again, its own or one that it passes on, if a reused connection closes without an answer"),
     (EARLIER, Limit.ELECTS_EARLY, "it campaigns whenever the leader's port rejects it, and no option stops that"),
 )

@@ -37,6 +37,19 @@ class Mishaps(NamedTuple):
     rng: random.Random
 
 
+def _descriptors(pid):
+    with contextlib.suppress(OSError):
+        return os.listdir(f"/proc/{pid}/fd")
+    return []
+
+
+def _open_file(pid, descriptor):
+    try:
+        return os.readlink(f"/proc/{pid}/fd/{descriptor}")
+    except OSError:
+        return None
+
+
 class Owners:
     """Tells which process has opened a connection. Not every request names its sender, so the kernel is asked."""
 
@@ -44,7 +57,8 @@ class Owners:
 
     def __init__(self):
         self.netlink = socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, self.NETLINK_SOCK_DIAG)
-        self.recent = collections.deque(maxlen=30)  # descriptors are used again, which saves most of the search
+        # A search of all descriptors is slow. But it also finds the connections that wait, and descriptors are used again.
+        self.seen, self.recent = {}, collections.deque(maxlen=30)
 
     def _inode(self, source_port, target_port):
         host = socket.inet_aton(HOST)
@@ -55,22 +69,21 @@ class Owners:
         is_found = struct.unpack_from("=H", answer, 4)[0] == self.SOCK_DIAG_BY_FAMILY
         return struct.unpack_from("=I", answer, self.INODE_OFFSET)[0] if is_found else 0
 
-    def _descriptors(self, pids):
-        yield from [row for row in self.recent if row[0] in pids]
-        for pid in pids:
-            with contextlib.suppress(OSError):
-                yield from [(pid, descriptor) for descriptor in os.listdir(f"/proc/{pid}/fd")]
-
     def find(self, source_port, target_port, pids):
         """None if the socket is closed already, or belongs to none of these."""
         inode = self._inode(source_port, target_port)
-        for row in self._descriptors(pids) if inode else ():
-            with contextlib.suppress(OSError):
-                if os.readlink(f"/proc/{row[0]}/fd/{row[1]}") == f"socket:[{inode}]":
-                    if row not in self.recent:
-                        self.recent.appendleft(row)
-                    return row[0]
-        return None
+        if not inode:
+            return None
+        wanted = f"socket:[{inode}]"
+        if wanted not in self.seen:
+            for pid, descriptor in self.recent:
+                if pid in pids and _open_file(pid, descriptor) == wanted:
+                    return pid
+            self.seen = {_open_file(pid, descriptor): (pid, descriptor) for pid in pids for descriptor in _descriptors(pid)}
+        if wanted not in self.seen:
+            return None
+        self.recent.appendleft(self.seen[wanted])
+        return self.seen[wanted][0]
 
 
 class Side(asyncio.Protocol):
@@ -239,6 +252,8 @@ class Network:
         self.loop.set_exception_handler(lambda _, context: self.errors.append(context))
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
+        with contextlib.suppress(PermissionError):  # on a busy machine the members would open connections faster than it serves them
+            os.setpriority(os.PRIO_PROCESS, self.thread.native_id, os.getpriority(os.PRIO_PROCESS, 0) - 10)
 
     def _run(self, coroutine):
         asyncio.run_coroutine_threadsafe(coroutine, self.loop).result()

@@ -7,7 +7,6 @@ from typing import NamedTuple
 from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, LAST_RELEASE, OURS, SECOND_RELEASE, Release
 
 from .faults import FAULTS, Role
-from .limits import limits_of
 
 STEPS = 10
 # Which release stands beside ours. The seed's last digits choose, so that any twenty seeds in a row have them all.
@@ -68,7 +67,7 @@ def draw(seed, without=()):
     size = rng.choice((3, 3, 3, 4, 5))
     foreign = rng.choice((1, 1, size - 1, rng.randint(1, size - 1)))
     election_timeout = rng.choice((0.5, 1, 1, 2))
-    faults = [fault for fault in FAULTS if not fault.needs & limits_of(partner) and (partner is not OURS or not fault.needs_partner)]
+    faults = [fault for fault in FAULTS if partner is not OURS or not fault.needs_partner]
     settings = {"latency": rng.choice((0, 0, 0.002, 0.01)), "fast_election": rng.random() < 0.8, "has_proxies": rng.random() < 0.3,
                 "shares_proxy": rng.random() < (0.3 if partner is OURS else 0.6), "snapshot_count": rng.choice((50, 200, 10000))}
     steps = [_draw_step(rng, faults, election_timeout) for _ in range(STEPS)]

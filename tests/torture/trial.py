@@ -16,7 +16,8 @@ from . import checker, faults, history, schedule
 from .checker import Finding
 from .clients import Locker, Watcher, Writer, prefix_range
 from .history import Call, Calm, Hash, LeaseCall, Watch
-from .world import IDLE_PAUSE, PATIENCE, TIMEOUT, GaveUp, World
+from .patience import LIMIT, Starved
+from .world import IDLE_PAUSE, TIMEOUT, GaveUp, World
 
 FINDINGS_SHOWN = 5
 
@@ -24,6 +25,7 @@ FINDINGS_SHOWN = 5
 class Result(NamedTuple):
     seed: int
     findings: list
+    is_starved: bool                 # it was broken off, and only its history so far was judged
     report: str                      # for people, if there are findings
     operations: collections.Counter
     faults: collections.Counter
@@ -96,7 +98,7 @@ class Trial:
                 for process in world.sandbox.processes:
                     process.kill()
                 for client in clients:
-                    client.join(PATIENCE)
+                    client.join(LIMIT)
         for client in clients:
             if client.error:
                 raise client.error
@@ -131,14 +133,16 @@ def _keep(world, findings):
 
 
 def run(seed, without, has_disks):
-    findings = []
+    findings, is_starved = [], False
     with Sandbox(in_memory=True) as sandbox:
         world = World(sandbox, schedule.draw(seed, without), has_disks)
         trial = Trial(world)
         try:
             trial.run()
+        except Starved:
+            is_starved = True
         except (Exception, pytest.fail.Exception):  # the report of a sanitizer, a member that did not stop cleanly, or a bug here
             findings.append(Finding("trial", traceback.format_exc()))
         findings = checker.check(world.history) + findings
-        return Result(seed, findings, _keep(world, findings) if findings else "", _count(world.history), trial.faults,
+        return Result(seed, findings, is_starved, _keep(world, findings) if findings else "", _count(world.history), trial.faults,
                       world.network.mishaps)

@@ -13,11 +13,12 @@ from .clients import Recorder
 from .disk import Disk
 from .history import Exit, Outage, Request, Rules, Status
 from .limits import Limit, limits_of
+from .patience import LIMIT, PATIENCE, attempts
 from .relays import HOST, Network
 
-PATIENCE = 90  # seconds; on an idle machine nothing that is waited for takes five
-TIMEOUT = 2    # of each call while waiting
-IDLE_PAUSE = 0.4
+TIMEOUT = 3       # seconds, of each call while waiting
+IDLE_PAUSE = 0.4  # between the calls of a client, outside the steps and after a LONG_WAIT
+LONG_WAIT = 5
 
 
 class GaveUp(Exception):
@@ -105,7 +106,7 @@ class World:
         for member in members:
             member.process.kill()
         for member in members:
-            if (status := member.ended(PATIENCE)) != -signal.SIGKILL:
+            if (status := member.ended(LIMIT)) != -signal.SIGKILL:
                 self._note_exit(member, status)
 
     def stop(self, member):
@@ -138,8 +139,10 @@ class World:
 
     def wait(self, what, look, pause=0.1, supervised=True):
         """Returns what look() returns, once that is true."""
-        deadline, refusal = self.now() + PATIENCE, ""
-        while self.now() < deadline:
+        began, refusal = self.now(), ""
+        for _ in attempts(lambda: [member.pid for member in self.members if member.process], pause):
+            if self.now() > began + LONG_WAIT:
+                self.pause = IDLE_PAUSE
             if supervised:
                 self.supervise()
             try:
@@ -147,8 +150,7 @@ class World:
                     return found
             except grpc.RpcError as error:
                 refusal = f" ({error.details()})"
-            time.sleep(pause)
-        self.history.append(Outage(self.now(), f"not within {PATIENCE} s{refusal}: {what}"))
+        self.history.append(Outage(self.now(), f"not within {self.now() - began:.0f} s{refusal}: {what}"))
         raise GaveUp
 
     def statuses(self, members, timeout=TIMEOUT):
@@ -190,7 +192,7 @@ class World:
     def read_log(self, member, last):
         """Watches all keys since the last compaction, so that the history has them."""
         self.wait(f"a watch at {member} reaches revision {last}",
-                  lambda: any(revision >= last for revision in self.recorder.watch(member, "", self.compacted + 1, PATIENCE / 3)))
+                  lambda: any(revision >= last for revision in self.recorder.watch(member, "", self.compacted + 1, PATIENCE / 2)))
 
     def found(self):
         self.members = [Machine(self, release) for release in self.schedule.releases]
