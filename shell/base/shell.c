@@ -546,7 +546,7 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
                size_t field_count)
 {
     /* In the interactive shell, the user sees what happens anyway. */
-    if (shell->streams.manner == SHELL_CONVERSING && level == LOG_INFO) return;
+    if ((shell->streams.manner == SHELL_CONVERSING && level == LOG_INFO) || shell->is_drawing) return;
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     struct tm parts;

@@ -156,6 +156,7 @@ struct shell {
     volatile sig_atomic_t interrupted;
     /* A command that cleans up has nothing to clean up yet, so a signal may end a one-shot process. */
     volatile sig_atomic_t is_connecting;
+    _Atomic(bool) is_drawing; /* an editor has the terminal, so lines of the log are dropped */
 };
 
 void shell_init(struct shell *shell, struct shell_streams streams, char **environment);

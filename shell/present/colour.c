@@ -100,9 +100,13 @@ void colour_write(struct buf *out, const struct coloured *coloured, bool has_col
         [COLOUR_STRING] = "32", [COLOUR_NUMBER] = "35",   [COLOUR_GOOD] = "32",
         [COLOUR_BAD] = "31",    [COLOUR_DANGER] = "1;31", [COLOUR_MISTAKE] = "4;31",
     };
+    /* More terminals know grey than faint. */
+    const char *terminal = getenv("TERM");
+    bool has_grey = terminal != NULL && strstr(terminal, "256color") != NULL;
     for (size_t at = 0, end = 0; at < coloured->text.size; at = end) {
         end = has_colours ? coloured_run_end(coloured, at) : coloured->text.size;
         const char *code = has_colours ? codes[coloured->colours.data[at]] : NULL;
+        if (code == codes[COLOUR_DIM] && has_grey) code = "38;5;244";
         if (code != NULL) buf_printf(out, "\x1b[%sm", code);
         print_visible(out, bytes_of(coloured->text.data + at, end - at));
         if (code != NULL) buf_append_string(out, "\x1b[m");

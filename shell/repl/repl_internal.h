@@ -42,6 +42,7 @@ struct repl {
     bool has_terminal;   /* false: only a file of commands is run */
     bool utf8;
     char *history_file; /* or NULL */
+    int remembered;     /* entries that this session has added to the history */
 
     struct buf prompt;
     struct repl_names *names;

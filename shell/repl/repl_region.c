@@ -1,7 +1,9 @@
 #include "shell/repl/repl_region.h"
 
+#include "base/memory.h"
 #include "shell/repl/repl_internal.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 struct repl_region_row {
@@ -74,16 +76,21 @@ static void flush(struct buf *out)
     buf_deinit(out);
 }
 
-void repl_region_draw(struct repl_region *region, const struct txn_layout *layout)
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer)
 {
-    enum { AROUND = 3 }; /* rows above and below the cursor that stay visible */
-    size_t count = layout->count < repl_rows() ? layout->count : repl_rows(), row = layout->cursor_row;
-    size_t margin = count > 2 * AROUND ? AROUND : 0;
+    size_t body = layout->count - footer, height = repl_rows(), row = layout->cursor_row;
+    if (layout->count > height && footer > height / 2) footer = height / 2;
+    size_t count = body + footer <= height ? body : height - footer;
+    size_t margin = count > 4 ? 2 : 0; /* rows above and below the cursor that stay visible */
     if (row < region->top + margin) region->top = row > margin ? row - margin : 0;
     if (row + margin >= region->top + count) region->top = row + margin + 1 - count;
-    if (region->top + count > layout->count) region->top = layout->count - count;
+    if (region->top + count > body) region->top = body - count;
+    struct txn_row *rows = mem_zalloc(count + footer, sizeof(*rows));
+    for (size_t i = 0; i < count + footer; i++)
+        rows[i] = layout->rows[i < count ? region->top + i : body + i - count];
     struct buf out = {0};
-    write_rows(region, &out, layout->rows + region->top, count);
+    write_rows(region, &out, rows, count + footer);
+    free(rows);
     if (out.size > 0 || region->cursor_row != row - region->top ||
         region->cursor_column != layout->cursor_column) {
         move_to_row(region, &out, row - region->top);

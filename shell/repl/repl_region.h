@@ -17,8 +17,8 @@ struct repl_region {
     size_t columns; /* of the terminal at that time */
 };
 
-/* Shows as many rows around the cursor as the terminal has. */
-void repl_region_draw(struct repl_region *region, const struct txn_layout *layout);
+/* Shows as many rows around the cursor as the terminal has. The `footer` last rows of the layout get up to half of them. */
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer);
 /* Shows all rows, and leaves the cursor below them. The region is then empty. */
 void repl_region_leave(struct repl_region *region, const struct txn_layout *layout);
 /* For when something else has written to the terminal: the next rows are drawn below that. */

@@ -299,6 +299,7 @@ void repl_remember(struct repl *repl, const char *line)
         (last != NULL && strcmp(last->line, line) == 0))
         return;
     add_history(line);
+    repl->remembered++;
 }
 
 static void open_history(struct repl *repl)
@@ -314,12 +315,29 @@ static void open_history(struct repl *repl)
     read_history(repl->history_file);
 }
 
+/* Other shells and `txn -i` may have added to the file meanwhile. */
+static void take_in_other_entries(struct repl *repl)
+{
+    struct arena *arena = arena_new();
+    struct words own = {0};
+    for (int i = repl->remembered < history_length ? history_length - repl->remembered : 0;
+         i < history_length; i++)
+        words_add(&own, arena, bytes_from_string(history_get(history_base + i)->line));
+    clear_history();
+    read_history(repl->history_file);
+    for (size_t i = 0; i < own.count; i++) add_history(word_string(&own, i));
+    arena_free(arena);
+}
+
 static void save_history(struct repl *repl)
 {
     if (repl->history_file == NULL) return;
-    mode_t before = umask(077);
-    write_history(repl->history_file);
-    umask(before);
+    if (repl->remembered > 0) {
+        take_in_other_entries(repl);
+        mode_t before = umask(077);
+        write_history(repl->history_file);
+        umask(before);
+    }
     free(repl->history_file);
     repl->history_file = NULL;
 }

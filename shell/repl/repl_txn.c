@@ -20,6 +20,8 @@
 #include <readline/readline.h>
 
 #define REFRESH_INTERVAL (2 * SECOND)
+/* Answers that come within this time share one frame. */
+#define FRAME_INTERVAL (30 * MILLISECOND)
 
 enum {
     PASTE_GAP_MILLISECONDS =
@@ -131,14 +133,16 @@ static void add_help(const struct form *form, struct txn_layout *layout, struct 
     add_row(layout, text);
 }
 
-static void draw(struct form *form)
+/* Unless it `stays`, the rows are left on the terminal as they are, without the help. */
+static void draw(struct form *form, bool stays)
 {
     struct txn_layout layout = lay_out(form);
     struct coloured text = {0};
     if (form->asks && txn_editor_is_at_end(&form->editor)) add_question(form, &layout, &text);
-    if (form->outcome == FORM_OPEN) {
+    size_t body = layout.count;
+    if (stays) {
         add_help(form, &layout, &text);
-        repl_region_draw(&form->region, &layout);
+        repl_region_draw(&form->region, &layout, layout.count - body);
     } else {
         repl_region_leave(&form->region, &layout);
     }
@@ -193,7 +197,7 @@ static void arrive_at_end(struct form *form)
         return;
     }
     txn_editor_refresh(&form->editor, true);
-    wait_for_keys(form, form->repl->shell->command_timeout);
+    wait_for_keys(form, SECOND); /* later answers change the summary above the question */
     drop_typing_ahead(form);
 }
 
@@ -273,12 +277,12 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
 
 /* ---- On a terminal whose cursor can move ---- */
 
-static volatile sig_atomic_t was_stopped, has_lost_line;
+static volatile sig_atomic_t is_to_stop, has_lost_line;
 
 /* The signal also ends the wait for keys, so that the rows are drawn for the new size. */
 static void on_signal(int number)
 {
-    if (number == SIGCONT) was_stopped = 1;
+    if (number == SIGTSTP) is_to_stop = 1;
 }
 
 /* A binding of the user's has ended the line without Enter. readline then begins an empty one. */
@@ -318,40 +322,53 @@ static void wait_for_news(struct form *form)
         (void)poll(ready, 3, REFRESH_INTERVAL / MILLISECOND);
     }
     bool completes = form->editor.completion != NULL;
-    while (ready[2].revents != 0 && take_keys(form, client_now())) {
+    if (ready[2].revents != 0) wait_for_keys(form, FRAME_INTERVAL);
+    while (take_keys(form, client_now())) {
     }
     if (completes) give_line(form);
 }
 
+/* After Ctrl-Z, the user's shell gets the terminal as it was. */
+static void suspend(struct form *form)
+{
+    struct sigaction ours;
+    is_to_stop = 0;
+    draw(form, false);
+    rl_deprep_term_function();
+    sigaction(SIGTSTP, &(struct sigaction){.sa_handler = SIG_DFL}, &ours);
+    raise(SIGTSTP);
+    sigaction(SIGTSTP, &ours, NULL);
+    rl_prep_term_function(1);
+}
+
 static void converse(struct form *form)
 {
+    /* A long paste comes in pieces. Waiting for the next one as long as a frame takes keeps it from being drawn for each. */
+    int frame_milliseconds = 0;
     give_line(form);
-    draw(form);
+    draw(form, true);
     while (form->outcome == FORM_OPEN) {
-        if (was_stopped) { /* the user's shell has had the terminal */
-            was_stopped = 0;
-            rl_deprep_term_function();
-            rl_prep_term_function(1);
-            repl_region_forget(&form->region);
-        }
+        if (is_to_stop) suspend(form);
         if (repl_was_interrupted()) {
             form->outcome = FORM_DROPPED;
-        } else if (repl_input_follows(0)) {
+        } else if (repl_input_follows(frame_milliseconds)) {
             handle_input(form);
         } else {
+            int64_t start = client_now();
             take_line(form);
-            draw(form);
+            draw(form, true);
+            frame_milliseconds = (int)((client_now() - start) / MILLISECOND);
             wait_for_news(form);
         }
     }
     take_line(form);
-    draw(form);
+    draw(form, false);
 }
 
 static void edit_in_place(struct form *form)
 {
     const struct sigaction action = {.sa_handler = on_signal};
-    struct sigaction resize_before, continue_before;
+    struct sigaction resize_before, stop_before;
     /* The lines of the shell's history are no lines of a transaction. */
     HISTORY_STATE *history = history_get_history_state();
     history_set_history_state(&(HISTORY_STATE){0});
@@ -359,10 +376,10 @@ static void edit_in_place(struct form *form)
     rl_redisplay_function = draw_nothing;
     rl_callback_handler_install("", on_line);
     sigaction(SIGWINCH, &action, &resize_before);
-    sigaction(SIGCONT, &action, &continue_before);
+    sigaction(SIGTSTP, &action, &stop_before);
     converse(form);
     sigaction(SIGWINCH, &resize_before, NULL);
-    sigaction(SIGCONT, &continue_before, NULL);
+    sigaction(SIGTSTP, &stop_before, NULL);
     rl_free_line_state();
     rl_callback_sigcleanup();
     rl_callback_handler_remove();
@@ -482,7 +499,9 @@ static enum outcome edit(struct repl *repl, const struct invocation *line, struc
     if (repl->pasted.size > 0) txn_editor_paste(editor, buf_bytes(&repl->pasted));
     buf_clear(&repl->pasted);
     repl_release_held(repl);
+    repl->shell->is_drawing = true;
     (repl_terminal_is_capable() ? edit_in_place : edit_line_by_line)(&form);
+    repl->shell->is_drawing = false;
     txn_draft_check(&editor->draft);
     if (form.outcome == FORM_SENT) txn_draft_write_blocks(&editor->draft, text);
     remember(&form, line);

@@ -102,8 +102,12 @@ static void write_wrapped(struct pen *pen, const struct coloured *text, bool at_
         bool is_end = at == text->text.size;
         size = is_end ? 1 : show_character(text, at, &shown);
         size_t width = is_end ? 0 : print_text_width(buf_bytes(&shown));
-        size_t needed =
-            at_spaces && !is_end && at > 0 && text->text.data[at - 1] == ' ' ? word_width(text, at) : width;
+        bool begins_word =
+            at_spaces && !is_end && at > 0 && text->text.data[at - 1] == ' ' && text->text.data[at] != ' ';
+        size_t needed = begins_word ? word_width(text, at) : width;
+        if (at_spaces && !is_end && text->text.data[at] == ' ' && pen->column >= columns &&
+            (count == 0 || spots[0].offset != at))
+            continue;
         if (pen->column + needed > columns && pen->column > pen->indent)
             *pen = new_row(pen->layout, *last_row(pen), pen->indent);
         for (size_t i = 0; i < count; i++)

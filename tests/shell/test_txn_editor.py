@@ -41,7 +41,7 @@ def test_lines_are_completed_judged_and_fixed_in_place(one_shot, server):
 def test_the_keystrokes_of_etcd_send_the_same(one_shot, server, program, settings, at_once):
     editor = one_shot(program.etcdctl, **settings)
     parts = ['ver("a") = "0" and more\r\r', 'put a 1 2\nput b "x\ty"\r\n', " \r"]
-    for prompt, part in zip(PROMPTS, ["".join(parts), "", ""] if at_once else parts):
+    for prompt, part in zip(PROMPTS, ["".join(parts), "", ""] if at_once else parts, strict=True):
         editor.expect(rf"{prompt}\r\n")
         editor.send(part)
     editor.expect(r"SUCCESS\r\n\r\nOK\r\n\r\nOK\r\n")
@@ -74,6 +74,19 @@ def test_a_marked_paste_of_a_manual_waits_for_enter(one_shot, server):
     assert (editor.send(ENTER).ended(), stored(server)) == (0, {"u": "good"})
 
 
+def test_a_transaction_is_written_while_no_member_answers(terminal, sandbox):
+    editor = terminal(OURS.etcdctl, f"--endpoints=127.0.0.1:{sandbox.port()}", "--command-timeout=100ms", "txn", "-i")
+    editor.wait("Ctrl-C cancels")
+    editor.send("mod(a) = 1", ENTER).wait(like(r"^mod\(a\) = 1 +\? context deadline"), absent='"level"')
+
+
+def test_the_cursor_and_the_choices_stay_on_a_small_terminal(one_shot):
+    editor = one_shot(width=40, height=12)
+    editor.wait("Ctrl-C")
+    editor.send(paste("\n" + "".join(f"put k{number} v\n" for number in range(30)))).wait("put k29 v", absent="put k0 v")
+    editor.send(*[UP] * 30, " --ig", TAB).wait("put k0 v --ignore-", "--ignore-value  --ignore-lease", absent="put k29 v")
+
+
 def test_it_ends_as_etcd_does_without_sending(one_shot, server):
     for key, ending in ("\x04", (3, None)), ("\x03", (None, signal.SIGINT)):
         editor = one_shot()
@@ -95,6 +108,18 @@ def test_a_transaction_is_one_entry_of_the_history_of_both(one_shot, start_shell
     assert "would be" in shell.run("y")
     shell.send(UP).wait('> txn --dry-run=true if value("k") = "1" then del k end')
     assert stored(server) == {"k": "1"}
+
+
+def test_an_open_shell_does_not_overwrite_what_others_add_to_the_history(one_shot, start_shell):
+    shell = start_shell()
+    shell.run("get a")
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    assert editor.send("\rget b\r\r\r").ended() == 0
+    assert shell.send("\x04").ended() == 0
+    shell = start_shell()
+    shell.send(UP).wait("> get a")
+    shell.send(UP).wait("> txn then get b end")
 
 
 def test_a_dropped_transaction_comes_back_in_the_editor(shell, server):
