@@ -298,14 +298,14 @@ static void on_stream_news(void *context)
 
 /* ---- The app's edges ---- */
 
-static void edge_command(void *context, const char *line, struct bytes input, size_t columns)
+static void edge_command(void *context, const struct app_job *job, size_t columns)
 {
     struct dashboard *dashboard = context;
     struct route route = route_choose(dashboard->core.model);
     struct buf text = {0};
     if (route.refusal == NULL) {
         route_write(&route, route.count, &text);
-        runner_start(dashboard->runner, buf_string(&text), line, input, columns);
+        runner_start(dashboard->runner, buf_string(&text), job, columns);
     } else {
         buf_printf(&text, "Error: %s\n", route.refusal);
         app_command_output(dashboard->frontend.app, buf_bytes(&text));

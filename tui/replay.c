@@ -81,11 +81,10 @@ static void on_play_timer(struct loop *loop, struct loop_timer *timer)
 
 /* ---- The app's edges ---- */
 
-static void edge_command(void *context, const char *line, struct bytes input, size_t columns)
+static void edge_command(void *context, const struct app_job *job, size_t columns)
 {
     struct replay *replay = context;
-    (void)line;
-    (void)input;
+    (void)job;
     (void)columns;
     app_command_output(replay->frontend.app, bytes_from_string(not_here));
     app_command_ended(replay->frontend.app, (struct app_outcome){.status = SHELL_OK});

@@ -54,6 +54,12 @@ def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server)
     top.send("y").wait("Z undoes it", '│   "rps": 800')
 
 
+def test_the_end_of_a_long_changed_line_can_be_read(top, server):
+    server.client.put(b"k", b"x" * 200)
+    top.send("K").wait("version 1")
+    top.send("e", " the-end", ENTER).wait("Put the new value?", "the-end")
+
+
 def test_a_key_is_renamed_from_the_menu_and_the_keys_of_others_appear(top, server):
     server.client.put(b"old", b"v")
     top.send("K").wait("version 1")

@@ -45,7 +45,7 @@ def test_it_fits_every_size(top):
 def test_panels_fill_every_size_and_charts_mark_an_election(etcdtop, cluster):
     top = etcdtop("-d", "200ms", on=cluster[0].address, width=200, height=60)
     top.settle_limit = 0.3
-    top.wait("who reaches whom", "busiest clients", "/s out", like(r"read latency ─+ 0\W\d+ms"), like(r"│ m3 \.*[▁-█]+ +[\d.]+.?s │"), like(r" -\d+s .* now "))
+    top.wait("who reaches whom", "busiest clients", "/s out", like(r"read latency ─+ 0\W\d+ms"), like(r"│ m3 +\.*[▁-█]+ +[\d.]+.?s │"), like(r" -\d+s .* now "))
     cluster.move_leader(cluster.followers()[0])
     top.wait(like("╰.*(★ election| election ★)"), like(r"\d\d:\d\d:\d\d ★ "))
     for width, height in (200, 60), (160, 50), (120, 40), (80, 24):

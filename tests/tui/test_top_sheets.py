@@ -159,7 +159,9 @@ def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
     own.send("x").wait("Delete user bob? [y/N]")
     own.send("y").wait("User bob deleted")
     own.send(ESCAPE).wait("ann", absent="bob")
-    own.send("E").wait("enable authentication?")
+    own.send("E").wait("root user does not exist")
+    member.ctl(input="user add root --no-password\nuser grant-role root root\n")
+    own.send("E").wait("Enable authentication?")
     own.send("n").wait("authentication is disabled", "not done")
 
 

@@ -33,14 +33,15 @@ static struct bench {
     size_t deletions;
 } bench;
 
-static void on_command(void *context, const char *line, struct bytes input, size_t columns)
+static void on_command(void *context, const struct app_job *job, size_t columns)
 {
+    struct bytes input = job->input;
     (void)context;
     assert_false(bench.is_running);
     bench.is_running = true;
     /* Commands for programs ask nothing, so the app must have. */
     if (columns > 0 || input.size == 0 || memmem(input.data, input.size, "\ndel ", 5) == NULL) return;
-    assert_string_equal(line, "txn");
+    assert_string_equal(job->line, "txn");
     assert_true(bench.has_asked);
     bench.deletions++;
 }
@@ -206,7 +207,10 @@ static void go_on_with_command(void)
 {
     int step = between(0, 5);
     if (step == 0) app_command_output(bench.app, BYTES_LITERAL("+ a\n- b\n"));
+    enum mode before = bench.app->mode;
     if (step == 1) app_command_asks(bench.app, "Sure?");
+    assert_true(before == MODE_VIEW ||
+                bench.app->mode == before); /* it takes no keys that are meant for a prompt */
     if (step < 2) return;
     bench.is_running = false;
     app_command_ended(bench.app, (struct app_outcome){.status = step == 2,

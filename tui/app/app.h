@@ -11,6 +11,8 @@
 #include "tui/screen/prompt.h"
 #include "tui/screen/theme.h"
 
+struct app_job;
+
 /* Where a command line runs: commands that read from a terminal get one, a transaction gets its form, and a
  * watch becomes a stream. APP_NOWHERE: there is no such command. */
 enum app_place { APP_HERE, APP_TERMINAL, APP_FORM, APP_WATCH, APP_NOWHERE };
@@ -27,9 +29,9 @@ struct app_edges {
     /* redraws everything, because another program may have written to the terminal */
     void (*redraw)(void);
     bool has_editor; /* the user has named one */
-    /* Runs a command that reads `input`. Its output arrives through app_command_output, formatted for people
+    /* Runs a command; the job has a title. Its output arrives through app_command_output, formatted for people
      * in so many columns or, if 0, for programs. */
-    void (*command)(void *context, const char *line, struct bytes input, size_t columns);
+    void (*command)(void *context, const struct app_job *job, size_t columns);
     void (*stop_command)(void *context);
     void (*answer_command)(void *context, bool yes);          /* answers app_command_asks */
     void (*give_command)(void *context, struct bytes secret); /* answers app_command_asks_secret */
@@ -65,7 +67,7 @@ struct app_outcome {
  * that a question is about, or a long result. All is copied, and all but the line is optional. */
 struct app_job {
     const char *line;
-    const char *title; /* stands for the line on the screen */
+    const char *title; /* stands for the line on the screen, and for undo */
     struct bytes input;
     bool is_for_programs; /* it formats its output for programs, and asks nothing */
     const char *done;     /* says that it has succeeded, in place of its output */

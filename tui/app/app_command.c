@@ -16,7 +16,7 @@ static struct view *pager_of(struct app *app)
 
 static void clear_page(struct app *app)
 {
-    view_pager_start(pager_of(app), app->run.job.title, true);
+    view_pager_start(pager_of(app), arena_printf(app->run.arena, ":%s", app->run.job.title), true);
     if (!app->run.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
 }
 
@@ -36,8 +36,8 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
     if (!has_page && app_shows(app, &view_pager)) app_leave(app); /* its text is replaced */
     struct arena *arena = arena_new();
     const struct app_job copy = {.line = kept(arena, job->line),
-                                 .title = job->title != NULL ? kept(arena, job->title)
-                                                             : arena_printf(arena, ":%s", job->line),
+                                 .title = kept(arena, job->title != NULL ? job->title : job->line),
+                                 .input = arena_copy(arena, job->input),
                                  .done = kept(arena, job->done),
                                  .conflict = kept(arena, job->conflict),
                                  .then = job->then};
@@ -46,8 +46,7 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
     clear_page(app);
     if (has_page) app_open(app, &view_pager);
     /* The pager's text begins in the second column. */
-    app->edges.command(app->edges.context, copy.line, job->input,
-                       job->is_for_programs ? 0 : (size_t)app->width - 1);
+    app->edges.command(app->edges.context, &copy, job->is_for_programs ? 0 : (size_t)app->width - 1);
 }
 
 void app_run(struct app *app, const struct app_job *job)
@@ -126,9 +125,19 @@ void app_command_output(struct app *app, struct bytes text)
     view_pager_append(pager_of(app), text);
 }
 
+/* What the user is typing for another purpose must not answer a command that has taken a while to ask. */
+static bool may_ask(struct app *app)
+{
+    if (app->mode == MODE_VIEW) return true;
+    app->run.is_declined = true;
+    app->edges.stop_command(app->edges.context);
+    return false;
+}
+
 void app_command_asks(struct app *app, const char *question)
 {
     struct run *run = &app->run;
+    if (!may_ask(app)) return;
     run->borrows_page = !run->has_page && view_pager_text(pager_of(app)).size > 0;
     if (run->borrows_page) app_open(app, &view_pager);
     snprintf(app->question, sizeof(app->question), "%s", question);
@@ -140,6 +149,7 @@ void app_command_asks(struct app *app, const char *question)
 
 void app_command_asks_secret(struct app *app, const char *prompt)
 {
+    if (!may_ask(app)) return;
     app_start_prompt(app, USE_SECRET, prompt, BYTES_EMPTY);
     app->prompt.is_hidden = true;
 }
@@ -198,7 +208,8 @@ static void end_job(struct app *app, const struct app_outcome *outcome)
     struct buf text = {0};
     bool is_short = join_lines(outcome->output, &text);
     if (has_failed && run->is_declined)
-        app_message(app, MODEL_NOTE, "not done  %s", is_short ? buf_string(&text) : "");
+        app_message(app, MODEL_NOTE, "not done: %.80s  %s", run->job.title,
+                    is_short ? buf_string(&text) : "");
     else if (run->is_stopped)
         app_message(app, MODEL_WARNING, "stopped; what it had sent may still take effect%s", undo);
     else if (outcome->comparisons_failed && run->job.conflict != NULL)

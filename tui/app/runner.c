@@ -29,7 +29,7 @@ struct runner {
     bool is_running, is_connected;
     pthread_t thread;
     struct shell shell; /* used by the thread while it runs */
-    char *line, *endpoints;
+    char *line, *title, *endpoints;
 
     pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
@@ -135,7 +135,7 @@ static int run_line(struct runner *runner)
         shell_fail(&runner->shell, SHELL_FAILED, "a quoted text is malformed");
     else
         status = connect_session(runner);
-    journal_name(runner->shell.journal, runner->line);
+    journal_name(runner->shell.journal, runner->title);
     if (status == SHELL_OK) status = shell_run(&runner->shell, &words);
     arena_free(arena);
     return status;
@@ -247,12 +247,12 @@ void runner_free(struct runner *runner)
     buf_deinit(&runner->unfinished);
     free(runner->question);
     free(runner->line);
+    free(runner->title);
     free(runner->endpoints);
     uv_close((uv_handle_t *)&runner->wake, on_wake_closed);
 }
 
-void runner_start(struct runner *runner, const char *endpoints, const char *line, struct bytes input,
-                  size_t columns)
+void runner_start(struct runner *runner, const char *endpoints, const struct app_job *job, size_t columns)
 {
     assert(!runner->is_running);
     bool for_people = columns > 0;
@@ -262,7 +262,9 @@ void runner_start(struct runner *runner, const char *endpoints, const char *line
                                                         .on_terminal = for_people,
                                                         .columns = columns};
     free(runner->line);
-    runner->line = mem_strdup(line);
+    runner->line = mem_strdup(job->line);
+    free(runner->title);
+    runner->title = mem_strdup(job->title);
     runner->is_connected = runner->is_connected && strcmp(runner->endpoints, endpoints) == 0;
     free(runner->endpoints);
     runner->endpoints = mem_strdup(endpoints);
@@ -271,7 +273,7 @@ void runner_start(struct runner *runner, const char *endpoints, const char *line
     runner->question = NULL;
     buf_clear(&runner->unfinished);
     buf_clear(&runner->input);
-    buf_append_bytes(&runner->input, input);
+    buf_append_bytes(&runner->input, job->input);
     runner->is_running = pthread_create(&runner->thread, NULL, run_thread, runner) == 0;
     if (!runner->is_running) {
         runner->handler.on_output(runner->handler.context, BYTES_LITERAL("Error: no thread for it\n"));

@@ -28,11 +28,10 @@ struct runner *runner_new(struct loop *loop, const char *const *connection, size
     __attribute__((returns_nonnull, warn_unused_result));
 /* Stops a running command and waits for it, without calling a handler. Accepts NULL. */
 void runner_free(struct runner *runner);
-/* Starts a command. No other one may be running. The command reads `input`, and may then ask for passwords.
+/* Starts a command. No other one may be running. The command reads its input, and may then ask for passwords.
  * It formats its output for people in so many columns or, if 0, for programs, and then without questions. `endpoints` is the option
  * "--endpoints=...". */
-void runner_start(struct runner *runner, const char *endpoints, const char *line, struct bytes input,
-                  size_t columns);
+void runner_start(struct runner *runner, const char *endpoints, const struct app_job *job, size_t columns);
 void runner_stop(struct runner *runner);
 /* After its end: whether the command was a transaction that took its second branch. */
 bool runner_comparisons_failed(const struct runner *runner);

@@ -456,12 +456,6 @@ static void run_password(struct view *view, struct app *app)
     if (entry != NULL && list == LIST_USERS) run_on(app, "user passwd", entry->name);
 }
 
-static void enable(struct view *view, struct app *app)
-{
-    (void)view;
-    app_command(app, "auth enable");
-}
-
 static void run_toggle(struct view *view, struct app *app)
 {
     if (!auth_of(view)->known)
@@ -469,7 +463,10 @@ static void run_toggle(struct view *view, struct app *app)
     else if (auth_of(view)->enabled)
         app_command(app, "auth disable");
     else
-        app_ask(app, enable, "enable authentication? Who has no user and password is locked out then.");
+        app_run(app,
+                &(struct app_job){.line = "auth enable",
+                                  .done =
+                                      "authentication is enabled: from now on etcdtop needs --user, too"});
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)

@@ -55,7 +55,8 @@ static void add(struct view *view, struct app *app, const char *const *answers)
     run_transaction(app,
                     arena_printf(arena, "create(%s) = \"0\"\n\nput -- %s %s\n\n\n", key, key,
                                  field_quoted(arena, field_bytes(arena, answers[1]))),
-                    (struct app_job){.done = arena_printf(arena, "added %s", name),
+                    (struct app_job){.title = arena_printf(arena, "add %s", name),
+                                     .done = arena_printf(arena, "added %s", name),
                                      .conflict = arena_printf(arena, "%s exists already; e edits it", name),
                                      .then = select_changed});
     arena_free(arena);
@@ -205,7 +206,8 @@ static void delete_key(struct view *view, struct app *app)
     run_transaction(app,
                     arena_printf(arena, "mod(%s) = \"%" PRId64 "\"\n\ndel -- %s\n\n\n", key,
                                  keys->change_revision, key),
-                    (struct app_job){.done = arena_printf(arena, "deleted %s", shown(arena, keys)),
+                    (struct app_job){.title = arena_printf(arena, "delete %s", shown(arena, keys)),
+                                     .done = arena_printf(arena, "deleted %s", shown(arena, keys)),
                                      .conflict = "the key was changed meanwhile"});
     arena_free(arena);
 }
@@ -213,15 +215,18 @@ static void delete_key(struct view *view, struct app *app)
 static void delete_counted(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct buf text = {0}, done = {0};
+    struct arena *arena = arena_new();
+    struct buf text = {0};
+    const char *what = arena_printf(arena, "%s %s", units_grouped(keys->deletion.keys).text,
+                                    keys->deletion.keys == 1 ? "key" : "keys");
     deletion_write(&keys->deletion, &text);
-    buf_printf(&done, "deleted %s %s", units_grouped(keys->deletion.keys).text,
-               keys->deletion.keys == 1 ? "key" : "keys");
     keyspace_unmark_all(keys->keyspace);
     run_transaction(app, buf_string(&text),
-                    (struct app_job){.done = buf_string(&done), .conflict = "keys were added meanwhile"});
+                    (struct app_job){.title = arena_printf(arena, "delete %s", what),
+                                     .done = arena_printf(arena, "deleted %s", what),
+                                     .conflict = "keys were added meanwhile"});
     buf_deinit(&text);
-    buf_deinit(&done);
+    arena_free(arena);
 }
 
 static void ask_to_delete_counted(struct keys_view *keys, struct app *app)

@@ -370,6 +370,7 @@ static void attach(struct view *view, struct app *app, const char *const *answer
     buf_append_string(&leases->key, key);
     app_run(app,
             &(struct app_job){.line = "txn",
+                              .title = arena_printf(arena, "add %s", answers[0]),
                               .input = bytes_from_string(text),
                               .is_for_programs = true,
                               .done = arena_printf(arena, "added %s, which ends with this lease", answers[0]),

@@ -231,7 +231,11 @@ static void arrange_charts(struct overview *overview, struct panel area, int lan
     /* Higher charts are better than the last two. */
     if (rows > 2 && area.height / rows < height + lanes) rows--;
     for (int row = 0; row < rows; row++) {
-        struct panel line = panel_take_rows(&area, (area.height + rows - row - 1) / (rows - row));
+        /* A whole number of rows for each lane, as long as the charts below have enough. */
+        int left = rows - row - 1, share = area.height / (left + 1) - PANEL_FRAME;
+        int own = (share + lanes - 1) / lanes * lanes + PANEL_FRAME;
+        if (area.height - own < left * height) own = most(own - lanes, height);
+        struct panel line = panel_take_rows(&area, left == 0 ? area.height : own);
         for (int column = 0; column < columns; column++)
             overview->charts[row * columns + column] =
                 panel_take_columns(&line, line.width / (columns - column));
@@ -281,7 +285,7 @@ static void arrange(struct overview *overview, const struct model *model, struct
     overview->events = panel_take_columns(&line, beside);
     overview->links = panel_take_columns(&line, links.width);
     memset(overview->charts, 0, sizeof(overview->charts));
-    arrange_charts(overview, panel_take_rows(&rest, charts), (int)model->member_count);
+    arrange_charts(overview, panel_take_rows(&rest, charts), most((int)model->member_count, 1));
     arrange_lists(overview, panel_take_rows(&rest, rest.height < LIST_LEAST ? 0 : rest.height));
 }
 

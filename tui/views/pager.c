@@ -88,6 +88,15 @@ void view_pager_set_asking(struct view *view, bool is_asking)
     pager_of(view)->is_asking = is_asking;
 }
 
+/* At a blank, if there is one near the end. */
+static void break_if_full(struct pager *pager)
+{
+    size_t size = pager->text.size - pager->starts[pager->line_count - 1], near = pager->changes_width / 4;
+    if (pager->changes_width == 0 || size < pager->changes_width) return;
+    const uint8_t *blank = memrchr(pager->text.data + pager->text.size - near, ' ', near);
+    add_line(pager, blank == NULL ? pager->text.size : (size_t)(blank + 1 - pager->text.data));
+}
+
 void view_pager_append(struct view *view, struct bytes text)
 {
     struct pager *pager = pager_of(view);
@@ -97,8 +106,7 @@ void view_pager_append(struct view *view, struct bytes text)
     if (pager->is_full) text = bytes_of(full, sizeof(full) - 1);
     for (size_t i = 0; i < text.size; i++) {
         bool starts = pager->text.size == 0 || pager->text.data[pager->text.size - 1] == '\n';
-        if (!starts && pager->changes_width > 0 && text.data[i] != '\n' && (text.data[i] & 0xc0) != 0x80)
-            starts = pager->text.size - pager->starts[pager->line_count - 1] >= pager->changes_width;
+        if (!starts && text.data[i] != '\n' && (text.data[i] & 0xc0) != 0x80) break_if_full(pager);
         if (starts) add_line(pager, pager->text.size);
         buf_append_byte(&pager->text, text.data[i]);
     }

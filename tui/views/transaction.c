@@ -401,6 +401,7 @@ static void deinit(struct view *view)
 const struct view_type view_transaction = {
     .name = "transaction",
     .is_unlisted = true,
+    .parent = &view_keys,
     .size = sizeof(struct transaction),
     VIEW_BINDINGS(bindings),
     .init = init,
