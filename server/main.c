@@ -1,4 +1,5 @@
 /* The main program: parses the configuration, opens the log and runs the server. */
+#include "base/secret.h"
 #include "base/arena.h"
 #include "base/memory.h"
 #include "base/standard_streams.h"
@@ -93,16 +94,7 @@ static struct error *open_log(const struct options *options, const struct logger
 static void log_arguments(const struct logger *logger, struct arena *memory, int argc, char **argv)
 {
     const char **words = arena_alloc(memory, (size_t)argc * sizeof(*words));
-    for (int i = 0; i < argc; i++) {
-        const char *name = argv[i] + strspn(argv[i], "-");
-        bool is_password = i > 0 && name > argv[i] && strncmp(name, "discovery-password", 18) == 0;
-        words[i] = argv[i];
-        if (is_password && name[18] == '=')
-            words[i] = arena_printf(memory, "%.*s***", (int)(name - argv[i]) + 19, argv[i]);
-        if (is_password && name[18] == '\0' && i + 1 < argc) {
-            words[++i] = "***";
-        }
-    }
+    for (int i = 0; i < argc; i++) words[i] = secret_mask_word(memory, i > 0 && argv[i - 1][0] == '-' ? argv[i - 1] : "", argv[i]);
     log_info(logger, "Running: ", LOG_STRINGS("args", words, (size_t)argc));
 }
 

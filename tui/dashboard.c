@@ -1,5 +1,6 @@
 #include "tui/dashboard.h"
 
+#include "base/visible.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -539,7 +540,10 @@ struct error *dashboard_once(const struct options *options, int *status)
         report_json(model, &out);
     else
         once_text(model, print_width(), options->ascii, &out);
-    bool written = fwrite(out.data, 1, out.size, stdout) == out.size && fflush(stdout) == 0;
+    struct buf shown = {0};
+    visible_json(&shown, buf_bytes(&out)); /* the canvas has done so for the text */
+    bool written = fwrite(shown.data, 1, shown.size, stdout) == shown.size && fflush(stdout) == 0;
+    buf_deinit(&shown);
     buf_deinit(&out);
     *status = report_status(model);
     examine_close(examination);

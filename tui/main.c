@@ -1,4 +1,5 @@
 /* etcdtop: a dashboard for etcd clusters. */
+#include "base/visible.h"
 #include "base/standard_streams.h"
 #include "tui/dashboard.h"
 #include "tui/lab/lab.h"
@@ -23,7 +24,7 @@ static int run(struct options *options)
                           : options->replay != NULL ? replay_run(options, &status)
                                                     : dashboard_run(options, &status);
     if (error == NULL) return status;
-    fprintf(stderr, "etcdtop: %s\n", error->text);
+    visible_printf(stderr, "etcdtop: %s\n", error->text);
     error_free(error);
     return EXIT_USAGE;
 }

@@ -1,3 +1,4 @@
+#include "base/visible.h"
 #include "config.h"
 
 #include "tui/options.h"
@@ -31,7 +32,7 @@ static const struct flag own_flags[] = {
 
 static int mistake(const char *what)
 {
-    fprintf(stderr, "etcdtop: %s\nTry 'etcdtop --help'.\n", what);
+    visible_printf(stderr, "etcdtop: %s\nTry 'etcdtop --help'.\n", what);
     return OPTIONS_MISTAKE;
 }
 
@@ -210,7 +211,7 @@ static enum options_outcome announce_stored(struct options *options, const struc
     if (path == NULL || path[0] == 0) return OPTIONS_RUN;
     if (options->once || options->record != NULL || options->replay != NULL)
         return mistake("--from cannot be combined with --once, --record or --replay");
-    fprintf(stderr, "Reading %s\n", path);
+    visible_printf(stderr, "Reading %s\n", path);
     return OPTIONS_RUN;
 }
 

@@ -1,5 +1,6 @@
 #include "server/http/profiles.h"
 
+#include "base/secret.h"
 #include "base/memory.h"
 #include "config.h"
 #include "server/http/http_endpoints.h"
@@ -13,12 +14,22 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+enum { COMMAND_LINE_MAX = 65536 };
+
 void profiles_command_line(struct buf *words)
 {
     FILE *file = fopen("/proc/self/cmdline", "re");
     if (file == NULL) return;
-    words->size += fread(buf_reserve(words, 65536), 1, 65536, file);
+    struct arena *arena = arena_new();
+    char *text = arena_alloc(arena, COMMAND_LINE_MAX + 1);
+    size_t size = fread(text, 1, COMMAND_LINE_MAX, file);
+    text[size] = 0;
     fclose(file);
+    for (const char *word = text, *before = ""; word < text + size; before = word, word += strlen(word) + 1) {
+        buf_append_string(words, secret_mask_word(arena, before[0] == '-' ? before : "", word));
+        buf_append_byte(words, 0);
+    }
+    arena_free(arena);
 }
 
 static void write_command_line(struct buf *out, struct http_endpoints *endpoints)

@@ -1,5 +1,6 @@
 #include "server/log/logging.h"
 
+#include "base/visible.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -51,7 +52,7 @@ static struct {
     struct logger logger;
     struct outputs outputs;
     enum logging_format format;
-    struct buf line;
+    struct buf line, shown;
     uint64_t dropped; /* lines that an output has lost since the last report */
     /* Number of messages per level and text in the current second, indexed by hash. A collision only drops a
      * few more lines. */
@@ -276,8 +277,10 @@ static bool write_record(const struct log_record *record, int64_t wall)
     struct outputs *outputs = &state.outputs;
     bool is_written = true;
     buf_clear(&state.line);
+    buf_clear(&state.shown);
     logging_format_line(&state.line, state.format, record, wall);
-    struct bytes line = buf_bytes(&state.line);
+    visible_json(&state.shown, buf_bytes(&state.line)); /* logs are read on terminals */
+    struct bytes line = buf_bytes(&state.shown);
     if (outputs->is_journal) {
         struct output *journal = &outputs->files[0];
         journal->is_stalled = !has_room(journal, patience(journal, record->level));
@@ -452,4 +455,5 @@ void logging_close(void)
 {
     close_outputs(&state.outputs);
     buf_deinit(&state.line);
+    buf_deinit(&state.shown);
 }

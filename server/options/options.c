@@ -2,6 +2,7 @@
  * fields. */
 #include "server/options/options_internal.h"
 
+#include "base/secret.h"
 #include "base/arena.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -289,7 +290,7 @@ static struct error *take_variable(struct option_parser *parser, const struct op
     options_note(parsed, (struct options_note){.level = LOG_INFO,
                                                .message = "recognized and used environment variable",
                                                .keys = {"variable-name", "variable-value"},
-                                               .values = {name, option->is_secret ? "***" : text}});
+                                               .values = {name, secret_mask_word(parsed->memory, name, text)}});
     return error;
 }
 
@@ -317,7 +318,7 @@ static struct error *parse_environment(struct option_parser *parser, char **envi
             options_note(parsed, (struct options_note){.level = LOG_WARN,
                                                        .message = "unrecognized environment variable",
                                                        .keys = {"environment-variable"},
-                                                       .values = {entry}});
+                                                       .values = {secret_mask_word(parsed->memory, "", entry)}});
         else
             TRY(take_variable(parser, option, name, equals + 1));
     }

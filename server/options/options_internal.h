@@ -41,7 +41,6 @@ struct option {
     const char *text;
     const char *choices; /* separated by "|", such as "new|existing" */
     const char *notice;  /* warning to log whenever the option is used; NULL: none */
-    bool is_secret;      /* never logged */
     bool names_value;    /* the error repeats the invalid value, as in etcd */
     bool is_ours;        /* not in etcd; the help says so */
 };

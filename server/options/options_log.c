@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/parallel.h"
+#include "base/secret.h"
 #include "cluster/url.h"
 #include "config.h"
 
@@ -19,6 +20,7 @@ enum { LISTS_MAX = 32, FIELDS_MAX = 256, OPTIONS_MAX = 512 };
 /* `lists` holds the arrays that the log fields point to until the line is written. */
 struct shown {
     const struct options *options;
+    struct arena *arena;
     struct log_field fields[FIELDS_MAX];
     size_t count;
     struct cluster_urls lists[LISTS_MAX];
@@ -109,7 +111,7 @@ static void show_option(struct shown *shown, const struct option *option)
         show_list(shown, key, value.string);
         break;
     default:
-        show(shown, LOG_STRING(key, option->is_secret && *value.string != '\0' ? "***" : value.string));
+        show(shown, LOG_STRING(key, secret_mask_word(shown->arena, option->name, value.string)));
         break;
     }
 }
@@ -198,6 +200,7 @@ void options_log(const struct options *options, const struct logger *logger, boo
     struct utsname system = {0};
     struct buf member_directory = {0};
     shown->options = options;
+    shown->arena = arena_new();
     uname(&system);
     buf_printf(&member_directory, "%s/member", options->data_dir);
     show_program(shown, member_initialized, &system);
@@ -208,5 +211,6 @@ void options_log(const struct options *options, const struct logger *logger, boo
     log_emit(logger, LOG_INFO, __FILE__, __LINE__, "starting an etcd server", shown->fields, shown->count);
     for (size_t i = 0; i < shown->list_count; i++) cluster_urls_deinit(&shown->lists[i]);
     buf_deinit(&member_directory);
+    arena_free(shown->arena);
     free(shown);
 }

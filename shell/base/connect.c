@@ -1,5 +1,6 @@
 /* Creates the client for a command from the environment, the global options, the endpoints, TLS files and the
  * login. */
+#include "base/secret.h"
 #include "shell/base/context.h"
 #include "shell/base/discovery.h"
 #include "shell/base/environment.h"
@@ -60,7 +61,7 @@ static int read_environment(struct shell *shell, const struct invocation *line)
         return SHELL_FAILED;
     }
     for (size_t i = 0; i < report.unrecognized_count; i++) {
-        const struct log_field field = LOG_STRING("environment-variable", report.unrecognized[i]);
+        const struct log_field field = LOG_STRING("environment-variable", secret_mask_word(shell->arena, "", report.unrecognized[i]));
         shell_log(shell, LOG_WARN, "unrecognized environment variable", &field, 1);
     }
     return SHELL_OK;
@@ -75,7 +76,10 @@ static void print_debug(struct shell *shell, const struct flag_set *flags)
         flag_value_text(&text, &flags->values[i]);
         buf_append_byte(&text, '\n');
     }
-    shell_print_error(shell, "%s", buf_string(&text));
+    struct buf masked = {0};
+    secret_mask_text(&masked, buf_bytes(&text));
+    shell_print_error(shell, "%s", buf_string(&masked));
+    buf_deinit(&masked);
     buf_deinit(&text);
 }
 

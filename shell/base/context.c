@@ -1,5 +1,6 @@
 #include "shell/base/context.h"
 
+#include "base/visible.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/yaml_document.h"
@@ -252,7 +253,7 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
         return is_asked ? error_new(ERROR_NOT_FOUND, "no member runs on this host, and none is set up")
                         : NULL;
     struct buf note = {0};
-    print_visible(&note, bytes_from_string(access.note));
+    visible_line(&note, bytes_from_string(access.note));
     shell->found.note = arena_string(shell->arena, buf_bytes(&note));
     shell->found.option = access.is_complete ? "--local" : NULL;
     shell->found.obstacle = access.is_complete ? NULL : shell->found.note;

@@ -1,5 +1,6 @@
 #include "shell/base/progress.h"
 
+#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
 
@@ -46,7 +47,9 @@ static void show(const struct progress *progress, const char *line)
 {
     const struct shell_sink *sink = &progress->shell->streams.progress;
     struct buf text = {0};
-    buf_printf(&text, "\r%s\x1b[K", line);
+    buf_append_byte(&text, '\r');
+    visible_line(&text, bytes_from_string(line));
+    buf_append_string(&text, "\x1b[K");
     sink->write(sink->context, buf_bytes(&text));
     buf_deinit(&text);
 }

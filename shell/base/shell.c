@@ -1,5 +1,6 @@
 #include "shell/base/shell.h"
 
+#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/advice.h"
@@ -86,6 +87,17 @@ bool shell_refuses_group(struct shell *shell, const struct command_path *path, c
     return true;
 }
 
+/* The commands that etcdctl and etcdutl have in etcd, too. */
+static bool is_of_etcd(const char *path)
+{
+    static const char *const names[] = {"alarm", "auth", "check", "compaction", "completion", "defrag", "del", "downgrade", "elect", "endpoint", "get",
+                                        "hashkv", "lease", "lock", "make-mirror", "member", "migrate", "move-leader", "put", "role", "snapshot",
+                                        "txn", "user", "version", "watch"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (bytes_equal(bytes_of(path, strcspn(path, " ")), bytes_from_string(names[i]))) return true;
+    return false;
+}
+
 static int run_found(struct shell *shell, const struct command_path *path, const struct words *rest,
                      struct buf *reason)
 {
@@ -107,6 +119,7 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     if (readable != NULL && readable->boolean) shell->style.readable = true;
     const struct flag_value *decode = flag_find(&line.flags, "decode");
     shell->style.decodes = decode != NULL && decode->boolean;
+    shell->prints_as_etcd = is_of_etcd(line.path) && !shell->style.decodes;
     invocation_separate(&line, rest, shell->arena);
     const struct flag_value *endpoints = flag_find(&line.flags, "endpoints");
     shell->own_endpoints = endpoints != NULL && endpoints->changed ? endpoints : NULL;
@@ -188,12 +201,12 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
     if (bytes.size > 0) sink->write(sink->context, bytes);
 }
 
-/* A one-shot command prints stored bytes as etcd's does. But what it decodes stays text on a terminal. */
+/* etcd's one-shot commands print stored bytes as they are. All else stays text on a terminal. */
 static int write_shown(struct shell *shell, struct bytes bytes)
 {
     struct buf visible = {0};
-    if (shell->streams.manner == SHELL_ONE_SHOT && shell->style.decodes && isatty(STDOUT_FILENO)) {
-        print_visible(&visible, bytes);
+    if (shell->streams.manner == SHELL_ONE_SHOT && !shell->prints_as_etcd && isatty(STDOUT_FILENO)) {
+        (shell->style.format == OUTPUT_JSON ? visible_json : visible_text)(&visible, bytes);
         bytes = buf_bytes(&visible);
     }
     int failure = shell->streams.write_checked(shell->streams.out.context, bytes);
@@ -592,6 +605,15 @@ static void write_descriptor(void *context, struct bytes bytes)
     (void)write_descriptor_checked(context, bytes);
 }
 
+/* Errors quote servers and files. */
+static void write_error(void *context, struct bytes bytes)
+{
+    struct buf visible = {0};
+    if (isatty(*(const int *)context)) visible_text(&visible, bytes);
+    write_descriptor(context, visible.size > 0 ? buf_bytes(&visible) : bytes);
+    buf_deinit(&visible);
+}
+
 static long read_descriptor(void *context, void *at, size_t size)
 {
     return read(*(const int *)context, at, size);
@@ -603,7 +625,7 @@ struct shell_streams shell_standard_streams(void)
     return (struct shell_streams){
         .progress = {isatty(err) ? write_descriptor : NULL, (void *)(uintptr_t)&err},
         .out = {write_descriptor, (void *)(uintptr_t)&out},
-        .err = {write_descriptor, (void *)(uintptr_t)&err},
+        .err = {write_error, (void *)(uintptr_t)&err},
         .in = {read_descriptor, (void *)(uintptr_t)&in, STDIN_FILENO},
         .write_checked = write_descriptor_checked,
         .style = {.escapes_names = isatty(out)},

@@ -134,6 +134,7 @@ struct shell {
     struct source *source;          /* the stored data that it reads; NULL: a cluster */
     bool client_is_own;             /* it is not the session's client */
     struct output_style style;
+    bool prints_as_etcd; /* the command is one of etcd's, whose bytes go to a terminal unchanged */
     bool has_reported;   /* its result is printed whole, so that a failure is a finding, as that of diff */
     bool showed_nothing; /* the last shell_show printed nothing */
     int64_t command_timeout;

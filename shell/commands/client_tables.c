@@ -1,5 +1,6 @@
 #include "shell/commands/client_tables.h"
 
+#include "base/visible.h"
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "shell/base/survey.h"
@@ -23,7 +24,7 @@ static void end_cell(struct table *table)
     struct buf visible = {0};
     for (size_t i = 0; i < table->text.size; i++)
         if (table->text.data[i] == '\n' || table->text.data[i] == '\t') table->text.data[i] = ' ';
-    print_visible(&visible, table->text.size > 0 ? buf_bytes(&table->text) : BYTES_LITERAL("-"));
+    visible_line(&visible, table->text.size > 0 ? buf_bytes(&table->text) : BYTES_LITERAL("-"));
     const char *cell = arena_string(table->arena, buf_bytes(&visible));
     buf_append(&table->cells, &cell, sizeof(cell));
     buf_clear(&table->text);

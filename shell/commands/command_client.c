@@ -1,4 +1,5 @@
 /* client list, get, requests and kill, and slowlog: who uses the cluster. */
+#include "base/visible.h"
 #include "accounting/measure.h"
 #include "accounting/summary.h"
 #include "base/duration.h"
@@ -235,7 +236,7 @@ static bool confirm_kill(struct shell *shell, const struct survey *survey, const
         const Cetcdpb__Caller *client = ((const Cetcdpb__ClientKillResponse *)survey->responses[i])->client;
         if (client != NULL) summary_write_caller(&name, client);
     }
-    print_visible(&visible, name.size > 0 ? buf_bytes(&name) : bytes_from_string(target));
+    visible_line(&visible, name.size > 0 ? buf_bytes(&name) : bytes_from_string(target));
     bool yes = shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", count, count == 1 ? "" : "s",
                              buf_string(&visible));
     buf_deinit(&name);

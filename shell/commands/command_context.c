@@ -1,4 +1,5 @@
 /* context list, set, use and delete. */
+#include "base/visible.h"
 #include "base/text.h"
 #include "shell/base/context.h"
 #include "shell/base/shell.h"
@@ -47,10 +48,10 @@ static void write_lines(const struct contexts *contexts, struct arena *arena, st
     for (size_t i = 0; i < contexts->count; i++) {
         const struct context *context = &contexts->items[i];
         const char *mark = strcmp(context->name, contexts->current) == 0 ? "*" : " ";
-        print_visible(out, bytes_from_string(arena_printf(arena, "%s %-*s ", mark, width, context->name)));
+        visible_line(out, bytes_from_string(arena_printf(arena, "%s %-*s ", mark, width, context->name)));
         for (size_t k = 0; k < CONTEXT_OPTIONS; k++)
             if (context->values[k] != NULL)
-                print_visible(out, bytes_from_string(arena_printf(arena, " --%s=%s", context_options[k],
+                visible_line(out, bytes_from_string(arena_printf(arena, " --%s=%s", context_options[k],
                                                                   context->values[k])));
         buf_append_byte(out, '\n');
     }

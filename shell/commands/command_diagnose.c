@@ -1,5 +1,6 @@
 /* diagnose: names what is wrong with the cluster, by etcdtop's rules. bundle: collects everything needed to
  * judge that elsewhere in one archive. */
+#include "base/secret.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "host/member_log.h"
@@ -11,7 +12,6 @@
 #include "triage/examine.h"
 #include "triage/report.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -111,53 +111,6 @@ struct packing {
     int64_t now;      /* seconds since 1970 */
 };
 
-static void hide_login_of_url(json_t *words, size_t index)
-{
-    const char *word = json_string_value(json_array_get(words, index));
-    const char *scheme_end = word == NULL ? NULL : strstr(word, "://");
-    const char *login_end = scheme_end == NULL ? NULL : strrchr(scheme_end, '@');
-    if (login_end == NULL) return;
-    json_array_set_new(words, index, json_sprintf("%.*s://***%s", (int)(scheme_end - word), word, login_end));
-}
-
-/* Handles --password=TEXT, --password TEXT and http://USER:TEXT@HOST. */
-static void hide_in_words(json_t *words)
-{
-    for (size_t i = 0; i < json_array_size(words); i++) {
-        hide_login_of_url(words, i);
-        const char *word = json_string_value(json_array_get(words, i));
-        if (word == NULL || word[0] != '-') continue;
-        size_t name = strcspn(word, "=");
-        if (memmem(word, name, "password", strlen("password")) == NULL) continue;
-        if (word[name] == '=')
-            json_array_set_new(words, i, json_sprintf("%.*s=***", (int)name, word));
-        else
-            json_array_set_new(words, i + 1, json_string("***"));
-    }
-}
-
-/* Copies a page without the passwords in its command line. The copy ends at a command line that cannot be
- * parsed. */
-static void hide_passwords(struct buf *out, struct bytes page)
-{
-    const struct bytes label = BYTES_LITERAL("\"cmdline\":");
-    const uint8_t *found = page.size == 0 ? NULL : memmem(page.data, page.size, label.data, label.size);
-    size_t start = found == NULL ? page.size : (size_t)(found - page.data) + label.size;
-    buf_append(out, page.data, start);
-    if (found == NULL) return;
-    json_error_t end;
-    json_t *words =
-        json_loadb((const char *)page.data + start, page.size - start, JSON_DISABLE_EOF_CHECK, &end);
-    hide_in_words(words);
-    char *text = json_dumps(words, JSON_COMPACT);
-    json_decref(words);
-    if (text == NULL) return;
-    size_t rest = start + (size_t)end.position;
-    buf_printf(out, " %s", text);
-    buf_append_bytes(out, bytes_of(page.data + rest, page.size - rest));
-    free(text);
-}
-
 /* A member chooses its name, so only plain characters of it are used for its folder. */
 static void make_plain(char *name)
 {
@@ -175,7 +128,7 @@ static void pack_page(void *context, const struct model_member *member, struct b
     snprintf(name, sizeof(name), "etcd-bundle/%.40s-%llx/%s", label.text, (unsigned long long)member->id,
              packing->page);
     struct buf content = {0};
-    hide_passwords(&content, error == NULL ? page : bytes_from_string(error));
+    secret_mask_text(&content, error == NULL ? page : bytes_from_string(error));
     archive_add(packing->archive, name, buf_bytes(&content), packing->now);
     buf_deinit(&content);
 }

@@ -1,4 +1,5 @@
 /* member list, add, remove, update and promote. */
+#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/members.h"
@@ -196,7 +197,7 @@ static int confirm_removal(struct shell *shell, const struct invocation *line, u
         const Etcdserverpb__Member *member = members->members[i];
         if (member->id != id) continue;
         struct buf name = {0};
-        print_visible(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
+        visible_line(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
         if (!shell_confirm(shell,
                            "%s It cannot come back with its data. Remove member %s (%llx) from the cluster?",
                            cost_of_removal(shell, members, member), buf_string(&name),

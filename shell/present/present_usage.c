@@ -1,5 +1,6 @@
 #include "shell/present/present_usage.h"
 
+#include "base/visible.h"
 #include "api/message.h"
 #include "api/usage.h"
 #include "base/text.h"
@@ -81,7 +82,7 @@ static void print_row(struct buf *out, const struct report *report, const struct
     struct buf name = {0};
     value_format_line(path, &name);
     print_numbers(out, report, usage);
-    print_visible(out, buf_bytes(&name));
+    visible_line(out, buf_bytes(&name));
     buf_printf(out, "%s%s\n", name.size > 0 && remark[0] != 0 ? " " : "", remark);
     buf_deinit(&name);
 }

@@ -1,5 +1,6 @@
 #include "shell/present/printer.h"
 
+#include "base/visible.h"
 #include "api/json.h"
 #include "api/message.h"
 #include "base/memory.h"
@@ -63,36 +64,15 @@ void print_header_json_members(struct buf *out, const Etcdserverpb__ResponseHead
 
 /* ---- simple ---- */
 
-/* Characters that control a terminal or can disguise text: C0, DEL, C1 and marks of direction. */
-static bool is_obeyed(uint32_t code_point)
-{
-    return code_point < ' ' || (code_point >= 0x7f && code_point < 0xa0) ||
-           (code_point >= 0x200e && code_point <= 0x200f) || (code_point >= 0x2028 && code_point <= 0x202e) ||
-           (code_point >= 0x2066 && code_point <= 0x2069);
-}
-
 void print_visible(struct buf *out, struct bytes text)
 {
-    while (text.size > 0) {
-        uint32_t code_point = 0;
-        size_t size = text_utf8_decode(text, &code_point);
-        if (size == 0)
-            buf_printf(out, "\\x%02x", text.data[0]);
-        else if (!is_obeyed(code_point) || code_point == '\n' || code_point == '\t')
-            buf_append(out, text.data, size);
-        else if (code_point == '\r')
-            buf_append_string(out, "\\r");
-        else
-            buf_printf(out, code_point < 0x100 ? "\\x%02x" : "\\u%04x", code_point);
-        if (size == 0) size = 1;
-        text = bytes_of(text.data + size, text.size - size);
-    }
+    visible_text(out, text);
 }
 
 void print_name(struct print_target *target, const char *name)
 {
     if (target->style.escapes_names)
-        print_visible(target->out, bytes_from_string(name));
+        visible_line(target->out, bytes_from_string(name));
     else
         buf_append_string(target->out, name);
 }

@@ -1,5 +1,6 @@
 /* The terminal of the interactive shell: edited lines, Ctrl-C, questions. readline's callbacks have no
  * context argument, so a static pointer refers to the one running shell. */
+#include "base/secret.h"
 #include "shell/repl/repl_internal.h"
 
 #include "base/duration.h"
@@ -287,8 +288,9 @@ bool repl_confirm(void *context, const char *question)
 /* These texts point to a secret wherever they stand: in an option, a key or a program behind |. */
 bool repl_is_secret(const char *line)
 {
+    /* A flag may be cut short or mistyped. */
     return strstr(line, "passw") != NULL || strstr(line, "--user") != NULL ||
-           strstr(line, "--auth-jwt") != NULL;
+           strstr(line, "--auth-jwt") != NULL || secret_is_in(bytes_from_string(line));
 }
 
 void repl_remember(struct repl *repl, const char *line)

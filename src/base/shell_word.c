@@ -1,23 +1,30 @@
 #include "base/shell_word.h"
 
+#include "base/text.h"
+#include "base/visible.h"
+
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%"
 
-static bool is_control(uint8_t byte)
+static bool has_any_control(struct bytes text)
 {
-    return byte < ' ' || byte == 0x7f;
+    for (size_t size; text.size > 0; text = bytes_of(text.data + size, text.size - size)) {
+        uint32_t code_point = 0;
+        size = text_utf8_decode(text, &code_point);
+        if (size == 0 || visible_is_obeyed(code_point)) return true;
+    }
+    return false;
 }
 
 void shell_word_append(struct buf *out, const char *text)
 {
-    bool has_control = false;
+    bool has_control = has_any_control(bytes_from_string(text));
     if (text[0] != 0 && text[strspn(text, PLAIN)] == 0) {
         buf_append_string(out, text);
         return;
     }
-    for (const char *at = text; *at != 0; at++) has_control = has_control || is_control((uint8_t)*at);
     buf_append_string(out, has_control ? "$'" : "'");
     for (const char *at = text; *at != 0; at++) {
-        if (has_control && (is_control((uint8_t)*at) || *at == '\'' || *at == '\\'))
+        if (has_control && ((uint8_t)*at < ' ' || (uint8_t)*at > '~' || *at == '\'' || *at == '\\'))
             buf_printf(out, "\\%03o", (unsigned)(uint8_t)*at);
         else if (*at == '\'')
             buf_append_string(out, "'\\''");

@@ -89,7 +89,7 @@ static int create_part(struct replacement *file, mode_t mode)
 /* `earlier` is the file that passes on its permissions, or NULL. */
 static int open_part(struct replacement *file, const struct stat *earlier)
 {
-    bool is_private = earlier != NULL || (file->flags & REPLACEMENT_PRIVATE) != 0;
+    bool is_private = earlier != NULL || (file->flags & REPLACEMENT_PUBLIC) == 0;
     if (earlier != NULL && access(file->path, W_OK) != 0) return -1;
     remove_leftovers(file->path);
     int descriptor = create_part(file, is_private ? S_IRUSR | S_IWUSR : DEFFILEMODE);
@@ -156,6 +156,14 @@ struct error *replacement_open(struct replacement *file, const char *path, unsig
     if (descriptor >= 0) close(descriptor);
     deinit(file);
     return error;
+}
+
+FILE *replacement_open_growing(const char *path, bool appends)
+{
+    int descriptor = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (appends ? O_APPEND : O_TRUNC), S_IRUSR | S_IWUSR);
+    FILE *stream = descriptor < 0 ? NULL : fdopen(descriptor, appends ? "a" : "w");
+    if (descriptor >= 0 && stream == NULL) close(descriptor);
+    return stream;
 }
 
 /* ---- writing ---- */

@@ -14,10 +14,11 @@
 
 #include <stdio.h>
 
-/* Without flags, it works like fopen: a symbolic link is followed, the earlier file must be writable and
- * passes on its permissions, and a first one gets those of the umask. */
+/* Without flags, it works like fopen: a symbolic link is followed, and the earlier file must be writable and passes on
+ * its permissions. But a first one is for its owner alone, because nearly all that the tools write may hold data. */
 enum replacement_flags {
-    REPLACEMENT_PRIVATE = 1 << 0, /* only its owner may read a first file */
+    REPLACEMENT_PRIVATE = 0,
+    REPLACEMENT_PUBLIC = 1 << 0,  /* a first file gets the permissions of the umask; for what holds nothing of a cluster */
     REPLACEMENT_OF_NAME = 1 << 1, /* like rename: a link is itself replaced, and nothing is passed on */
     REPLACEMENT_FIRST = 1 << 2,   /* ERROR_EXISTS if anything has the name, at the beginning or at the end */
 };
@@ -47,7 +48,9 @@ struct error *replacement_write(const char *path, unsigned flags, struct bytes c
 /* Creates the missing folders of a path, for their owner alone. A failure shows when the file is written. */
 void replacement_make_folders(const char *path);
 
-/* For a file that grows under its final name, such as a recording: makes all that was written to the stream
+/* Opens a file that grows under its final name, such as a recording. A first one is for its owner alone. NULL with errno. */
+FILE *replacement_open_growing(const char *path, bool appends) __attribute__((warn_unused_result));
+/* For such a file: makes all that was written to the stream
  * durable, and the name. Fails if any write has failed. Pipes and devices are only flushed. `path` is NULL for
  * a stream that somebody else has opened. */
 struct error *replacement_sync(FILE *stream, const char *path) __attribute__((warn_unused_result));

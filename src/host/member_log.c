@@ -1,5 +1,6 @@
 #include "host/member_log.h"
 
+#include "base/secret.h"
 #include "base/duration.h"
 #include "host/host_internal.h"
 
@@ -326,44 +327,16 @@ void member_log_fold(struct member_log *log)
 
 /* ---- Sources ---- */
 
-/* The size of the password that begins here, after "://" or "password="; 0: none does. */
-static size_t password_size(struct bytes text, size_t at)
-{
-    static const char *const signs[] = {"://",           "password=", "password\",\"",
-                                        "password\":\"", "PASSWORD=", "PASSWORD\",\"variable-value\":\""};
-    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++) {
-        size_t size = strlen(signs[i]), end = at;
-        if (at < size || text.data[at - 1] != (uint8_t)signs[i][size - 1] ||
-            memcmp(text.data + at - size, signs[i], size) != 0)
-            continue;
-        while (end < text.size && strchr(i == 0 ? "/\" \n" : "\"\n", text.data[end]) == NULL) end++;
-        const uint8_t *sign = i == 0 ? memrchr(text.data + at, '@', end - at) : text.data + end;
-        return sign == NULL ? 0 : (size_t)(sign - text.data) - at;
-    }
-    return 0;
-}
-
-/* etcd logs its command line and its variables. */
-static void hide_passwords(struct buf *text)
-{
-    struct buf hidden = {0};
-    for (size_t at = 0; at < text->size; at++) {
-        size_t size = password_size(buf_bytes(text), at);
-        if (size > 0) buf_append_string(&hidden, "***");
-        at += size;
-        if (at < text->size) buf_append_byte(&hidden, text->data[at]);
-    }
-    buf_deinit(text);
-    *text = hidden;
-}
-
 /* Takes the text of a source. If there are lines already, it adds only those that came after them: what
  * the process printed at its end, a later start that did not get as far as its log, and systemd's words.
  * `written` is the time of the last lines if they have none. Returns whether any line was added. */
 static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
 {
     size_t first = log->count, kept = first;
-    hide_passwords(text);
+    struct buf raw = *text; /* etcd logs its command line and its variables */
+    *text = (struct buf){0};
+    secret_mask_text(text, buf_bytes(&raw));
+    buf_deinit(&raw);
     member_log_parse(log, buf_bytes(text));
     buf_append_bytes(&log->text, buf_bytes(text));
     buf_deinit(text);

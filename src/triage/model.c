@@ -1,5 +1,6 @@
 #include "triage/model.h"
 
+#include "base/visible.h"
 #include "api/errors.h"
 #include "api/message.h"
 #include "base/duration.h"
@@ -28,7 +29,7 @@ static void make_harmless(char *name)
         uint32_t code = 0;
         size = text_utf8_decode(bytes_from_string(name), &code);
         if (size == 0) size = 1;
-        if (code < ' ' || (code >= 0x7f && code < 0xa0)) memset(name, '?', size);
+        if (visible_is_obeyed(code)) memset(name, '?', size);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "triage/report.h"
 
+#include "base/visible.h"
 #include "base/duration.h"
 #include "triage/findings.h"
 #include "triage/links.h"
@@ -13,11 +14,10 @@
 
 enum { REPORT_EVENTS = 30 };
 
-/* Names and errors come from others, so control characters are replaced: they could steer the terminal. */
+/* Names and errors come from others. */
 static void say_text(struct buf *out, const char *text)
 {
-    for (; *text != 0; text++)
-        buf_append_byte(out, (uint8_t)*text < ' ' || *text == 0x7f ? '.' : (uint8_t)*text);
+    visible_line(out, bytes_from_string(text));
 }
 
 static void say_part(struct buf *out, const char *label, const char *text)

@@ -117,23 +117,25 @@ bool kubernetes_is_secret(const json_t *object)
     return is_of(object, "v1", "Secret");
 }
 
-static bool has_secret(json_t *tree, bool reads_json);
+static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
 
 /* kubectl keeps a copy of each object in an annotation. Its words do not tell a reference to a Secret from a
- * Secret, but its tree does. JSON within that JSON is not read, which bounds the work. */
-static bool text_has_secret(struct bytes text, bool reads_json)
+ * Secret, but its tree does. JSON within that JSON is not read, which bounds the work: there is no
+ * unpacker then. */
+static bool text_has_secret(struct bytes text, const struct kubernetes_unpacker *unpacker)
 {
+    if (unpacker != NULL && unpacker->finds(unpacker->context, text)) return true;
     if (!kubernetes_may_be_secret(text)) return false;
-    json_t *tree = reads_json ? tree_from_json(text, &(struct tree_budget){0}) : NULL;
-    bool has = tree == NULL || has_secret(tree, false);
+    json_t *tree = unpacker != NULL ? tree_from_json(text, &(struct tree_budget){0}) : NULL;
+    bool has = tree == NULL || has_secret(tree, NULL);
     json_decref(tree);
     return has;
 }
 
-static bool has_secret(json_t *tree, bool reads_json)
+static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
 {
     const json_t *kind = json_object_get(tree, "kind");
-    if (json_is_string(tree)) return text_has_secret(tree_text(tree), reads_json);
+    if (json_is_string(tree)) return text_has_secret(tree_text(tree), unpacker);
     if (tree_is(kind, "CustomResourceDefinition")) return false; /* its descriptions have examples */
     if (tree_is(kind, "SecretList")) return true;                /* its items do not say their kind */
     /* A reference to a Secret has no data. They are field 2 if the version is not known. */
@@ -142,15 +144,15 @@ static bool has_secret(json_t *tree, bool reads_json)
          json_object_get(tree, "2") != NULL))
         return true;
     for (size_t i = 0; i < json_array_size(tree); i++)
-        if (has_secret(json_array_get(tree, i), reads_json)) return true;
+        if (has_secret(json_array_get(tree, i), unpacker)) return true;
     for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
-        if (has_secret(json_object_iter_value(at), reads_json)) return true;
+        if (has_secret(json_object_iter_value(at), unpacker)) return true;
     return false;
 }
 
-bool kubernetes_contains_secret(json_t *tree)
+bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
 {
-    return has_secret(tree, true);
+    return has_secret(tree, unpacker);
 }
 
 bool kubernetes_is_key_of_secret(struct bytes key)

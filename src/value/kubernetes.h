@@ -25,8 +25,13 @@ void kubernetes_describe(struct buf *out, const json_t *object);
 json_t *kubernetes_take_managed_fields(json_t *object);
 
 bool kubernetes_is_secret(const json_t *object);
+/* Says whether a text has a Secret in some other encoding within it. */
+struct kubernetes_unpacker {
+    bool (*finds)(void *context, struct bytes text);
+    void *context;
+};
 /* Whether there is a Secret at any depth, as in a list, a template or the text of a ConfigMap. */
-bool kubernetes_contains_secret(json_t *tree);
+bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
 /* Whether an API server keeps a Secret under this key. */
 bool kubernetes_is_key_of_secret(struct bytes key);
 /* Whether a value that is not decoded into one object must be taken to contain a Secret. */

@@ -1,11 +1,13 @@
 /* Finds out what a value is. */
 #include "value/value_state.h"
 
+#include "base/text.h"
 #include "api/json_scan.h"
 #include "base/memory.h"
 #include "value/keyring.h"
 #include "value/kubernetes.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #define ZLIB_CONST
@@ -153,11 +155,55 @@ static void read_content(struct value *value)
     if (kubernetes_is_object(value->tree)) value->form = VALUE_KUBERNETES;
 }
 
-static bool contains_secret(const struct value *value, struct bytes key)
+/* ---- Secrets within a value ---- */
+
+/* Objects keep bytes in base64, as a ConfigMap's binaryData and Helm's releases do. Those bytes are a value again. */
+enum { BASE64_LEAST = 40, NESTING_MAX = 6 };
+
+struct search {
+    int depth;
+    size_t unpacked; /* bytes */
+};
+
+static bool contains_secret(const struct value *value, struct search *search);
+
+/* What is beyond the limits counts as a Secret. */
+static bool is_packed_secret(struct search *search, struct bytes base64)
 {
-    if (value->has_packed_secret || kubernetes_is_key_of_secret(key)) return true;
-    return value->form == VALUE_KUBERNETES ? kubernetes_contains_secret(value->tree)
-                                           : kubernetes_may_be_secret(value->content);
+    struct value *inner = mem_zalloc(1, sizeof(*inner));
+    struct buf bytes = {0};
+    bool is_secret = text_parse_base64(base64, &bytes) && (search->depth == NESTING_MAX || search->unpacked > VALUE_UNPACKED_MAX);
+    inner->content = buf_bytes(&bytes);
+    if (!is_secret && bytes.size > 0) {
+        gunzip_layers(inner);
+        search->unpacked += inner->remark != NULL ? VALUE_UNPACKED_MAX / NESTING_MAX : inner->unpacked.size;
+        if (!value_is_plain(BYTES_EMPTY, inner->content)) read_content(inner);
+        search->depth++;
+        is_secret = contains_secret(inner, search);
+        search->depth--;
+    }
+    buf_deinit(&bytes);
+    value_free(inner);
+    return is_secret;
+}
+
+static bool has_packed_secret(void *context, struct bytes text)
+{
+    for (size_t start = 0, end = 0; start < text.size; start = ++end) {
+        if (start > 0 && text.data[start - 1] == '\\') end = ++start; /* the n of \n */
+        while (end < text.size && (isalnum(text.data[end]) || text.data[end] == '+' || text.data[end] == '/')) end++;
+        if (end - start >= BASE64_LEAST && is_packed_secret(context, bytes_of(text.data + start, end - start))) return true;
+    }
+    return false;
+}
+
+static bool contains_secret(const struct value *value, struct search *search)
+{
+    if (value->has_packed_secret) return true;
+    if (value->form == VALUE_KUBERNETES)
+        return kubernetes_contains_secret(value->tree, &(const struct kubernetes_unpacker){has_packed_secret, search});
+    bool may_pack = search->depth > 0 || kubernetes_names_a_version(value->content);
+    return kubernetes_may_be_secret(value->content) || (may_pack && has_packed_secret(search, value->content));
 }
 
 static void hide(struct value *value, struct bytes key, const struct value_options *options)
@@ -167,7 +213,7 @@ static void hide(struct value *value, struct bytes key, const struct value_optio
     bool masks = !options->shows_secrets && value->form != VALUE_EMPTY;
     if (masks && kubernetes_is_secret(value->tree)) {
         value->shown = kubernetes_mask(value->tree);
-    } else if (masks && contains_secret(value, key)) {
+    } else if (masks && (kubernetes_is_key_of_secret(key) || contains_secret(value, &(struct search){0}))) {
         value->form = VALUE_MASKED;
     } else {
         value->shown = json_incref(value->tree);

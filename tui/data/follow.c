@@ -147,7 +147,7 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
     int reason = close_file(followed);
     if (reason != 0) return error_system(reason, "the file is incomplete");
     if (path == NULL) return NULL;
-    FILE *file = fopen(path, "ae");
+    FILE *file = replacement_open_growing(path, true);
     if (file == NULL) return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
     for (uint64_t number = stream->first; number < stream->next; number++) {
         const struct stream_event *event = stream_at(stream, number);

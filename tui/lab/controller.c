@@ -335,7 +335,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     controller_write_bookmark(controller, &text);
-    struct error *error = replacement_write(path, 0, buf_bytes(&text));
+    struct error *error = replacement_write(path, REPLACEMENT_PUBLIC, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
     note_saved(controller);

@@ -274,7 +274,7 @@ struct error *lab_export(struct session *session, struct controller *controller,
         [EXPORT_FILM] = &film.cast, [EXPORT_STORY] = &film.story, [EXPORT_PICTURE] = &picture};
     for (size_t i = 0; i < EXPORT_PAGE; i++) {
         if (error == NULL && files->paths[i] != NULL)
-            error = replacement_write(files->paths[i], 0, buf_bytes(contents[i]));
+            error = replacement_write(files->paths[i], REPLACEMENT_PUBLIC, buf_bytes(contents[i]));
         buf_deinit(contents[i]);
     }
     canvas_deinit(&film.canvas);

@@ -316,7 +316,7 @@ struct error *web_page_write(struct session *session, struct controller *control
                                                                                 : record_lesson(&recording);
     if (error == NULL) {
         write_page(&recording, &page);
-        error = replacement_write(path, 0, buf_bytes(&page));
+        error = replacement_write(path, REPLACEMENT_PUBLIC, buf_bytes(&page));
     }
     struct buf *all[] = {&page,           &recording.parts,  &recording.moments,    &recording.part,
                          &recording.text, &recording.moment, &recording.last_moment};

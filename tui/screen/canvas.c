@@ -1,5 +1,6 @@
 #include "tui/screen/canvas.h"
 
+#include "base/visible.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -83,7 +84,7 @@ static struct character character_at(const struct glyphs *glyphs, struct bytes t
     character.size = size;
     if (code == '\t') {
         character.code = ' ';
-    } else if (code < 0x20 || code == 0x7f) {
+    } else if (visible_is_obeyed(code)) {
         character.code = glyphs->ascii ? '.' : 0xb7;
     } else if (is_glyph_of(glyphs, code)) {
         int width = code < 0x7f ? 1 : wcwidth((wchar_t)code);

@@ -1,0 +1,22 @@
+/* secret: the one rule by which passwords and their like are kept out of logs, reports and histories. Kubernetes' Secrets
+ * in values are the business of value/value.h.
+ *
+ * A secret is the login in a URL, the part of a user after its colon, and the value of a flag, variable or field whose
+ * name says so: it has "passw" or "passphrase" in it, or a word such as PASS, PW, SECRET, TOKEN or CREDENTIALS, or is a
+ * variable that ends in _KEY. Names of files, and etcd's own options that only sound so, are excepted. It becomes "***". */
+#ifndef BASE_SECRET_H
+#define BASE_SECRET_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+#define SECRET_MASK "***"
+
+/* For free text such as a log, in JSON or not. A value that is not quoted counts up to the next quote or the line's end. */
+void secret_mask_text(struct buf *out, struct bytes text);
+bool secret_is_in(struct bytes text);
+/* For a word of a command line or an environment, or for a value. `before` is the flag or name that comes before it, or
+ * "". Returns a string in the arena. */
+const char *secret_mask_word(struct arena *arena, const char *before, const char *word);
+
+#endif
