@@ -217,10 +217,12 @@ static void enter(struct form *form)
     bool is_last = editor->at.part == LINE_ELSE && txn_trim(buf_bytes(&editor->line)).size == 0;
     txn_editor_enter(editor, repl_input_follows(
                                  line != NULL && line->mistake.text != NULL ? PASTE_GAP_MILLISECONDS : 0));
-    if (txn_editor_is_at_end(editor))
+    if (txn_editor_is_at_end(editor)) {
         arrive_at_end(form);
-    else if (is_last && editor->is_refused)
+    } else if (is_last && editor->is_refused) {
+        draw(form, true);
         drop_typing_ahead(form);
+    }
 }
 
 /* Without a question, it stops where Enter sends, so that the summary is seen first. */

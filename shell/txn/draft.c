@@ -63,7 +63,7 @@ static bool begins_with_keyword(struct bytes text)
 {
     const uint8_t *space = memchr(text.data, ' ', text.size);
     if (space != NULL) text.size = (size_t)(space - text.data);
-    return advice_is_listed("if then else end", text, true);
+    return advice_is_listed("txn if then else end", text, true);
 }
 
 static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
@@ -82,7 +82,8 @@ static void parse(const struct txn_draft *draft, struct txn_line *line, enum lin
     } else if (draft->accepts_etcd && make_request(line, part, text)) {
         line->warning = script.mistake.text;
     } else if (begins_with_keyword(text)) {
-        line->mistake.text = "there is no if, then, else or end here: an empty line ends each part";
+        line->mistake.text =
+            "here an empty line ends each part; txn if ... end fits only into an empty editor";
     } else {
         line->mistake = script.mistake;
     }

@@ -83,7 +83,8 @@ class Face:
         rows, parts = self.rows(), []
         for start in self.starts():
             lines = rows[start + 1:]
-            lines = [(row[self.indent:NOTE_COLUMN - 1].strip(), row[NOTE_COLUMN - 1:].strip()) for row in lines[:lines.index("")]]
+            lines = [(row[self.indent:NOTE_COLUMN - 1].strip(), row[NOTE_COLUMN - 1:].strip()) for row in lines[:lines.index("")]
+                     if not row.startswith(" " * (self.indent + 2))]  # the further rows of a warning
             assert not any(line.startswith("^") for line, _ in lines), "it was sent with a mistake"
             parts.append([(line, note) for line, note in lines if line and line[0] != "▲"])
         return parts
@@ -144,11 +145,9 @@ class Top(Face):
         return shown, "SUCCESS" in text
 
 
-def act(face, writer, is_hurried):
+def act(face, writer):
     chance, part = writer.chance, face.part()
     is_empty = not face.line_here()
-    if is_hurried:
-        return [CLEAR, ENTER] if "^ " in face.rows()[face.terminal.screen.cursor.y + 1] else [ENTER]
     actions = [[ENTER], [UP], [UP, UP], [DOWN], [RECALL], [PAGE_DOWN], [paste(writer.text())]]
     actions += [[*[CLEAR] * (not is_empty), writer.line(part), ENTER]] * 6 + [[CLEAR, writer.typo(part), ENTER]] * 2
     if is_empty:
@@ -160,15 +159,24 @@ def act(face, writer, is_hurried):
 
 
 def type_to_the_end(face, writer):
-    actions = writer.chance.randrange(4, 16)
-    for step in range(200):
-        for key in act(face, writer, step >= actions):
-            face.terminal.send(key)
-            # The editor waits a moment to tell typing from a paste.
-            face.terminal.pump(0.08 if ENTER in key else 0)
+    terminal = face.terminal
+    for _ in range(writer.chance.randrange(4, 16)):
+        for key in act(face, writer):
+            terminal.send(key).pump(0.08 if ENTER in key else 0)
             if face.is_at_end():
                 return
-    pytest.fail(f"Enter does not lead to the end:\n{face.terminal.text()}")
+    # After a paste, the editor drops input until there is a pause.
+    terminal.pump(0.5)
+    for _ in range(200):
+        if face.is_at_end():
+            return
+        if "^ " in face.rows()[terminal.screen.cursor.y + 1]:
+            terminal.send("\x05", CLEAR)
+        before = terminal.text(), terminal.screen.cursor.y
+        terminal.send(ENTER).pump(0.08)
+        if (terminal.text(), terminal.screen.cursor.y) == before or "not sent" in terminal.text():
+            terminal.pump(0.5)
+    pytest.fail(f"Enter does not lead to the end:\n{terminal.text()}")
 
 
 def as_etcd_reads_it(part, line):
