@@ -46,12 +46,17 @@ static void edge_keep_settings(void *context)
     error_free(error);
 }
 
+static bool edge_file_exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
 static void edge_picture(void *context, const char *path)
 {
     struct frontend *frontend = context;
     struct app *app = frontend->app;
     const char *ending = strrchr(path, '.');
-    if ((ending == NULL || strcmp(ending, ".svg") != 0) && access(path, F_OK) == 0) {
+    if ((ending == NULL || strcmp(ending, ".svg") != 0) && edge_file_exists(path)) {
         app_message(app, MODEL_WARNING, "not done: only a .svg file is replaced, and %s exists", path);
         return;
     }
@@ -94,6 +99,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.context = frontend;
     all.quit = edge_quit;
     all.keep_settings = edge_keep_settings;
+    all.file_exists = edge_file_exists;
     all.picture = edge_picture;
     all.values = options->shell.style.values;
     all.copy = screen_copy;

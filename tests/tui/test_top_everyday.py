@@ -90,9 +90,13 @@ def test_a_typed_prefix_is_watched_and_can_be_changed(top, server):
     top.wait("seen")
 
 
-def test_a_snapshot_is_saved(top, sandbox):
+def test_a_snapshot_is_saved_but_replaces_no_file(etcdtop, sandbox):
+    top = etcdtop("--read-only")
+    top.wait("HEALTHY")
     top.send("d", "f", str(sandbox.path("a b.db")), ENTER).wait("saved a snapshot of m1")
     assert sandbox.path("a b.db").stat().st_size > 0
+    top.send("f", str(sandbox.path("a b.db")), ENTER).wait("exists already")
+    assert top.send(":q", ENTER).ended() == 0
 
 
 def test_browsing_is_not_shown_as_load(etcdtop, member):

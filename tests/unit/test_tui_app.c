@@ -72,6 +72,12 @@ static bool ignore_file(void *context, struct stream *stream, const char *path)
     return true;
 }
 
+static bool has_no_file(const char *path)
+{
+    (void)path;
+    return false;
+}
+
 static void ignore_secret(void *context, struct bytes secret)
 {
     (void)context, (void)secret;
@@ -127,6 +133,7 @@ static void begin(bool is_ascii, bool read_only)
 {
     static const struct app_edges edges = {.quit = ignore,
                                            .copy = ignore_text,
+                                           .file_exists = has_no_file,
                                            .redraw = ignore_redraw,
                                            .command = on_command,
                                            .stop_command = ignore,

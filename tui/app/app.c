@@ -24,6 +24,11 @@ const struct view_type *app_current_tab(const struct app *app)
 
 /* ---- For views ---- */
 
+bool app_file_exists(const struct app *app, const char *path)
+{
+    return app->edges.file_exists(path);
+}
+
 bool app_has_editor(const struct app *app)
 {
     return app->edges.has_editor;

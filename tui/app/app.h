@@ -28,6 +28,7 @@ struct app_edges {
     void (*copy)(struct bytes text); /* to the terminal's clipboard */
     /* redraws everything, because another program may have written to the terminal */
     void (*redraw)(void);
+    bool (*file_exists)(const char *path);
     bool has_editor; /* the user has named one */
     /* Runs a command; the job has a title. Its output arrives through app_command_output, formatted for people
      * in so many columns or, if 0, for programs. */
@@ -122,6 +123,7 @@ void app_command_ended(struct app *app, struct app_outcome outcome);
 
 const struct model *app_model(const struct app *app);
 struct value_options app_values(const struct app *app);
+bool app_file_exists(const struct app *app, const char *path);
 bool app_has_editor(const struct app *app);
 const struct glyphs *app_glyphs(const struct app *app);
 struct stream_list *app_streams(struct app *app);

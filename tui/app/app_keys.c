@@ -224,7 +224,7 @@ static const struct binding common[] = {
     {{'/', INPUT_F(3), INPUT_F(4)},
      "/ F3",
      "filter",
-     "show only what contains a text",
+     "search: show only what contains a text",
      BINDING_BOTTOM,
      run_filter},
     {{'Z'},
@@ -258,11 +258,11 @@ static const struct binding common[] = {
     {{INPUT_CONTROL('L')}, "^L", "redraw", "draw the screen anew", 0, run_redraw},
     {{'q'},
      "q",
-     "quit",
+     "back",
      "leave what is open here, else back; quit from the overview",
      BINDING_BOTTOM,
      run_quit},
-    {{INPUT_F(10)}, "F10", "exit", "quit from any view", 0, run_quit_at_once},
+    {{INPUT_F(10)}, "F10", "quit", "exit from any view", 0, run_quit_at_once},
     {{INPUT_CONTROL('C')},
      "^C",
      "stop",
@@ -284,7 +284,7 @@ const char *app_label(const struct app *app, const struct binding *binding)
     const struct view *view = app_current(app);
     if (binding->run == run_filter && view->type->filter == NULL) return NULL;
     if (binding->run == run_undo && !app->can_undo) return NULL;
-    if (binding->run == run_quit && app->depth > 1) return "back";
+    if (binding->run == run_quit && app->depth == 1) return "quit";
     for (size_t i = 0; i < COMMON; i++)
         if (binding == &common[i]) return binding->label;
     return view->type->hint != NULL ? view->type->hint(view, app->model, binding) : binding->label;

@@ -11,9 +11,9 @@
 enum rank {
     RANK_VIEW_BEGINS,
     RANK_COMMAND,
-    RANK_VIEW_CONTAINS,
     RANK_NAME, /* of an action: first of the visible view, then of the others */
     RANK_NAME_ELSEWHERE,
+    RANK_VIEW_CONTAINS,
     RANK_HELP,
     RANK_HELP_ELSEWHERE,
     RANK_TYPO,

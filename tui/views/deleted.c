@@ -102,8 +102,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
                   stream != NULL ? stream->why : "its watch was ended");
         return;
     }
-    if (page->row_count == 0)
-        page_empty(page, sheet, "no key has been deleted here, as far as the history reaches");
+    if (page->row_count == 0) page_empty(page, sheet, "no deleted keys, as far as the history reaches");
     if (stream->deleted.has_dropped)
         page_note(page, STYLE_DIM, "older ones are left out: open a longer prefix");
     if (stream->deleted.compacted > 0)

@@ -218,6 +218,10 @@ static void save(struct view *view, struct app *app, const char *const *answers)
 {
     const struct model_member *member = sheet_commanded_member(view, app);
     if (member == NULL) return;
+    if (app_file_exists(app, answers[0])) {
+        app_message(app, MODEL_WARNING, "not done: %s exists already", answers[0]);
+        return;
+    }
     struct arena *arena = arena_new();
     app_run(app, &(struct app_job){.line = arena_printf(arena, "--endpoints=%s snapshot save -- %s",
                                                         member->endpoint, field_word(arena, answers[0])),
@@ -231,10 +235,7 @@ static void run_save(struct view *view, struct app *app)
     char name[48];
     (void)view;
     snprintf(name, sizeof(name), "snapshot-%" PRId64 ".db", app_model(app)->revision);
-    app_prompt(app,
-               &(struct app_field){.label = "save a snapshot to file",
-                                   .hint = "A file of this name is replaced.",
-                                   .text = bytes_from_string(name)},
+    app_prompt(app, &(struct app_field){.label = "save a snapshot to file", .text = bytes_from_string(name)},
                1, save);
 }
 
@@ -263,12 +264,7 @@ static const struct binding bindings[] = {
      "forget old revisions",
      BINDING_ANYWHERE | BINDING_BOTTOM | BINDING_CHANGES,
      run_compact},
-    {{'f'},
-     "f",
-     "snapshot",
-     "save a backup of the selected member to a file",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_save},
+    {{'f'}, "f", "snapshot", "save a backup of the selected member to a file", BINDING_BOTTOM, run_save},
     {{'x'}, "x", "disarm", "disarm all alarms", BINDING_BOTTOM | BINDING_CHANGES, run_disarm},
     SHEET_TABLE,
     SHEET_BINDINGS,
