@@ -167,10 +167,12 @@ def bad_connections(world, rng):
 @fault(4)
 def lost_streams(world, rng):
     """A member sends on connections that its peers open. Without them it falls back on single requests, which have mishaps."""
-    members, seconds = _pick(world, rng, world.members, rng.choice((1, 2))), rng.choice((1, 3, 6))
-    kinds = ("lost answer", rng.choice(sorted(MISHAPS)))
+    members, seconds = rng.sample(world.voters(), rng.choice((1, 2))), rng.choice((1, 3, 6))
+    kinds = ("lost answer", rng.choice(("lost answer", *MISHAPS)))
     with world.network.under(SlowAccept(frozenset(members), seconds)), \
-            world.network.under(Mishaps(frozenset(members), kinds, rng.choice((0.05, 0.2)), rng)):
+            world.network.under(Mishaps(frozenset(members), kinds, rng.choice((0.1, 0.3)), rng)):
+        for _ in range(20):  # the clients would mostly be waiting
+            world.recorder.put(members[0], "probe", timeout=0.05)
         yield f"connections to {members} take {seconds} s; {', '.join(kinds)}"
 
 

@@ -1,11 +1,29 @@
-"""The disks of `make torture` really lose what was not synced."""
+"""Two minutes of `make torture`, and that its disks really lose what was not synced."""
 import concurrent.futures
 import os
+import re
 
 import pytest
+from harness.programs import BUILD, SOURCE, run
 from harness.sandbox import Sandbox
 
-from . import disk
+from . import disk, faults, schedule
+
+SEEDS = 1496, 2631, 15596  # three of ours; two of ours beside etcd 3.5; five of ours
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_cluster_keeps_its_promises_under_faults(seed):
+    assert schedule.partner_of(seed).etcd  # or it is skipped
+    said = run(SOURCE / "tests/torture/run", f"--seed={seed}", env={"BUILD_DIR": str(BUILD)}, timeout=None).stdout
+    if skipped := re.findall(r"^skipped: (.*)", said, re.M):
+        pytest.skip("; ".join(skipped))
+    print(said)
+
+
+def test_these_seeds_have_every_kind_of_fault():
+    assert {fault for seed in SEEDS for step in schedule.draw(seed).steps for fault in step.faults} == set(faults.FAULTS)
 
 
 def _lose_power():
