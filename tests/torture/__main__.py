@@ -26,6 +26,7 @@ def _arguments():
     parser.add_argument("--with", dest="partners", nargs="+", choices=sorted({release.name for release in schedule.PARTNERS}),
                         help="only the seeds in which these stand beside ours")
     parser.add_argument("--without", nargs="+", default=(), choices=[fault.name for fault in faults.FAULTS], help="leave out these faults")
+    parser.add_argument("--keep", action="store_true", help="keep history, schedule and logs of the seeds that pass, too")
     parser.add_argument("--keep-going", action="store_true", help="also after a failure")
     parser.add_argument("--expect", choices=[one.__name__ for one in checker.CHECKS],
                         help="for a server with a known bug: go on until this check fails, and fail if it does not")
@@ -89,13 +90,13 @@ def main():
     if not (has_disks := disk.prepare()):
         print(f"skipped: power failures and hanging disks, which need {disk.NEEDS}", flush=True)
     _clean_up_when_terminated()
-    run = functools.partial(trial.run, without=arguments.without, has_disks=has_disks)
+    run = functools.partial(trial.run, without=arguments.without, has_disks=has_disks, keeps=arguments.keep)
     began, results = time.monotonic(), []
     for result in _results(run, (seed for seed in seeds if schedule.partner_of(seed) in partners), arguments):
         results.append(result)
         if result.is_starved:
             print(f"skipped: the rest of seed {result.seed}, because the machine is too busy", flush=True)
-        if result.findings:
+        if result.report:
             print(result.report, flush=True)
     print(_summary(results, time.monotonic() - began))
     if arguments.expect:

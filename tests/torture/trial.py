@@ -26,7 +26,7 @@ class Result(NamedTuple):
     seed: int
     findings: list
     is_starved: bool                 # it was broken off, and only its history so far was judged
-    report: str                      # for people, if there are findings
+    report: str                      # for people; empty if nothing was kept
     operations: collections.Counter
     faults: collections.Counter
     mishaps: collections.Counter
@@ -119,20 +119,22 @@ def _count(records):
 def _keep(world, findings):
     """Saves the evidence, and returns the report."""
     seed = world.schedule.seed
-    folder = BUILD / "torture-failures" / f"{seed}-{time.strftime('%Y%m%d-%H%M%S')}"
+    folder = BUILD / "torture-kept" / f"{seed}-{time.strftime('%Y%m%d-%H%M%S')}"
     folder.mkdir(parents=True, exist_ok=True)
     history.save(world.history, folder / "history.jsonl")
     (folder / "schedule.txt").write_text("\n".join(world.story) + "\n")
     (folder / "findings.txt").write_text("".join(f"{finding.check}: {finding.text}\n" for finding in findings))
     for process in world.sandbox.processes:
         shutil.copy(process.log_path, folder)
+    if not findings:
+        return f"kept: {folder}"
     options = f" TORTURE_OPTIONS='--without {' '.join(world.schedule.without)}'" * bool(world.schedule.without)
     return "\n".join((f"FAILED {world.schedule}", *(f"  {finding.check}: {finding.text}" for finding in findings[:FINDINGS_SHOWN]),
                       f"  All {len(findings)} findings, the history, the schedule and the logs are in {folder}",
                       f"  Repeat it with: make torture SEED={seed} TORTURE_SECONDS=0{options}"))
 
 
-def run(seed, without, has_disks):
+def run(seed, without, has_disks, keeps):
     findings, is_starved = [], False
     with Sandbox(in_memory=True) as sandbox:
         world = World(sandbox, schedule.draw(seed, without), has_disks)
@@ -144,5 +146,5 @@ def run(seed, without, has_disks):
         except (Exception, pytest.fail.Exception):  # the report of a sanitizer, a member that did not stop cleanly, or a bug here
             findings.append(Finding("trial", traceback.format_exc()))
         findings = checker.check(world.history) + findings
-        return Result(seed, findings, is_starved, _keep(world, findings) if findings else "", _count(world.history), trial.faults,
-                      world.network.mishaps)
+        report = _keep(world, findings) if findings or keeps else ""
+        return Result(seed, findings, is_starved, report, _count(world.history), trial.faults, world.network.mishaps)
