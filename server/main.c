@@ -12,6 +12,7 @@
 #include "server/proxy/proxy.h"
 #include "server/refused_start.h"
 #include "server/server.h"
+#include "server/upkeep/archiver.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -192,6 +193,7 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
         return 0;
     }
     if (error == NULL) error = options_complete(parsed);
+    if (error == NULL) error = archiver_prepare(&parsed->options);
     if (error == NULL) error = open_log(&parsed->options, &logger);
     if (error != NULL) {
         refused_start_tell(argc, argv, environ, error);

@@ -538,6 +538,7 @@ static struct error *make_auto_maintenance(struct server *server)
         .peers = server->peer.peers,
         .backend = server->member.backend,
         .member_id = server->member.id,
+        .cluster_id = server->member.cluster_id,
         .options = server->options,
         .logger = server->logger,
     };

@@ -905,7 +905,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     if (sources->limiter != NULL) rate_limiter_write_metrics(writer, sources->limiter);
     if (sources->audit != NULL) audit_write_metrics(writer, sources->audit);
     if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
-    archiver_write_metrics(sources->archiver, writer);
+    archiver_write_metrics(sources->archiver, auto_maintenance_backups(sources->maintenance), writer);
     metrics_finish(writer, out);
     free(writer);
 }

@@ -111,9 +111,11 @@ struct options {
     uint64_t auto_defrag_threshold;                                        /* percent; 0: off */
     uint64_t auto_defrag_min_bytes;
     uint64_t backup_keep; /* 0: all */
-    int64_t backup_interval;
-    int64_t archive_retention;  /* 0: no archive */
-    uint64_t archive_max_bytes; /* 0: by the quota */
+    uint64_t backup_keep_daily, backup_keep_weekly;
+    int64_t backup_interval, backup_ship_interval, backup_ship_timeout;
+    const char *backup_ship_command; /* "": none */
+    int64_t archive_retention;       /* 0: no archive */
+    uint64_t archive_max_bytes;      /* 0: by the quota */
     int64_t backend_batch_limit;
     int64_t compaction_batch_limit;
     int64_t quota_backend_bytes;

@@ -178,6 +178,11 @@ static struct error *complete_upkeep(struct options *options)
                          options->auto_defrag_window);
     if (options->backup_interval < SECOND)
         return error_new(ERROR_INVALID, "--backup-interval must be at least 1s");
+    if (options->backup_ship_interval < SECOND || options->backup_ship_timeout < SECOND)
+        return error_new(ERROR_INVALID,
+                         "--backup-ship-interval and --backup-ship-timeout must be at least 1s");
+    if (*options->backup_ship_command != '\0' && *options->backup_dir == '\0')
+        return error_new(ERROR_INVALID, "--backup-ship-command needs a --backup-dir");
     if (options->archive_retention != 0 && options->archive_retention < SECOND)
         return error_new(ERROR_INVALID, "--archive-retention must be at least 1s, or 0 for no archive");
     return NULL;

@@ -199,6 +199,19 @@ const struct option option_table[] = {
     OURS("backup-interval", OPTION_DURATION, backup_interval, "24h0m0s", "Time between automatic backups."),
     OURS("backup-keep", OPTION_UINT, backup_keep, "7",
          "Number of backups to keep; older ones are deleted. 0: all."),
+    OURS("backup-keep-daily", OPTION_UINT, backup_keep_daily, "0",
+         "Also keep the last backup of so many days."),
+    OURS("backup-keep-weekly", OPTION_UINT, backup_keep_weekly, "0",
+         "Also keep the last backup of so many weeks."),
+    OURS("backup-ship-command", OPTION_STRING, backup_ship_command, "",
+         "Command that takes each finished file of --backup-dir elsewhere, such as: rclone copyto %p "
+         "remote:%f. No "
+         "shell runs it. %p is the file's path, %f its name and %d the directory. No file expires before it "
+         "was shipped."),
+    OURS("backup-ship-interval", OPTION_DURATION, backup_ship_interval, "1m0s",
+         "With that command, a file of the archive is finished so long after its first change."),
+    OURS("backup-ship-timeout", OPTION_DURATION, backup_ship_timeout, "15m0s",
+         "The command is killed after this time, and tried again."),
     OURS("archive-retention", OPTION_DURATION, archive_retention, "72h0m0s",
          "Every change goes to an archive in --backup-dir, so that any moment of this last period can be "
          "restored. "

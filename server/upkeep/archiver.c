@@ -1,9 +1,11 @@
 #include "server/upkeep/archiver.h"
 
 #include "archive/duty.h"
+#include "archive/shipper.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "fs/replacement.h"
+#include "member/backup.h"
 #include "net/loop.h"
 
 #include <inttypes.h>
@@ -12,7 +14,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
-/* member/archive: the series that this member continues after a restart. etcd ignores it; it may be missing. */
+/* Of DUTY_MEMORY_FILE. */
 #define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
 
 /* The directory counts as hanging if the thread has not come back for this long. */
@@ -24,16 +26,17 @@ enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
 
 enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
 
+static struct ship_command *prepared_command; /* until archiver_new takes it */
+
 struct archiver {
     struct archiver_config config; /* the thread uses it only between enter and leave */
     struct arena *arena;
     const char *directory, *data_directory, *wal_directory, *memory_path;
-    struct duty *duty; /* the thread's */
+    struct shipper *shipper;
+    struct duty *duty; /* the thread's; NULL: there is no archive, and no thread */
     bool shares_disk;  /* the same */
     struct loop_timer timer;
-    int64_t started_at;
-    metric_gauge first_time, last_time, last_revision, bytes, is_writing, has_failed;
-    metric_counter gaps;
+    struct archive_health health;
 
     pthread_mutex_t fresh_mutex; /* held by the node for each row, so never for long */
     struct backlog fresh;
@@ -47,7 +50,7 @@ struct archiver {
 
 static void free_archiver(struct archiver *archiver)
 {
-    duty_free(archiver->duty);
+    if (archiver->duty != NULL) duty_free(archiver->duty);
     backlog_deinit(&archiver->fresh);
     arena_free(archiver->arena);
     pthread_cond_destroy(&archiver->has_changed);
@@ -74,8 +77,8 @@ static void cancel_reading(struct archiver *archiver)
 /* Requires the mutex. Only the beginning and the end of a trouble are logged. */
 static void report(struct archiver *archiver, const char *trouble)
 {
-    bool had_failed = metric_gauge_read(&archiver->has_failed) != 0;
-    metric_set(&archiver->has_failed, trouble != NULL);
+    bool had_failed = metric_gauge_read(&archiver->health.has_failed) != 0;
+    metric_set(&archiver->health.has_failed, trouble != NULL);
     if (trouble != NULL && !had_failed)
         log_error(archiver->config.logger, "failed to write the archive",
                   LOG_STRING("backup-dir", archiver->directory), LOG_STRING("error", trouble));
@@ -127,16 +130,6 @@ static void leave(struct archiver *archiver)
     pthread_mutex_unlock(&archiver->mutex);
 }
 
-static void publish_status(struct archiver *archiver)
-{
-    const struct duty_status *status = duty_status(archiver->duty);
-    metric_set(&archiver->first_time, status->retention.since);
-    metric_set(&archiver->last_time, status->tail.time);
-    metric_set(&archiver->last_revision, status->tail.position.revision);
-    metric_set(&archiver->bytes, (int64_t)status->retention.bytes);
-    metric_set(&archiver->is_writing, status->is_writing);
-}
-
 static bool look(void *context, struct backlog *backlog, struct duty_view *view)
 {
     struct archiver *archiver = context;
@@ -151,8 +144,9 @@ static bool look(void *context, struct backlog *backlog, struct duty_view *view)
         .is_current = revision_clock_is_current(archiver->config.clock),
         .is_in_doubt = alarms != 0,
         .is_stopping = archiver->is_stopping,
+        .database = size,
         /* There must be room for the next full backup, and for the member itself. */
-        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : size,
+        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
     };
     for (int64_t i = 0; i < alarms && i < NODE_ALARMS_SHOWN; i++) {
         uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
@@ -161,7 +155,6 @@ static bool look(void *context, struct backlog *backlog, struct duty_view *view)
     pthread_mutex_lock(&archiver->fresh_mutex);
     backlog_take(backlog, &archiver->fresh);
     pthread_mutex_unlock(&archiver->fresh_mutex);
-    publish_status(archiver);
     leave(archiver);
     return true;
 }
@@ -211,11 +204,41 @@ static void has_series(void *context, const struct archive_series *series, const
                  LOG_INT("last-revision-before-gap", lost_after),
                  LOG_INT("first-revision-after-gap", series->changes[0].position.revision),
                  LOG_STRING("previous-series", why));
-    metric_add(&archiver->gaps, lost_after != 0);
+    metric_add(&archiver->health.gaps, lost_after != 0);
     char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
     /* Without it, a restart costs only a new base. */
     error_free(replacement_write(archiver->memory_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
     free(text);
+    leave(archiver);
+}
+
+void archiver_log_news(const struct logger *logger, const char *directory, enum keeper_news news,
+                       const char *text)
+{
+    switch (news) {
+    case KEEPER_YIELDED:
+        log_warn(logger, "the archive gave up moments for lack of space", LOG_STRING("backup-dir", directory),
+                 LOG_STRING("detail", text));
+        break;
+    case KEEPER_LOST_UNSHIPPED:
+        log_error(logger, "removed backups that were not shipped, for lack of space",
+                  LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    case KEEPER_PROVED:
+        log_info(logger, "the archive passed a trial restore", LOG_STRING("backup-dir", directory));
+        break;
+    case KEEPER_TRIAL_FAILED:
+        log_error(logger, "the archive failed a trial restore; making a new base",
+                  LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    }
+}
+
+static void tell(void *context, enum keeper_news news, const char *text)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    archiver_log_news(archiver->config.logger, archiver->directory, news, text);
     leave(archiver);
 }
 
@@ -242,7 +265,6 @@ static void *run(void *context)
             free_archiver(archiver);
             return NULL;
         }
-        publish_status(archiver);
         archiver->has_ended = is_last;
         pthread_cond_broadcast(&archiver->has_changed);
         while (!archiver->is_stopping && wait_until(archiver, next)) continue;
@@ -251,6 +273,19 @@ static void *run(void *context)
         leave(archiver);
         if (has_ended) return NULL;
     }
+}
+
+/* ---- the shipper's thread ---- */
+
+static void tell_shipping(void *context, const char *trouble)
+{
+    const struct archiver *archiver = context;
+    if (trouble != NULL)
+        log_error(archiver->config.logger, "failed to ship a backup",
+                  LOG_STRING("backup-dir", archiver->directory), LOG_STRING("error", trouble));
+    else
+        log_info(archiver->config.logger, "backups are shipped again",
+                 LOG_STRING("backup-dir", archiver->directory));
 }
 
 /* ---- the loop's thread ---- */
@@ -288,14 +323,24 @@ static struct duty *make_duty(struct archiver *archiver)
     if (bytes_max == 0)
         bytes_max =
             quota == 0 || quota > UINT64_MAX / QUOTAS_PER_ARCHIVE ? UINT64_MAX : QUOTAS_PER_ARCHIVE * quota;
+    bool ships = archiver->shipper != NULL;
     return duty_new(&(const struct duty_config){
         .writer = {fs_real(), archiver->directory, config->cluster_id, config->member_id,
-                   .bytes_max = bytes_max},
-        .retention = {config->options->archive_retention, bytes_max},
+                   .file_age = ships ? config->options->backup_ship_interval : 0},
+        .retention = {config->options->archive_retention, bytes_max, ships},
         .series = remembered_series(archiver),
         .seed = (uint64_t)clock_wall() ^ config->member_id,
-        .member = {look, read_database, end_reading, period_of, has_series, archiver},
+        .member = {look, read_database, end_reading, period_of, has_series, tell, archiver},
+        .health = &archiver->health,
     });
+}
+
+struct error *archiver_prepare(const struct options *options)
+{
+    if (*options->backup_ship_command == '\0') return NULL;
+    struct error *error = ship_command_start(options->backup_ship_command, options->backup_dir,
+                                             options->backup_ship_timeout, &prepared_command);
+    return error == NULL ? NULL : error_wrap(error, "--backup-ship-command");
 }
 
 struct error *archiver_new(const struct archiver_config *config, struct archiver **out)
@@ -303,24 +348,29 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     const struct options *options = config->options;
     pthread_t thread;
     *out = NULL;
-    if (*options->backup_dir == '\0' || options->archive_retention == 0) return NULL;
+    if (*options->backup_dir == '\0') return NULL;
     struct archiver *archiver = mem_zalloc(1, sizeof(*archiver));
     archiver->config = *config;
     archiver->arena = arena_new();
     archiver->directory = arena_printf(archiver->arena, "%s", options->backup_dir);
     archiver->data_directory = arena_printf(archiver->arena, "%s", options->data_dir);
     archiver->wal_directory = arena_printf(archiver->arena, "%s", options->wal_dir);
-    archiver->memory_path = arena_printf(archiver->arena, "%s/archive", config->member_directory);
-    archiver->duty = make_duty(archiver);
-    archiver->started_at = clock_wall();
+    archiver->memory_path = arena_printf(archiver->arena, "%s/" DUTY_MEMORY_FILE, config->member_directory);
+    metric_set(&archiver->health.fresh_at, clock_monotonic());
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;
     pthread_mutex_init(&archiver->fresh_mutex, NULL);
     pthread_mutex_init(&archiver->mutex, NULL);
     pthread_cond_init(&archiver->has_changed, NULL);
+    *out = archiver;
+    if (prepared_command != NULL)
+        TRY(shipper_new(prepared_command, archiver->directory, tell_shipping, archiver, &archiver->shipper));
+    prepared_command = NULL;
+    archiver->has_ended = options->archive_retention == 0;
+    if (archiver->has_ended) return NULL;
+    archiver->duty = make_duty(archiver);
     revision_clock_listen(config->clock,
                           &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
-    *out = archiver;
     int failure = pthread_create(&thread, NULL, run, archiver);
     if (failure != 0) return error_system(failure, "start a thread");
     pthread_detach(thread);
@@ -337,6 +387,9 @@ void archiver_free(struct archiver *archiver)
     archiver->is_stopping = true;
     pthread_cond_broadcast(&archiver->has_changed);
     while (!archiver->has_ended && wait_until(archiver, until)) continue;
+    pthread_mutex_unlock(&archiver->mutex);
+    shipper_free(archiver->shipper);
+    pthread_mutex_lock(&archiver->mutex);
     bool has_ended = archiver->has_ended;
     cancel_reading(archiver);
     archiver->is_abandoned = true;
@@ -346,36 +399,10 @@ void archiver_free(struct archiver *archiver)
 
 /* ---- metrics ---- */
 
-void archiver_write_metrics(struct archiver *archiver, struct metrics_writer *writer)
+void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
+                            struct metrics_writer *writer)
 {
     if (archiver == NULL) return;
-    int64_t first = metric_gauge_read(&archiver->first_time), last = metric_gauge_read(&archiver->last_time);
-    int64_t lag = clock_wall() - (last != 0 ? last : archiver->started_at);
-    const struct {
-        const char *name, *help;
-        double value;
-    } gauges[] = {
-        {"etcd_server_archive_lag_seconds",
-         "Age of the newest moment in the archive of this member's --backup-dir.",
-         lag > 0 ? (double)lag / SECOND : 0},
-        {"etcd_server_archive_first_timestamp_seconds",
-         "Since this time, in seconds since 1970, every moment can be restored; 0 if there is no base yet.",
-         (double)first / SECOND},
-        {"etcd_server_archive_last_timestamp_seconds",
-         "The newest moment in the archive, in seconds since 1970.", (double)last / SECOND},
-        {"etcd_server_archive_last_revision", "The newest revision in the archive.",
-         (double)metric_gauge_read(&archiver->last_revision)},
-        {"etcd_server_archive_size_bytes",
-         "Size of the archive with its bases, measured at least every minute.",
-         (double)metric_gauge_read(&archiver->bytes)},
-        {"etcd_server_archive_writing", "1 if this member has written the newest moment.",
-         (double)metric_gauge_read(&archiver->is_writing)},
-        {"etcd_server_archive_failing", "1 while this member cannot write the archive; its log says why.",
-         (double)metric_gauge_read(&archiver->has_failed)},
-    };
-    for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
-        metrics_single(writer, gauges[i].name, "gauge", gauges[i].help, gauges[i].value);
-    metrics_single(writer, "etcd_server_archive_gaps_total", "counter",
-                   "Times that this member began a new series because changes were lost.",
-                   (double)metric_read(&archiver->gaps));
+    health_write_metrics(&archiver->health, archiver->duty != NULL, clock_monotonic(), backups, writer);
+    shipper_write_metrics(archiver->shipper, writer);
 }

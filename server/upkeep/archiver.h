@@ -3,12 +3,13 @@
  *     node ─▶ revision_clock ─▶ backlog ─▶ every quarter of a second: duty ─▶ the directory
  *
  * The directory may hang, so nobody waits for the thread, and it reaches the member only through a connection
- * that can be cut at any time. archive/duty.h says what it writes.
+ * that can be cut at any time. archive/duty.h says what it writes. With --backup-ship-command, it also
+ * owns the shipper (archive/shipper.h).
  */
 #ifndef SERVER_UPKEEP_ARCHIVER_H
 #define SERVER_UPKEEP_ARCHIVER_H
 
-#include "base/metrics_writer.h"
+#include "archive/keeper.h"
 #include "server/engine/revision_clock.h"
 #include "server/options/options.h"
 
@@ -25,14 +26,21 @@ struct archiver_config {
     const struct logger *logger;
 };
 
-/* Call this before engine_start. *archiver is NULL if the options ask for no archive. */
+/* Call this once, before the process has threads or is confined. It forks the process for --backup-ship-command. */
+struct error *archiver_prepare(const struct options *options) __attribute__((warn_unused_result));
+
+/* Call this before engine_start. *archiver is NULL without a --backup-dir. */
 struct error *archiver_new(const struct archiver_config *config, struct archiver **archiver)
     __attribute__((warn_unused_result));
-/* On the loop's thread, after engine_stop, when nobody reads the metrics any more. Writes the last changes, unless
+/* On the loop's thread, after engine_stop, when nobody reads the metrics any more. Writes and ships the last changes, unless
  * the directory hangs. Accepts NULL. */
 void archiver_free(struct archiver *archiver);
 
 /* Any thread. Accepts NULL. */
-void archiver_write_metrics(struct archiver *archiver, struct metrics_writer *writer);
+void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
+                            struct metrics_writer *writer);
+
+void archiver_log_news(const struct logger *logger, const char *directory, enum keeper_news news,
+                       const char *text);
 
 #endif

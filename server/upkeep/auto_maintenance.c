@@ -6,8 +6,10 @@
 #include "cluster/upkeep.h"
 #include "server/engine/defragmentation.h"
 #include "server/engine/rpc.h"
+#include "server/upkeep/archiver.h"
 #include "server/upkeep/backup_thread.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -47,7 +49,8 @@ struct auto_maintenance {
     bool is_looking;  /* the thread does not make a backup, but looks for the newest one */
     bool is_given_up; /* the failure of this work has been reported */
     _Atomic int64_t backs_up_until, backup_moved_at;
-    metric_counter backups[2];
+    int64_t started_at; /* monotonic */
+    metric_counter backups[2], yields, unshipped_losses;
     metric_gauge last_backup, last_size, last_failed;
 
     /* The NOSPACE alarm. */
@@ -255,14 +258,32 @@ static void post_end(void *context)
     loop_post(maintenance->config.loop, &maintenance->thread_ended);
 }
 
+static void report_loss(struct auto_maintenance *maintenance, const struct retention_loss *loss)
+{
+    struct buf text = {0};
+    if (loss->from == 0 && loss->unshipped == 0) return;
+    metric_add(&maintenance->yields, loss->from != 0);
+    metric_add(&maintenance->unshipped_losses, loss->unshipped);
+    buf_append_string(&text, "to make room for a full backup, ");
+    if (loss->from != 0)
+        retention_describe_loss(loss, &text);
+    else
+        buf_printf(&text, "%zu older ones were removed", loss->unshipped);
+    archiver_log_news(maintenance->config.logger, maintenance->options->backup_dir,
+                      loss->unshipped > 0 ? KEEPER_LOST_UNSHIPPED : KEEPER_YIELDED, buf_string(&text));
+    buf_deinit(&text);
+}
+
 static void take_result(struct loop *loop, struct loop_task *task)
 {
     struct auto_maintenance *maintenance = CONTAINER(task, struct auto_maintenance, thread_ended);
     struct backup_made made;
+    struct retention_loss loss;
     (void)loop;
     if (maintenance->thread == NULL) return;
-    struct error *error = backup_thread_finish(maintenance->thread, &made);
+    struct error *error = backup_thread_finish(maintenance->thread, &made, &loss);
     maintenance->thread = NULL;
+    report_loss(maintenance, &loss);
     if (made.untidy != NULL)
         log_warn(maintenance->config.logger, "failed to remove an old backup",
                  LOG_STRING("error", made.untidy->text));
@@ -280,12 +301,19 @@ static struct backup_thread_config thread_config(struct auto_maintenance *mainte
     const struct options *options = maintenance->options;
     /* An alarm says that members differ, and not always rightly which of them is wrong. */
     bool is_in_doubt = metric_gauge_read(&maintenance->node->alarm_corrupt) != 0;
-    return (struct backup_thread_config){
+    const struct backup_place place = {
+        .fs = fs_real(),
         .directory = options->backup_dir,
-        .data_directory = options->data_dir,
-        .wal_directory = options->wal_dir,
         .keep = is_in_doubt ? 0 : options->backup_keep,
         .reserve = WAL_SEGMENT_SIZE,
+        .daily = options->backup_keep_daily,
+        .weekly = options->backup_keep_weekly,
+        .spares_former_history = clock_monotonic() - maintenance->started_at < RETENTION_SECOND_TRY,
+    };
+    return (struct backup_thread_config){
+        .backup = {place, maintenance->config.cluster_id, *options->backup_ship_command != '\0'},
+        .data_directory = options->data_dir,
+        .wal_directory = options->wal_dir,
         .backend = maintenance->config.backend,
         .goes_on = backup_goes_on,
         .ended = post_end,
@@ -337,7 +365,7 @@ static struct error *look_at_backups(struct auto_maintenance *maintenance, int64
         report_failure(maintenance, "the directory does not answer");
         return NULL;
     }
-    struct error *error = backup_thread_finish(maintenance->thread, &made);
+    struct error *error = backup_thread_finish(maintenance->thread, &made, NULL);
     maintenance->thread = NULL;
     *newest = made.at;
     return error;
@@ -429,6 +457,7 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
     int64_t newest = 0;
     maintenance->config = *config;
     maintenance->options = options;
+    maintenance->started_at = clock_monotonic();
     maintenance->node = engine_node_metrics(config->engine);
     maintenance->thread_ended.run = take_result;
     *out = maintenance;
@@ -467,6 +496,16 @@ void auto_maintenance_free(struct auto_maintenance *maintenance)
 }
 
 /* ---- metrics ---- */
+
+/* One from the future was made while the clock was wrong, so its age is unknown. */
+struct health_backups auto_maintenance_backups(struct auto_maintenance *maintenance)
+{
+    if (maintenance == NULL) return (struct health_backups){.age = INFINITY};
+    int64_t newest = metric_gauge_read(&maintenance->last_backup), age = time(NULL) - newest;
+    return (struct health_backups){newest == 0 || age < -MINUTE / SECOND ? INFINITY : fmax((double)age, 0),
+                                   metric_read(&maintenance->yields),
+                                   metric_read(&maintenance->unshipped_losses)};
+}
 
 static void write_results(struct metrics_writer *writer, const char *name, const char *help,
                           metric_counter results[2])

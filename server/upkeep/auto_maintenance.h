@@ -12,6 +12,7 @@
 #ifndef SERVER_UPKEEP_AUTO_MAINTENANCE_H
 #define SERVER_UPKEEP_AUTO_MAINTENANCE_H
 
+#include "archive/health.h"
 #include "base/metrics_writer.h"
 #include "server/engine/engine.h"
 #include "server/options/options.h"
@@ -24,7 +25,7 @@ struct auto_maintenance_config {
     struct engine *engine;
     struct peers *peers;
     struct backend *backend;
-    uint64_t member_id;
+    uint64_t member_id, cluster_id;
     const struct options *options; /* borrowed */
     const struct logger *logger;
 };
@@ -39,6 +40,8 @@ void auto_maintenance_close(struct auto_maintenance *maintenance, void (*closed)
 /* Call this after the loop has ended. NULL is allowed. */
 void auto_maintenance_free(struct auto_maintenance *maintenance);
 
+/* Any thread. Accepts NULL. */
+struct health_backups auto_maintenance_backups(struct auto_maintenance *maintenance);
 /* Writes metrics for the features that are on. Any thread. */
 void auto_maintenance_write_metrics(struct auto_maintenance *maintenance, struct metrics_writer *writer);
 

@@ -16,9 +16,10 @@ struct backup_thread {
     struct arena *arena;
     struct backup_origin origin; /* for backup_look */
     uint64_t size;               /* for backup_make */
-    struct error *(*work)(struct backup_thread *thread, const struct backup_place *place);
+    struct error *(*work)(struct backup_thread *thread);
     struct error *error;
     struct backup_made made;
+    struct retention_loss loss;
 
     pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
     pthread_cond_t has_changed;
@@ -77,28 +78,28 @@ static bool is_same_disk(const char *one, const char *other)
     return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
 }
 
-static struct error *look(struct backup_thread *thread, const struct backup_place *place)
+static struct error *look(struct backup_thread *thread)
 {
-    return backup_look(place, &thread->origin, &thread->made.at);
+    return backup_look(&thread->config.backup.place, &thread->origin, &thread->made.at);
 }
 
-static struct error *make(struct backup_thread *thread, const struct backup_place *place)
+static struct error *make(struct backup_thread *thread)
 {
     const struct snapshot_source source = {thread->size, read_image, goes_on, thread};
-    return backup_make(place, &source, time(NULL), &thread->made);
+    return full_backup_make(&thread->config.backup, &source, time(NULL), &thread->made, &thread->loss);
 }
 
 static void *run(void *context)
 {
     struct backup_thread *thread = context;
     const struct backup_thread_config *config = &thread->config;
-    struct backup_place place = {.fs = fs_real(), .directory = config->directory, .keep = config->keep};
+    struct backup_place *place = &thread->config.backup.place;
     pthread_setname_np(pthread_self(), "etcd-backup");
     background_thread();
-    if (is_same_disk(place.directory, config->data_directory) ||
-        is_same_disk(place.directory, config->wal_directory))
-        place.reserve = config->reserve;
-    thread->error = thread->work(thread, &place);
+    if (!is_same_disk(place->directory, config->data_directory) &&
+        !is_same_disk(place->directory, config->wal_directory))
+        place->reserve = 0;
+    thread->error = thread->work(thread);
     pthread_mutex_lock(&thread->mutex);
     bool is_abandoned = thread->is_abandoned;
     end_reader(thread);
@@ -118,7 +119,7 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     pthread_condattr_t monotonic;
     thread->config = *config;
     thread->arena = arena_new();
-    thread->config.directory = arena_printf(thread->arena, "%s", config->directory);
+    thread->config.backup.place.directory = arena_printf(thread->arena, "%s", config->backup.place.directory);
     thread->config.data_directory = arena_printf(thread->arena, "%s", config->data_directory);
     thread->config.wal_directory = arena_printf(thread->arena, "%s", config->wal_directory);
     pthread_mutex_init(&thread->mutex, NULL);
@@ -184,11 +185,13 @@ bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
     return has_ended;
 }
 
-struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made)
+struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
+                                   struct retention_loss *loss)
 {
     pthread_mutex_lock(&thread->mutex); /* the thread may not have released it yet */
     struct error *error = thread->error;
     *made = thread->made;
+    if (loss != NULL) *loss = thread->loss;
     thread->error = thread->made.untidy = NULL;
     pthread_mutex_unlock(&thread->mutex);
     free_thread(thread);

@@ -9,15 +9,15 @@
 #ifndef SERVER_UPKEEP_BACKUP_THREAD_H
 #define SERVER_UPKEEP_BACKUP_THREAD_H
 
+#include "archive/full_backup.h"
 #include "backend/backend.h"
-#include "member/backup.h"
 
 struct backup_thread;
 
 struct backup_thread_config {
-    const char *directory, *data_directory, *wal_directory; /* copied */
-    uint64_t keep;
-    uint64_t reserve; /* bytes that must stay free if the directory is on the disk of one of the others */
+    /* Its directory is copied. Its reserve counts only on the disk of one of the other two. */
+    struct full_backup backup;
+    const char *data_directory, *wal_directory; /* copied */
     struct backend *backend;
     /* These two run on the new thread and must not block. The first is called whenever the work has made
      * progress, and may return false to cancel it. */
@@ -29,7 +29,7 @@ struct backup_thread_config {
 /* backup_look, for the cluster of the backend. The time is returned in backup_made.at. */
 struct error *backup_thread_look(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));
-/* backup_make, of what the backend has committed by now. */
+/* full_backup_make, of what the backend has committed by now. */
 struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));
 
@@ -37,9 +37,9 @@ struct error *backup_thread_make(const struct backup_thread_config *config, stru
 void backup_thread_cancel(struct backup_thread *thread);
 /* Waits for at most `timeout` nanoseconds. Returns true if `ended` has been called. */
 bool backup_thread_wait(struct backup_thread *thread, int64_t timeout);
-/* After `ended`: frees the thread and returns the result of its work. */
-struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made)
-    __attribute__((warn_unused_result));
+/* After `ended`: frees the thread and returns the result of its work. `loss` may be NULL. */
+struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
+                                   struct retention_loss *loss) __attribute__((warn_unused_result));
 /* Cancels the work and leaves the thread to itself. It uses neither callbacks nor backend any more. */
 void backup_thread_abandon(struct backup_thread *thread);
 

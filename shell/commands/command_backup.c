@@ -7,23 +7,46 @@ static const struct flag follow_flags[] = {
     {"retention", 0, FLAG_DURATION, "72h0m0s", "keep every moment of this last period", NULL},
     {"max-bytes", 0, FLAG_UINT, "8589934592",
      "remove the oldest files earlier if all take more (0: no limit)", NULL},
+    {"ship-command", 0, FLAG_STRING, "",
+     "run this for each finished file, without a shell: %p is its path, %f its name, %d the directory", NULL},
+    {"ship-interval", 0, FLAG_DURATION, "1m0s", "with that, finish a file so long after its first change",
+     NULL},
+    {"ship-timeout", 0, FLAG_DURATION, "15m0s", "kill the command after this time, and try again", NULL},
+    {"metrics-address", 0, FLAG_STRING, "", "serve /metrics at this host:port", NULL},
     {0},
 };
 
 static int run_follow(struct shell *shell, const struct invocation *line)
 {
-    struct retention_policy policy = {flag_int(&line->flags, "retention"),
-                                      flag_uint(&line->flags, "max-bytes")};
+    const struct flag_set *flags = &line->flags;
+    const char *command = flag_string(flags, "ship-command");
     if (line->words.count != 1 || line->words.items[0].size == 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "backup follow takes the directory for the archive");
-    if (policy.age < SECOND) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--retention must be at least 1s");
-    if (policy.bytes_max == 0) policy.bytes_max = UINT64_MAX;
+    struct archive_follow_options options = {
+        .directory = word_string(&line->words, 0),
+        .policy = {flag_int(flags, "retention"), flag_uint(flags, "max-bytes"), *command != '\0'},
+        .ship_interval = flag_int(flags, "ship-interval"),
+        .metrics_address = flag_string(flags, "metrics-address"),
+    };
+    if (options.policy.age < SECOND)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--retention must be at least 1s");
+    if (options.ship_interval < SECOND || flag_int(flags, "ship-timeout") < SECOND)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--ship-interval and --ship-timeout must be at least 1s");
+    if (options.policy.bytes_max == 0) options.policy.bytes_max = UINT64_MAX;
+    struct error *error = *command == '\0'
+                              ? NULL
+                              : ship_command_start(command, options.directory,
+                                                   flag_int(flags, "ship-timeout"), &options.ship_command);
+    if (error != NULL)
+        return shell_fail_error(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--ship-command"));
     int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-    struct error *error = archive_follow(shell, word_string(&line->words, 0), &policy);
-    if (error != NULL) status = shell_fail(shell, SHELL_FAILED, "%s", error->text);
-    error_free(error);
-    return status;
+    if (status != SHELL_OK) {
+        ship_command_free(options.ship_command);
+        return status;
+    }
+    error = archive_follow(shell, &options);
+    return error == NULL ? SHELL_OK : shell_fail_error(shell, SHELL_FAILED, error);
 }
 
 static const struct command backup_follow = {

@@ -361,6 +361,22 @@ static bool is_successor(struct replacement *replacement, const Etcdserverpb__Me
            (member->name[0] == 0 || find_endpoint(replacement, member) != NULL);
 }
 
+/* The cluster would refuse them only after the removal. */
+static int check_urls_are_free(struct replacement *replacement, const Etcdserverpb__Member *subject,
+                               const struct member_peer_urls *urls)
+{
+    for (size_t i = 0; i < replacement->list->n_members; i++) {
+        const Etcdserverpb__Member *other = replacement->list->members[i];
+        for (size_t k = 0; other != subject && k < other->n_peerurls * urls->count; k++)
+            if (strcasecmp(other->peerurls[k / urls->count], urls->items[k % urls->count]) == 0)
+                return shell_fail(replacement->shell, SHELL_FAILED,
+                                  "%s has the peer URL %s: give the new member one of its own",
+                                  title_of(replacement, other),
+                                  shown(replacement, urls->items[k % urls->count]));
+    }
+    return SHELL_OK;
+}
+
 static int replace(struct replacement *replacement, const Etcdserverpb__Member *subject)
 {
     uint64_t id = subject == NULL ? 0 : subject->id;
@@ -388,12 +404,13 @@ static int run_replace(struct shell *shell, const struct invocation *line)
                                       .peer_urls = flag_string(&line->flags, "peer-urls"),
                                       .client_urls = ""};
     const Etcdserverpb__Member *subject = NULL;
-    struct member_peer_urls urls;
+    struct member_peer_urls urls = {0};
     int status =
         replacement.peer_urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, replacement.peer_urls, &urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = read_members(&replacement);
     if (status == SHELL_OK) status = find_subject(&replacement, &subject);
+    if (status == SHELL_OK) status = check_urls_are_free(&replacement, subject, &urls);
     if (status != SHELL_OK) return status;
     if (subject != NULL && subject->name[0] != 0) replacement.name = subject->name;
     if (subject != NULL && replacement.peer_urls[0] == 0) {

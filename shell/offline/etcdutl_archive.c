@@ -1,17 +1,26 @@
 #include "shell/offline/etcdutl_archive.h"
 
+#include "archive/stock.h"
 #include "archive/verify.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
+#include "member/snapshot_file.h"
+#include "net/loop.h"
 #include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+
+/* A member writes a change within a second or two. */
+#define CATCH_UP_MAX (5 * SECOND)
+
+enum { EXIT_TOO_OLD = 2 };
 
 static bool is_directory(const char *path)
 {
@@ -31,28 +40,21 @@ bool etcdutl_names_archive(const struct invocation *line)
     return is_archive;
 }
 
-/* --from is cut at commas, but the name of a directory may have some. Moves *next behind the pieces that it takes. */
-static const char *take_directory(const struct flag_value *from, size_t *next, struct arena *arena)
-{
-    const char *first = from->list[(*next)++], *joined = first;
-    for (size_t i = *next; i < from->list_size; i++) {
-        joined = arena_printf(arena, "%s,%s", joined, from->list[i]);
-        if (!is_directory(joined)) continue;
-        *next = i + 1;
-        return joined;
-    }
-    return first;
-}
-
-static struct archive_place place_of(struct shell *shell, const struct invocation *line)
+/* The flag has cut its list at every comma. The words from `first_word` on are directories, too. */
+static struct archive_place place_of(struct shell *shell, const struct invocation *line, size_t first_word)
 {
     const struct flag_value *from = flag_find(&line->flags, "from");
+    const char *list = "";
+    for (size_t i = 0; i < from->list_size; i++)
+        list = arena_printf(shell->arena, "%s%s%s", list, i > 0 ? "," : "", from->list[i]);
+    struct archive_place place = archive_place_of(fs_real(), list, shell->arena);
     const char **directories =
-        arena_alloc(shell->arena, (from->list_size + line->words.count + 1) * sizeof(char *));
-    size_t count = 0;
-    for (size_t i = 0; i < from->list_size;) directories[count++] = take_directory(from, &i, shell->arena);
-    for (size_t i = 0; i < line->words.count; i++) directories[count++] = word_string(&line->words, i);
-    return (struct archive_place){fs_real(), directories, count};
+        arena_alloc(shell->arena, (place.count + line->words.count + 1) * sizeof(char *));
+    memcpy(directories, place.directories, place.count * sizeof(char *));
+    for (size_t i = first_word; i < line->words.count; i++)
+        directories[place.count++] = word_string(&line->words, i);
+    place.directories = directories;
+    return place;
 }
 
 /* ---- progress ---- */
@@ -105,7 +107,33 @@ struct restoring {
     struct archive_restore restore;
     struct archive_restored restored;
     struct steps steps;
+    char *scratch; /* a temporary folder, or NULL */
 };
+
+static int read_target(struct shell *shell, const struct invocation *line, struct archive_target *target)
+{
+    const char *point = flag_string(&line->flags, "point");
+    int status = at_read(shell, line, "at", "rev", &target->time, &target->revision);
+    if (status != SHELL_OK) return status;
+    if (target->revision < 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--rev cannot be negative");
+    if (!flag_changed(&line->flags, "point")) return SHELL_OK;
+    if (target->time != 0 || target->revision != 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "choose one of --at, --rev and --point");
+    if (!point_parse(point, &target->point)) target->name = point;
+    return SHELL_OK;
+}
+
+static int begin_restoring(struct shell *shell, const struct invocation *line, size_t first_word,
+                           struct restoring *restoring)
+{
+    *restoring = (struct restoring){.restore.place = place_of(shell, line, first_word),
+                                    .steps = steps_of(shell, line)};
+    restoring->restore.progress = (struct archive_progress){show_step, &restoring->steps};
+    if (restoring->restore.place.count == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
+    return flag_find(&line->flags, "point") == NULL ? SHELL_OK
+                                                    : read_target(shell, line, &restoring->restore.target);
+}
 
 static struct error *make_database(void *context, const char *path)
 {
@@ -117,52 +145,233 @@ static struct error *make_database(void *context, const char *path)
     return error;
 }
 
-/* "10m" and "the last state" mean something else a moment later. */
-static void tell_other_members(struct shell *shell, const struct restoring *restoring)
+/* Call remove_scratch afterwards, also after an error. */
+static struct error *restore_into_scratch(struct restoring *restoring, enum archive_purpose purpose)
 {
-    const struct archive_target *target = &restoring->restore.target;
-    int64_t time = target->time != 0 ? target->time : restoring->restored.time + MILLISECOND - 1;
+    struct arena *arena = restoring->steps.shell->arena;
+    char *folder = arena_printf(arena, "%s/etcd-restore-XXXXXX", etcdutl_temporary_folder());
+    restoring->scratch = mkdtemp(folder);
+    restoring->restore.purpose = purpose;
+    if (restoring->scratch == NULL)
+        return error_system(errno, "set TMPDIR to a folder with room for the database: create %s", folder);
+    struct error *error = make_database(restoring, arena_printf(arena, "%s/db", folder));
+    return error_is(error, ERROR_NO_SPACE)
+               ? error_wrap(error, "set TMPDIR to a folder with room for the database")
+               : error;
+}
+
+static void remove_scratch(const struct restoring *restoring)
+{
+    if (restoring->scratch != NULL) error_free(fs_remove_tree(fs_real(), restoring->scratch));
+}
+
+static void tell_restored(struct shell *shell, const char *verb, const struct archive_restored *restored)
+{
+    shell_print(shell, "%s revision %" PRId64 ", the state at %s, from %s and %" PRIu64 " change%s\n", verb,
+                restored->revision, moment_text(restored->time).text,
+                restored->base != NULL ? restored->base : "the cluster's beginning", restored->entries,
+                restored->entries == 1 ? "" : "s");
+    for (size_t i = 0; i < restored->notes.count; i++)
+        shell_print_error(shell, "Note: %s\n", restored->notes.texts[i]);
+}
+
+static int try_restore(struct shell *shell, struct restoring *restoring)
+{
+    const struct archive_restored *restored = &restoring->restored;
+    struct snapshot_status status;
+    struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
+    if (error == NULL) error = snapshot_file_status(fs_real(), restoring->restore.output, &status);
+    remove_scratch(restoring);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+    tell_restored(shell, "Would restore", restored);
     shell_print(shell,
-                "All members must get the same state: restore the others from the same files, with %s\n",
-                target->revision != 0 || (target->time == 0 && restoring->restored.entries == 0)
-                    ? arena_printf(shell->arena, "--rev %" PRId64, restoring->restored.revision)
-                    : arena_printf(shell->arena, "--at %s", moment_text(time).text));
+                "Keys: %" PRIu64 ", leases: %" PRIu64 ", users: %" PRIu64
+                "\nRestore exactly this with --point %s\n",
+                status.keys, restored->leases, restored->users, point_text(restored->point).text);
+    return SHELL_OK;
 }
 
 int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
                             struct restore_options *options)
 {
-    struct restoring restoring = {.restore.place = place_of(shell, line), .steps = steps_of(shell, line)};
-    struct archive_target *target = &restoring.restore.target;
-    const struct archive_restored *restored = &restoring.restored;
-    int status = at_read(shell, line, "at", "rev", &target->time, &target->revision);
+    struct restoring restoring;
+    int status = begin_restoring(shell, line, 0, &restoring);
     if (status != SHELL_OK) return status;
-    if (target->revision < 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--rev cannot be negative");
-    if (restoring.restore.place.count == 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
-    restoring.restore.progress = (struct archive_progress){show_step, &restoring.steps};
+    if (flag_bool(&line->flags, "dry-run")) return try_restore(shell, &restoring);
     options->snapshot = restoring.restore.place.directories[0];
     options->make_database = make_database;
     options->context = &restoring;
     struct error *error = member_restore(options);
     options->context = NULL;
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
-    shell_print(shell, "Restored revision %" PRId64 ", the state at %s, from %s and %" PRIu64 " change%s\n",
-                restored->revision, moment_text(restored->time).text,
-                restored->base != NULL ? restored->base : "the cluster's beginning", restored->entries,
-                restored->entries == 1 ? "" : "s");
-    for (size_t i = 0; i < restored->note_count; i++)
-        shell_print_error(shell, "Note: %s\n", restored->notes[i]);
-    if (strchr(options->initial_cluster, ',') != NULL) tell_other_members(shell, &restoring);
+    tell_restored(shell, "Restored", &restoring.restored);
+    /* "10m" and "the last state" mean something else a moment later. */
+    shell_print(shell, "%s --point %s\n",
+                strchr(options->initial_cluster, ',') != NULL
+                    ? "All members must get the same state: restore the others from the same files, with"
+                    : "The same state can be restored again with",
+                point_text(restoring.restored.point).text);
     return SHELL_OK;
 }
 
+/* ---- named points ---- */
+
+/* What was written just before the command belongs to the point, if a writer is at work. */
+static void wait_for_writer(struct shell *shell, const struct archive_place *place)
+{
+    int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
+    for (bool waits = true; waits;) {
+        struct arena *arena = arena_new();
+        struct stock stock;
+        int64_t newest = 0;
+        struct error *error = stock_take(place, arena, &stock);
+        for (size_t i = 0; error == NULL && i < stock.count; i++)
+            if (stock.ends[i].time > newest) newest = stock.ends[i].time;
+        error_free(error);
+        arena_free(arena);
+        waits = newest < start && newest > start - CATCH_UP_MAX && clock_monotonic() < until &&
+                shell_sleep(shell, SECOND / 5);
+    }
+}
+
+static int run_keep(struct shell *shell, const struct invocation *line)
+{
+    struct restoring restoring;
+    if (line->words.count != 1)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot keep takes one name, and --from DIRECTORY");
+    int status = begin_restoring(shell, line, 1, &restoring);
+    if (status != SHELL_OK) return status;
+    const char *directory = restoring.restore.place.directories[0];
+    struct kept_point point = {.name = word_string(&line->words, 0)};
+    struct error *error = kept_check_name(fs_real(), directory, point.name);
+    if (error == NULL) wait_for_writer(shell, &restoring.restore.place);
+    if (error == NULL) error = restore_into_scratch(&restoring, ARCHIVE_FOR_MEMBER);
+    point.revision = restoring.restored.revision;
+    point.time = restoring.restored.time;
+    if (error == NULL) error = kept_add(fs_real(), directory, restoring.restore.output, shell->arena, &point);
+    if (error == NULL)
+        error = etcdutl_give_to_owner(arena_printf(shell->arena, "%s/" KEPT_FOLDER, directory), directory);
+    remove_scratch(&restoring);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+    tell_restored(shell, "Kept", &restoring.restored);
+    shell_print(shell, "It stays in %s until you release it. Restore it with --point %s\n", point.path,
+                point.name);
+    return SHELL_OK;
+}
+
+static const struct flag keep_flags[] = {
+    AT_FLAG("at", "The moment to keep"),
+    ETCDUTL_ARCHIVE_FLAG,
+    ETCDUTL_POINT_FLAG,
+    PROGRESS_FLAG,
+    {"rev", 0, FLAG_INT, "0", "The revision to keep (0: the last)", NULL},
+    {0},
+};
+
+const struct command etcdutl_snapshot_keep = {
+    .name = "keep",
+    .usage = "<name> --from DIR [options]",
+    .summary = "Gives a point of an archive a name, and keeps it until it is released (not in etcd)",
+    .description = "By default it is the newest point. It becomes a snapshot file in the folder \"kept\" of "
+                   "the first directory.",
+    .flags = keep_flags,
+    .run = run_keep,
+};
+
+static struct error *release_in(struct shell *shell, const char *directory, const char *name, bool *is_found)
+{
+    struct kept_point *all;
+    size_t count;
+    TRY(kept_list(fs_real(), directory, shell->arena, &all, &count));
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(all[i].name, name) != 0) continue;
+        TRY(fs_remove(fs_real(), all[i].path));
+        shell_print(shell, "Removed %s\n", all[i].path);
+        *is_found = true;
+    }
+    return NULL;
+}
+
+static int run_release(struct shell *shell, const struct invocation *line)
+{
+    const struct archive_place place = place_of(shell, line, line->words.count);
+    struct error *error = NULL;
+    bool is_found = false;
+    if (line->words.count != 1 || place.count == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "snapshot release takes one name, and --from DIRECTORY");
+    for (size_t i = 0; i < place.count && error == NULL; i++)
+        error = release_in(shell, place.directories[i], word_string(&line->words, 0), &is_found);
+    if (error == NULL && !is_found)
+        error = error_new(ERROR_NOT_FOUND, "no point has this name; `etcdutl snapshot verify` lists them");
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+static const struct flag release_flags[] = {ETCDUTL_ARCHIVE_FLAG, {0}};
+
+const struct command etcdutl_snapshot_release = {
+    .name = "release",
+    .usage = "<name> --from DIR",
+    .summary = "Removes a named point (not in etcd)",
+    .flags = release_flags,
+    .run = run_release,
+};
+
 /* ---- verify ---- */
+
+/* The trial restore of --max-age. */
+struct verdict {
+    const struct archive_restored *restored; /* NULL: nothing could be restored */
+    int64_t age;
+    const char *complaint; /* NULL: all is well */
+    int status;
+};
+
+static void verdict_simple(struct buf *out, const struct verdict *verdict)
+{
+    const struct archive_restored *restored = verdict->restored;
+    if (restored != NULL) {
+        buf_printf(out, "Restored on trial: revision %" PRId64 ", the state at %s, --point %s\n",
+                   restored->revision, moment_text(restored->time).text, point_text(restored->point).text);
+        if (restored->agreed != 0)
+            buf_printf(out, "  at revision %" PRId64 ", it has the hash that the cluster had\n",
+                       restored->agreed);
+        else if (archive_find_note(&restored->notes, ARCHIVE_DOUBT_DAMAGE) == NULL)
+            buf_append_string(out, restored->series == NULL
+                                       ? "  it has the SHA-256 of the member's database\n"
+                                       : "  the archive has no hash of the cluster to compare it with\n");
+        for (size_t i = 0; i < restored->notes.count; i++)
+            buf_printf(out, "  note: %s\n", restored->notes.texts[i]);
+    }
+    if (verdict->complaint != NULL) {
+        buf_printf(out, "FAILED: %s\n", verdict->complaint);
+        return;
+    }
+    buf_append_string(out, "OK: the newest point can be restored, and is ");
+    text_go_duration(out, verdict->age / SECOND * SECOND);
+    buf_append_string(out, " old\n");
+}
+
+static void verdict_json(struct buf *out, const struct verdict *verdict)
+{
+    const struct archive_restored *restored = verdict->restored;
+    buf_printf(out, ",\"trial\":{\"ok\":%s", verdict->complaint == NULL ? "true" : "false");
+    if (restored != NULL)
+        buf_printf(out,
+                   ",\"point\":\"%s\",\"revision\":%" PRId64 ",\"time\":\"%s\",\"ageSeconds\":%" PRId64
+                   ",\"hashAgreesAtRevision\":%" PRId64,
+                   point_text(restored->point).text, restored->revision, moment_text(restored->time).text,
+                   verdict->age / SECOND, restored->agreed);
+    if (verdict->complaint != NULL) {
+        buf_append_string(out, ",\"error\":");
+        text_json_quote(out, bytes_from_string(verdict->complaint), true);
+    }
+    buf_append_byte(out, '}');
+}
 
 static void report_simple(struct print_target *target, const void *response, const void *detail)
 {
     const struct archive_report *report = response;
-    (void)detail;
     for (size_t i = 0; i < report->span_count; i++) {
         const struct archive_span *span = &report->spans[i];
         if (i == 0 || span->cluster != span[-1].cluster)
@@ -176,12 +385,16 @@ static void report_simple(struct print_target *target, const void *response, con
                    span->first_revision, span->last_revision, moment_text(span->first_time).text,
                    moment_text(span->last_time).text, span->folder);
     }
+    for (size_t i = 0; i < report->kept_count; i++)
+        buf_printf(target->out, "named point %s: revision %" PRId64 ", the state at %s\n",
+                   report->kept[i].name, report->kept[i].revision, moment_text(report->kept[i].time).text);
     for (size_t i = 0; i < report->problem_count; i++)
         buf_printf(target->out, "DAMAGED: %s\n", report->problems[i]);
     buf_printf(target->out,
                "%s (full backups: %zu, bases: %zu, files of changes: %zu, changes: %" PRIu64 ")\n",
                report->problem_count == 0 ? "All files are intact" : "Not all files are intact",
                report->backups, report->bases, report->change_files, report->entries);
+    if (detail != NULL) verdict_simple(target->out, detail);
 }
 
 static void span_json(struct buf *out, const struct archive_span *span)
@@ -202,35 +415,83 @@ static void span_json(struct buf *out, const struct archive_span *span)
 static void report_json(struct print_target *target, const void *response, const void *detail)
 {
     const struct archive_report *report = response;
-    (void)detail;
     buf_append_string(target->out, "{\"spans\":[");
     for (size_t i = 0; i < report->span_count; i++) {
         if (i > 0) buf_append_byte(target->out, ',');
         span_json(target->out, &report->spans[i]);
     }
+    buf_append_string(target->out, "],\"namedPoints\":[");
+    for (size_t i = 0; i < report->kept_count; i++)
+        buf_printf(target->out, "%s{\"name\":\"%s\",\"revision\":%" PRId64 ",\"time\":\"%s\"}",
+                   i > 0 ? "," : "", report->kept[i].name, report->kept[i].revision,
+                   moment_text(report->kept[i].time).text);
     buf_append_string(target->out, "],\"problems\":[");
     for (size_t i = 0; i < report->problem_count; i++) {
         if (i > 0) buf_append_byte(target->out, ',');
         text_json_quote(target->out, bytes_from_string(report->problems[i]), true);
     }
-    buf_printf(target->out, "],\"backups\":%zu,\"bases\":%zu,\"changeFiles\":%zu,\"changes\":%" PRIu64 "}\n",
+    buf_printf(target->out, "],\"backups\":%zu,\"bases\":%zu,\"changeFiles\":%zu,\"changes\":%" PRIu64,
                report->backups, report->bases, report->change_files, report->entries);
+    if (detail != NULL) verdict_json(target->out, detail);
+    buf_append_string(target->out, "}\n");
 }
 
 static const struct presentation present_report = {
     .by_format = {[OUTPUT_SIMPLE] = report_simple, [OUTPUT_JSON] = report_json}};
 
+/* The age is that at the start of the command, which may take long. */
+static struct verdict judge(struct restoring *restoring, int64_t age_max)
+{
+    struct arena *arena = restoring->steps.shell->arena;
+    int64_t start = clock_wall();
+    struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
+    remove_scratch(restoring);
+    if (error != NULL) {
+        const struct verdict failure = {.complaint =
+                                            arena_printf(arena, "the newest point cannot be restored: %s",
+                                                         error->text),
+                                        .status = SHELL_FAILED};
+        error_free(error);
+        return failure;
+    }
+    const struct archive_restored *restored = &restoring->restored;
+    struct verdict verdict = {restored, start > restored->time ? start - restored->time : 0,
+                              archive_find_note(&restored->notes, ARCHIVE_DOUBT_DAMAGE), SHELL_FAILED};
+    if (verdict.complaint != NULL) return verdict;
+    struct buf text = {0};
+    if (restored->time > clock_wall() + MINUTE) {
+        buf_append_string(&text,
+                          "the newest point lies in the future, so a clock is wrong and its age is unknown");
+    } else if (verdict.age > age_max) {
+        buf_append_string(&text, "the newest point is ");
+        text_go_duration(&text, verdict.age / SECOND * SECOND);
+        buf_append_string(
+            &text, " old, which is more than --max-age: see whether it is still written, and copied here");
+    }
+    verdict.complaint = text.size == 0 ? NULL : arena_string(arena, buf_bytes(&text));
+    verdict.status = text.size == 0 ? SHELL_OK : EXIT_TOO_OLD;
+    buf_deinit(&text);
+    return verdict;
+}
+
 int etcdutl_verify_archive(struct shell *shell, const struct invocation *line)
 {
-    const struct archive_place place = place_of(shell, line);
-    struct steps steps = steps_of(shell, line);
+    struct restoring restoring;
     struct archive_report report;
+    struct verdict verdict = {0};
+    bool has_trial = flag_changed(&line->flags, "max-age");
+    if (has_trial && flag_int(&line->flags, "max-age") <= 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--max-age takes a time above 0, such as 1h");
     int status = etcdutl_take_format(shell, line);
+    if (status == SHELL_OK) status = begin_restoring(shell, line, 0, &restoring);
     if (status != SHELL_OK) return status;
+    if (has_trial) verdict = judge(&restoring, flag_int(&line->flags, "max-age"));
     struct error *error =
-        archive_verify(&place, &(const struct archive_progress){show_step, &steps}, shell->arena, &report);
-    end_steps(&steps);
+        archive_verify(&restoring.restore.place, &restoring.restore.progress, shell->arena, &report);
+    end_steps(&restoring.steps);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
-    status = shell_show(shell, &present_report, &report, NULL);
-    return status == SHELL_OK && report.problem_count > 0 ? SHELL_FAILED : status;
+    if (has_trial && verdict.complaint == NULL && report.problem_count > 0)
+        verdict.complaint = "the newest point can be restored, but other files are damaged";
+    status = shell_show(shell, &present_report, &report, has_trial ? &verdict : NULL);
+    return status != SHELL_OK ? status : report.problem_count > 0 ? SHELL_FAILED : verdict.status;
 }

@@ -1,4 +1,4 @@
-/* etcdutl_archive: what `snapshot restore` and `snapshot verify` do with a continuous archive. */
+/* etcdutl_archive: what `snapshot restore` and `snapshot verify` do with a continuous archive, and its named points. */
 #ifndef SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 #define SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 
@@ -10,6 +10,13 @@
         "from", 0, FLAG_STRINGS, "",                                                                         \
             "Use the archive in this --backup-dir, or in several, instead of a file", NULL                   \
     }
+
+#define ETCDUTL_POINT_FLAG                                                                                   \
+    {                                                                                                        \
+        "point", 0, FLAG_STRING, "", "A point of an archive as a restore has printed it, or its name", NULL  \
+    }
+
+extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
 
 /* Whether the command names directories: with --from, or as its words. */
 bool etcdutl_names_archive(const struct invocation *line);

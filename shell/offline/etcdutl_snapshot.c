@@ -143,6 +143,9 @@ static int fail_on_snapshot(struct shell *shell, const struct snapshot_input *in
 static int run_verify(struct shell *shell, const struct invocation *line)
 {
     if (etcdutl_names_archive(line)) return etcdutl_verify_archive(shell, line);
+    if (flag_changed(&line->flags, "max-age") && line->words.count == 1)
+        return shell_fail(shell, SHELL_FAILED, "--max-age needs a directory of backups, and %s is none",
+                          word_string(&line->words, 0));
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot verify requires exactly one argument");
     int result = etcdutl_take_format(shell, line);
@@ -160,6 +163,8 @@ static int run_verify(struct shell *shell, const struct invocation *line)
 
 static const struct flag verify_flags[] = {
     ETCDUTL_ARCHIVE_FLAG,
+    {"max-age", 0, FLAG_DURATION, "0s",
+     "For a directory: also restore its newest point on trial, and fail if that is older", NULL},
     PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
@@ -172,7 +177,8 @@ static const struct command snapshot_verify = {
     .summary = "Proves that a snapshot can be restored, without restoring it (not in etcd)",
     .description =
         "Given a --backup-dir, it reads all its backups and its archive, and lists the moments that can\n"
-        "be restored, the gaps, and the damaged files. Only damage makes it fail.",
+        "be restored, the gaps, and the damaged files. Damage makes it exit with 1. With --max-age, it also\n"
+        "restores the newest point in $TMPDIR and compares its hash with the cluster's; 2 means too old.",
     .flags = verify_flags,
     .run = run_verify,
 };
@@ -184,6 +190,7 @@ const struct flag etcdutl_restore_flags[] = {
     {"bump-revision", 0, FLAG_UINT, "0",
      "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
     {"data-dir", 0, FLAG_STRING, "", "Data directory to create (empty: NAME.etcd)", NULL},
+    {"dry-run", 0, FLAG_BOOL, "false", "Only show the point of an archive and what it holds", NULL},
     ETCDUTL_ARCHIVE_FLAG,
     {"initial-advertise-peer-urls", 0, FLAG_STRING, "http://localhost:2380",
      "URLs at which the other members will reach this one", NULL},
@@ -196,6 +203,7 @@ const struct flag etcdutl_restore_flags[] = {
     {"mark-compacted", 0, FLAG_BOOL, "false",
      "Count all earlier revisions as compacted, so that watchers start afresh; needs --bump-revision", NULL},
     {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
+    ETCDUTL_POINT_FLAG,
     PROGRESS_FLAG,
     {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the last)", NULL},
     {"skip-hash-check", 0, FLAG_BOOL, "false",
@@ -250,7 +258,8 @@ static int restore_archive(struct shell *shell, const struct invocation *line,
                            struct restore_options *options)
 {
     int status = etcdutl_restore_archive(shell, line, options);
-    struct error *error = status == SHELL_OK ? give_to_volume_owners(options) : NULL;
+    struct error *error =
+        status == SHELL_OK && !flag_bool(&line->flags, "dry-run") ? give_to_volume_owners(options) : NULL;
     return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
@@ -258,10 +267,15 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 {
     const struct flag_set *flags = &line->flags;
     bool is_archive = etcdutl_names_archive(line);
-    if (!is_archive && (flag_changed(flags, "at") || flag_changed(flags, "rev")))
-        return shell_fail(
-            shell, SHELL_BAD_ARGUMENTS,
-            "a snapshot has only one moment: --at and --rev need an archive, as in --from DIRECTORY");
+    if (!is_archive &&
+        (flag_changed(flags, "at") || flag_changed(flags, "rev") || flag_changed(flags, "point")))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "a snapshot has only one moment: --at, --rev and --point need an archive, as in "
+                          "--from DIRECTORY");
+    if (!is_archive && flag_bool(flags, "dry-run"))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--dry-run needs an archive; `etcdutl snapshot verify` tries a snapshot file and "
+                          "shows what it holds");
     if (!is_archive && line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot restore requires exactly one argument");
     uint64_t amount = flag_find(flags, "bump-revision")->unsigned_integer;
@@ -300,15 +314,16 @@ const struct command etcdutl_snapshot_restore = {
     .name = "restore",
     .usage = "<filename> [options]",
     .summary = "Makes the data directory for one member of a new cluster from a snapshot",
-    .description =
-        "The snapshot may be packed with gzip and may come from a pipe; - is the standard input.\n"
-        "With --from, any moment of a continuous archive is restored: --at, --rev, or else the last.",
+    .description = "The snapshot may be packed with gzip and may come from a pipe; - is the standard input.\n"
+                   "With --from, any moment of a continuous archive is restored: --at, --rev, --point, or "
+                   "else the last.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };
 
 static const struct command *const snapshot_children[] = {&etcdutl_snapshot_restore, &etcdutl_snapshot_status,
-                                                          &snapshot_verify, NULL};
+                                                          &snapshot_verify,          &etcdutl_snapshot_keep,
+                                                          &etcdutl_snapshot_release, NULL};
 
 const struct command etcdutl_snapshot = {
     .name = "snapshot",

@@ -1,23 +1,22 @@
-/* archive_follow: writes a continuous archive (archive/series.h) of any etcd since 3.4, through its API.
- *
- *     keys          a watch shows every change, and the rows are the same as in the members' databases
- *     bases         Maintenance.Snapshot
- *     leases        are asked for when a key first names one, and listed every few seconds
- *     compactions   are noticed within a second, because a read of an old revision fails
- *     users         the API hides passwords, so a change of users or roles makes a new base (from etcd 3.5 on)
- *
- * After any interruption it continues its series only if the cluster still has the series' last revision, with the
- * same content. Otherwise it names the gap and begins a new one.
- */
+/* archive_follow: runs archive/follow.h on the cluster of the shell's client, with its shipper and its metrics. */
 #ifndef SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 #define SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 
 #include "archive/retention.h"
+#include "archive/ship_command.h"
 #include "shell/base/shell.h"
 
-/* Follows the cluster of the shell's client until it is interrupted, and tells on the error stream what happens.
- * Returns an error only if it could not begin. Later, it tries again every second. */
-struct error *archive_follow(struct shell *shell, const char *directory,
-                             const struct retention_policy *policy) __attribute__((warn_unused_result));
+struct archive_follow_options {
+    const char *directory;
+    struct retention_policy policy;
+    struct ship_command *ship_command; /* taken over; NULL: none */
+    int64_t ship_interval;
+    const char *metrics_address; /* "host:port"; "": none */
+};
+
+/* Follows until it is interrupted, and tells on the error stream what happens. Returns an error only if it could
+ * not begin. */
+struct error *archive_follow(struct shell *shell, const struct archive_follow_options *options)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -11,7 +11,7 @@ void backlog_begin_at(struct backlog *backlog, const struct changes_mark *mark)
 {
     const struct changes_mark start = *mark;
     buf_deinit(&backlog->bytes);
-    *backlog = (struct backlog){.from = start, .to = {start.position, start.time, 0}};
+    *backlog = (struct backlog){.from = start, .to = {start.position, .time = start.time}};
 }
 
 void backlog_add_operation(struct backlog *backlog, const struct changes_operation *operation)
@@ -23,7 +23,7 @@ void backlog_add_operation(struct backlog *backlog, const struct changes_operati
 void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entry)
 {
     bool makes_revision = entry->position.revision > backlog->to.position.revision;
-    backlog->to = (struct changes_mark){entry->position, entry->time, 0};
+    backlog->to = (struct changes_mark){entry->position, .time = entry->time};
     if (backlog->is_dropping) backlog_begin_at(backlog, &backlog->to);
     if (backlog->bytes.size > backlog->tail) changes_end_entry(&backlog->bytes, entry);
     if (makes_revision) backlog->since_revision = 0;
@@ -116,7 +116,7 @@ struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct cha
         struct bytes first = first_entries(backlog, UINT64_MAX, size, mark);
         if (first.size < all.size) return first;
     }
-    *mark = (struct changes_mark){backlog->to.position, backlog->to.time, backlog->from.digest};
+    *mark = (struct changes_mark){backlog->to.position, backlog->to.time, .digest = backlog->from.digest};
     if (backlog->since_revision == 0 || backlog->since_revision > all.size) return all;
     struct bytes last = bytes_of(all.data + all.size - backlog->since_revision, backlog->since_revision);
     mark->digest =

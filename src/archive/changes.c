@@ -9,9 +9,12 @@
 #include <inttypes.h>
 
 #define FORMAT_NAME "etcd changes "
-#define FORMAT      FORMAT_NAME "1\n"
+#define FORMAT      FORMAT_NAME "2\n"
 
-enum { END = 'E', SECTOR = 512 };
+enum { END = 'E', SECTOR = 512, FORMAT_NOW = 2 };
+
+/* By format, with their checksums. */
+static const size_t header_sizes[] = {[1] = 44, [2] = 48}, head_sizes[] = {[1] = 40, [2] = 68};
 
 static const uint8_t bucket_letters[BUCKET_COUNT] = {
     [BUCKET_ALARM] = '!',           [BUCKET_AUTH] = 'a', [BUCKET_AUTH_ROLES] = 'r', [BUCKET_AUTH_USERS] = 'u',
@@ -136,6 +139,22 @@ bool changes_next_entry(struct bytes *entries, struct changes_entry *entry)
     return true;
 }
 
+bool changes_affects_restore(const struct changes_entry *entry)
+{
+    struct bytes rest = entry->operations;
+    for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
+        if (operation.bucket != BUCKET_MEMBERS && operation.bucket != BUCKET_MEMBERS_REMOVED &&
+            operation.bucket != BUCKET_CLUSTER)
+            return true;
+    return false;
+}
+
+bool changes_fills_in(const struct changes_entry *entry)
+{
+    return changes_is_partial(entry->position) ||
+           (entry->operations.size > 0 && entry->operations.data[0] == CHANGES_CLEAR);
+}
+
 /* ---- files ---- */
 
 static void append_number(struct buf *out, uint64_t number, size_t size)
@@ -158,15 +177,26 @@ static void seal(struct buf *out, size_t size, struct changes_file *file)
     append_number(out, file->crc, 4);
 }
 
-void changes_write_header(struct buf *out, uint64_t series, struct changes_position start,
+static void append_position(struct buf *out, struct changes_position position)
+{
+    append_number(out, (uint64_t)position.revision, 8);
+    append_number(out, position.index, 8);
+}
+
+static struct changes_position position_at(const uint8_t *at)
+{
+    return (struct changes_position){(int64_t)le64_get(at), le64_get(at + 8)};
+}
+
+void changes_write_header(struct buf *out, uint64_t series, const struct changes_mark *start,
                           struct changes_file *file)
 {
-    *file = (struct changes_file){0};
+    *file = (struct changes_file){.format = FORMAT_NOW};
     buf_append(out, FORMAT, sizeof(FORMAT));
     append_number(out, series, 8);
-    append_number(out, (uint64_t)start.revision, 8);
-    append_number(out, start.index, 8);
-    seal(out, CHANGES_HEADER_SIZE, file);
+    append_position(out, start->position);
+    append_number(out, start->digest, 4);
+    seal(out, header_sizes[FORMAT_NOW], file);
 }
 
 void changes_write_block(struct buf *out, struct bytes entries, const struct changes_mark *mark,
@@ -175,11 +205,14 @@ void changes_write_block(struct buf *out, struct bytes entries, const struct cha
     assert(entries.size <= UINT32_MAX);
     append_number(out, entries.size, 4);
     append_number(out, crc32c(0, entries.data, entries.size), 4);
-    append_number(out, (uint64_t)mark->position.revision, 8);
-    append_number(out, mark->position.index, 8);
+    append_position(out, mark->position);
     append_number(out, (uint64_t)mark->time, 8);
     append_number(out, mark->digest, 4);
-    seal(out, CHANGES_BLOCK_HEAD_SIZE, file);
+    append_number(out, (uint64_t)mark->steady, 8);
+    append_position(out, mark->witness.position);
+    append_number(out, mark->witness.hash, 4);
+    seal(out, head_sizes[FORMAT_NOW], file);
+    buf_append_bytes(out, entries);
     file->offset += entries.size;
 }
 
@@ -199,44 +232,55 @@ static struct error *mismatch(struct bytes rest, size_t size, const struct chang
     return error_new(ERROR_CORRUPT, "wrong checksum at byte %" PRIu64, file->offset);
 }
 
-struct error *changes_read_header(struct bytes *rest, uint64_t series, struct changes_position start,
+struct error *changes_read_header(struct bytes *rest, uint64_t series, struct changes_mark *start,
                                   struct changes_file *file)
 {
-    const size_t checked = CHANGES_HEADER_SIZE - 4;
     const uint8_t *at = rest->data;
     *file = (struct changes_file){0};
-    if (rest->size < CHANGES_HEADER_SIZE) return torn(file);
-    if (bytes_starts_with(*rest, BYTES_LITERAL(FORMAT_NAME)) && at[strlen(FORMAT_NAME)] > '1' &&
-        at[strlen(FORMAT_NAME)] <= '9')
+    if (rest->size < sizeof(FORMAT)) return torn(file);
+    unsigned format =
+        bytes_starts_with(*rest, BYTES_LITERAL(FORMAT_NAME)) ? at[strlen(FORMAT_NAME)] - (unsigned)'0' : 0;
+    if (format > FORMAT_NOW && format <= 9)
         return error_new(ERROR_INVALID, "it has the format of a later release: use that release");
-    if (memcmp(at, FORMAT, sizeof(FORMAT)) != 0 || crc32c(0, at, checked) != le32_at(at + checked))
-        return mismatch(*rest, CHANGES_HEADER_SIZE, file);
+    if (format != 1) format = FORMAT_NOW;
+    const size_t size = header_sizes[format], checked = size - 4;
+    if (rest->size < size) return torn(file);
+    if (crc32c(0, at, checked) != le32_at(at + checked)) return mismatch(*rest, size, file);
     if (le64_get(at + 16) != series) return error_new(ERROR_CORRUPT, "it belongs in another folder");
-    if (le64_get(at + 24) != (uint64_t)start.revision || le64_get(at + 32) != start.index)
+    if (changes_compare(position_at(at + 24), start->position) != 0)
         return error_new(ERROR_CORRUPT, "it was renamed");
-    *file = (struct changes_file){CHANGES_HEADER_SIZE, le32_at(at + checked)};
-    *rest = after(*rest, CHANGES_HEADER_SIZE);
+    start->digest = format == 1 ? 0 : le32_at(at + 40);
+    *file = (struct changes_file){size, le32_at(at + checked), format};
+    *rest = after(*rest, size);
     return NULL;
+}
+
+static struct changes_mark mark_at(const uint8_t *at, unsigned format)
+{
+    struct changes_mark mark = {position_at(at), (int64_t)le64_get(at + 16), .digest = le32_at(at + 24)};
+    mark.steady = format == 1 ? mark.time : (int64_t)le64_get(at + 28);
+    if (format > 1) mark.witness = (struct changes_witness){position_at(at + 36), le32_at(at + 52)};
+    return mark;
 }
 
 struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
                                  struct changes_file *file)
 {
-    const size_t checked = CHANGES_BLOCK_HEAD_SIZE - 4;
+    const size_t head = head_sizes[file->format], checked = head - 4;
     const uint8_t *at = rest->data;
-    if (rest->size < CHANGES_BLOCK_HEAD_SIZE) return torn(file);
+    if (rest->size < head) return torn(file);
     uint32_t crc = crc32c(file->crc, at, checked);
-    if (crc != le32_at(at + checked)) return mismatch(*rest, CHANGES_BLOCK_HEAD_SIZE, file);
-    size_t size = (size_t)CHANGES_BLOCK_HEAD_SIZE + le32_at(at);
+    if (crc != le32_at(at + checked)) return mismatch(*rest, head, file);
+    size_t size = head + le32_at(at);
     if (rest->size < size) return torn(file);
-    *entries = bytes_of(at + CHANGES_BLOCK_HEAD_SIZE, le32_at(at));
+    *entries = bytes_of(at + head, le32_at(at));
     if (crc32c(0, entries->data, entries->size) != le32_at(at + 4)) return mismatch(*rest, size, file);
-    if (le64_get(at + 8) > MVCC_MAIN_MAX || le64_get(at + 24) > INT64_MAX)
+    const struct changes_mark found = mark_at(at + 8, file->format);
+    if ((uint64_t)found.position.revision > MVCC_MAIN_MAX || found.time < 0 || found.steady < 0)
         return error_new(ERROR_CORRUPT, "malformed block at byte %" PRIu64, file->offset);
-    *mark = (struct changes_mark){{(int64_t)le64_get(at + 8), le64_get(at + 16)},
-                                  (int64_t)le64_get(at + 24),
-                                  le32_at(at + 32)};
-    *file = (struct changes_file){file->offset + size, crc};
+    *mark = found;
+    file->offset += size;
+    file->crc = crc;
     *rest = after(*rest, size);
     return NULL;
 }

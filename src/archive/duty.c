@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "bolt/bolt.h"
-#include "fs/space.h"
 #include "member/snapshot_file.h"
 
 #include <stdlib.h>
@@ -15,21 +14,21 @@
 /* How long the others wait for the writer to append a change. */
 #define TAKE_OVER_AFTER SECOND
 /* How long a member waits for another one to do better, before it takes a step that costs or loses something. */
-#define PATIENCE            (5 * MARK_INTERVAL / 2)
-#define TIDY_INTERVAL_MAX   MINUTE
-#define BASE_RETRY_INTERVAL (10 * SECOND)
+#define PATIENCE         (5 * MARK_INTERVAL / 2)
+#define WITNESS_INTERVAL (2 * SECOND)
 
 enum { BLOCK_SIZE = 16 << 20 };
 
 struct duty {
     struct duty_config config;
-    struct duty_status status;
+    struct keeper *keeper;
     struct duty_view view;
     struct backlog backlog;
     struct rng rng;
     struct writer *writer; /* NULL: the member has no series */
     const char *why;       /* it has none */
     int64_t lost_after;
+    bool fits; /* the tail is a state of this member, as of this step */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
@@ -38,9 +37,7 @@ struct duty {
     int64_t moved_at;   /* the tail has moved, or there was nothing to add to it */
     int64_t marked_at;  /* the tail has changed at all */
     int64_t current_at; /* the member has become current; 0: it is not */
-    int64_t listed_at, tidy_at, base_at;
-    uint64_t tidied_bytes;    /* writer->written at that time */
-    struct error *base_error; /* of the last attempt, until the next */
+    int64_t listed_at, witnessed_at;
 };
 
 static struct error *look_at_member(struct duty *duty)
@@ -53,6 +50,13 @@ static struct error *look_at_member(struct duty *duty)
     else if (duty->current_at == 0)
         duty->current_at = duty->view.clock;
     return NULL;
+}
+
+static struct keeper_view keeper_view_of(const struct duty *duty)
+{
+    const struct duty_view *view = &duty->view;
+    return (struct keeper_view){view->clock,    view->time,    duty->backlog.to.position,
+                                view->database, view->reserve, view->is_in_doubt};
 }
 
 static bool has_waited(const struct duty *duty, int64_t since, int64_t time)
@@ -76,14 +80,13 @@ static struct error *end_reading(struct duty *duty, struct error *error)
 
 static void use_series(struct duty *duty, struct writer *writer)
 {
+    if (duty->writer != NULL) error_free(writer_finish(duty->writer));
     writer_free(duty->writer);
+    keeper_forget_series(duty->keeper);
     duty->writer = writer;
     duty->config.series = writer == NULL ? 0 : writer->series.id;
     duty->moved_at = duty->marked_at = duty->view.clock;
-    duty->tidy_at = duty->base_at = 0;
-    duty->tidied_bytes = 0;
-    duty->status.retention = (struct retention_state){0};
-    duty->status.is_writing = false;
+    duty->seen_tail = writer == NULL ? (struct changes_mark){0} : writer->tail;
 }
 
 static void leave_series(struct duty *duty, const char *why, bool is_gap)
@@ -108,7 +111,7 @@ static struct error *open_series(struct duty *duty, const struct archive_series 
         newest = series->id == duty->config.series ? NULL : series;
         if (newest != NULL || duty->writer != NULL) continue;
         struct writer *remembered = NULL;
-        struct error *error = writer_open(config, series, &remembered);
+        struct error *error = writer_open(config, series, duty->view.clock, &remembered);
         if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && !error_is(error, ERROR_INVALID))
             return error;
         error_free(error);
@@ -117,7 +120,7 @@ static struct error *open_series(struct duty *duty, const struct archive_series 
     if (duty->candidate != NULL && (newest == NULL || newest->id != duty->candidate->series.id))
         drop_candidate(duty);
     if (newest == NULL || duty->candidate != NULL) return NULL;
-    error_free(writer_open(config, newest, &duty->candidate));
+    error_free(writer_open(config, newest, duty->view.clock, &duty->candidate));
     if (duty->candidate != NULL) duty->candidate_tail = duty->candidate->tail;
     return NULL;
 }
@@ -140,11 +143,11 @@ static struct error *list_series(struct duty *duty)
 static void try_candidate(struct duty *duty)
 {
     struct writer *candidate = duty->candidate;
-    struct error *error = candidate == NULL ? NULL : writer_look(candidate);
+    struct error *error = candidate == NULL ? NULL : writer_look(candidate, duty->view.clock);
     if (error != NULL) drop_candidate(duty);
     error_free(error);
     if (duty->candidate == NULL || series_compare_marks(&candidate->tail, &duty->candidate_tail) == 0 ||
-        (duty->status.is_writing && candidate->series.base_count == 0) ||
+        (duty->writer != NULL && duty->writer->has_tail && candidate->series.base_count == 0) ||
         backlog_fit(&duty->backlog, &candidate->tail, false) != BACKLOG_FITS)
         return;
     duty->candidate = NULL;
@@ -157,12 +160,44 @@ static void try_candidate(struct duty *duty)
 static struct error *append(struct duty *duty, struct bytes entries, const struct changes_mark *mark)
 {
     struct writer *writer = duty->writer;
-    if (entries.size > 0)
-        TRY(space_require(writer->config.fs, writer->series.path, entries.size, duty->view.reserve));
+    const struct keeper_view view = keeper_view_of(duty);
+    if (entries.size > 0) TRY(keeper_room_for_changes(duty->keeper, writer, &view, entries.size));
     TRY(writer_append(writer, entries, mark));
-    duty->status.tail = duty->seen_tail = *mark;
+    duty->seen_tail = writer->tail;
     duty->moved_at = duty->marked_at = duty->view.clock;
     return NULL;
+}
+
+static struct error *read_witness(const struct backend_reader *reader, void *job)
+{
+    struct changes_witness *witness = job;
+    struct changes_mark mark;
+    struct rows_sums sums;
+    int64_t compacted;
+    TRY(rows_read_mark(reader, &mark, &compacted));
+    if (changes_compare(mark.position, witness->position) == 0) return NULL;
+    TRY(rows_read_sums(reader, &sums));
+    if (!sums.is_compacting) *witness = (struct changes_witness){mark.position, sums.shared};
+    return NULL;
+}
+
+/* The cluster had the tail until the first entry of the backlog, which this member's own clock has timed. */
+static void note_tail(struct duty *duty)
+{
+    struct changes_mark first;
+    bool has_entries = backlog_peek(&duty->backlog, 1, &first).size > 0;
+    int64_t age = has_entries && duty->view.time > first.time ? duty->view.time - first.time : 0;
+    if (duty->view.is_current && duty->marked_at == duty->view.clock)
+        keeper_note_tail(duty->keeper, duty->writer, duty->view.clock - age);
+}
+
+/* The last entry may have come just after the clock was read. */
+static int64_t time_of_mark(const struct duty *duty, struct bytes entries, int64_t last)
+{
+    const struct duty_view *view = &duty->view;
+    if (!view->is_current || entries.size < backlog_size(&duty->backlog))
+        return entries.size > 0 ? last : duty->writer->tail.time;
+    return view->time < last && last - view->time < MARK_INTERVAL ? last : view->time;
 }
 
 static struct error *write_backlog(struct duty *duty)
@@ -170,7 +205,6 @@ static struct error *write_backlog(struct duty *duty)
     const struct duty_view *view = &duty->view;
     bool is_first = duty->writer->has_tail || (view->is_leader && view->is_current);
     bool has_entries = backlog_size(&duty->backlog) > 0;
-    duty->status.tail = duty->writer->tail;
     if (!has_entries) duty->moved_at = view->clock;
     bool is_due = has_entries
                       ? is_first || view->is_stopping || has_waited(duty, duty->moved_at, TAKE_OVER_AFTER)
@@ -180,9 +214,7 @@ static struct error *write_backlog(struct duty *duty)
     for (; is_due; is_due = backlog_size(&duty->backlog) > 0) {
         struct changes_mark mark;
         struct bytes entries = backlog_peek(&duty->backlog, BLOCK_SIZE, &mark);
-        if (view->is_current && entries.size == backlog_size(&duty->backlog) && view->time > mark.time)
-            mark.time = view->time;
-        if (entries.size == 0 && mark.time < duty->writer->tail.time) mark.time = duty->writer->tail.time;
+        mark.time = time_of_mark(duty, entries, mark.time);
         TRY(append(duty, entries, &mark));
         backlog_drop(&duty->backlog, entries, &mark);
     }
@@ -235,7 +267,9 @@ static struct error *catch_up(struct duty *duty, struct catching_up *catching)
     TRY(read_database(duty, read_goal, catching));
     if (catching->compacted > tail.position.revision)
         leave_series(duty, "the changes after its end were compacted before they could be written", true);
-    else if (changes_digests_differ(catching->digest, tail.digest))
+    else if (changes_digests_differ(catching->digest, tail.digest) ||
+             (!changes_is_partial(tail.position) &&
+              !changes_may_lead(tail.position, duty->backlog.from.position)))
         leave_series(duty, "it has another history", false);
     /* A database that has not reached the backlog yet will soon. */
     if (duty->writer == NULL || changes_compare(catching->goal.position, duty->backlog.from.position) < 0)
@@ -253,11 +287,20 @@ static struct error *catch_up(struct duty *duty, struct catching_up *catching)
 static struct error *look_at_series(struct duty *duty)
 {
     const struct changes_mark *tail = &duty->writer->tail;
-    TRY(writer_look(duty->writer));
+    TRY(writer_look(duty->writer, duty->view.clock));
     if (changes_compare(tail->position, duty->seen_tail.position) != 0) duty->moved_at = duty->view.clock;
     if (series_compare_marks(tail, &duty->seen_tail) != 0) duty->marked_at = duty->view.clock;
     duty->seen_tail = *tail;
     return NULL;
+}
+
+static struct error *take_witness(struct duty *duty)
+{
+    if (!duty->writer->has_tail ||
+        (!duty->view.is_stopping && !has_waited(duty, duty->witnessed_at, WITNESS_INTERVAL)))
+        return NULL;
+    duty->witnessed_at = duty->view.clock;
+    return end_reading(duty, read_database(duty, read_witness, &duty->writer->witness));
 }
 
 static struct error *continue_series(struct duty *duty)
@@ -274,7 +317,11 @@ static struct error *continue_series(struct duty *duty)
         if (error != NULL || duty->writer == NULL) return error;
         fit = backlog_fit(&duty->backlog, &duty->writer->tail, true);
     }
-    if (fit == BACKLOG_FITS) return write_backlog(duty);
+    if (fit == BACKLOG_FITS) {
+        error_free(take_witness(duty)); /* the changes matter more */
+        TRY(write_backlog(duty));
+        duty->fits = true;
+    }
     if (fit == BACKLOG_DIFFERS) leave_series(duty, "it has another history", false);
     if (fit == BACKLOG_TOO_EARLY && is_abandoned && duty->current_at != 0 &&
         has_waited(duty, duty->current_at, PATIENCE))
@@ -331,6 +378,7 @@ static bool append_meanwhile(void *context)
         error = look_at_series(duty);
         if (error == NULL && backlog_fit(&duty->backlog, &duty->writer->tail, true) == BACKLOG_FITS)
             error = write_backlog(duty);
+        if (error == NULL && backlog_size(&duty->backlog) == 0) note_tail(duty);
     }
     error_free(error);
     return goes_on;
@@ -342,8 +390,9 @@ static struct error *begin_base(struct duty *duty, struct base *base)
     *base = (struct base){.duty = duty};
     TRY(read_database(duty, read_base_mark, base));
     TRY(look_at_member(duty));
+    const struct keeper_view view = keeper_view_of(duty);
     base->mark.time = duty->view.time;
-    return NULL;
+    return keeper_room_for_base(duty->keeper, duty->writer, &view);
 }
 
 static struct error *write_base(struct duty *duty, struct base *base)
@@ -351,56 +400,44 @@ static struct error *write_base(struct duty *duty, struct base *base)
     const struct snapshot_source source = {base->size, read_image, append_meanwhile, base};
     uint8_t digest[SNAPSHOT_DIGEST_SIZE];
     struct fs_file *file;
-    TRY(writer_begin_base(duty->writer, base->size, duty->view.reserve, &file));
+    base->mark.steady = ++duty->writer->steady;
+    TRY(read_database(duty, read_witness, &duty->writer->witness));
+    TRY(writer_begin_base(duty->writer, &file));
     struct error *error = end_reading(duty, snapshot_file_save(file, &source, digest));
-    return writer_end_base(duty->writer, file, error, &base->mark.position, base->mark.time);
+    return writer_end_base(duty->writer, file, error, &base->mark);
 }
 
 /* Takes over the error. */
 static void end_base(struct duty *duty, struct error *error)
 {
-    error_free(duty->base_error);
-    duty->base_error = end_reading(duty, error == NULL ? NULL : error_wrap(error, "make a base"));
-    duty->base_at = duty->view.clock + (error == NULL ? 0 : BASE_RETRY_INTERVAL);
-    duty->tidy_at = 0;
+    const struct keeper_view view = keeper_view_of(duty);
+    keeper_end_base(duty->keeper, &view, end_reading(duty, error));
 }
 
 static struct error *begin_series(struct duty *duty)
 {
-    struct base base = {.mark = {CHANGES_EMPTY, duty->view.time, 0}};
+    struct base base = {.mark = {CHANGES_EMPTY, .time = duty->view.time}};
     struct writer *writer;
     bool needs_base = changes_compare(duty->backlog.from.position, CHANGES_EMPTY) != 0;
     if (needs_base) TRY(begin_base(duty, &base));
-    TRY(writer_create(&duty->config.writer, (uint32_t)rng_next(&duty->rng) | 1, &base.mark, &writer));
+    TRY(writer_create(&duty->config.writer, (uint32_t)rng_next(&duty->rng) | 1, &base.mark, duty->view.clock,
+                      &writer));
     use_series(duty, writer);
     duty->config.member.has_series(duty->config.member.context, &writer->series, duty->why, duty->lost_after);
     if (needs_base) end_base(duty, write_base(duty, &base));
     return NULL;
 }
 
-static struct error *tidy(struct duty *duty)
+static struct error *keep_series(struct duty *duty)
 {
-    const struct retention_policy *policy = &duty->config.retention;
-    struct retention_state *state = &duty->status.retention;
-    struct writer *writer = duty->writer;
-    int64_t interval = policy->age / 10 < TIDY_INTERVAL_MAX ? policy->age / 10 : TIDY_INTERVAL_MAX;
-    bool has_grown = writer->written - duty->tidied_bytes > policy->bytes_max / 16;
-    if (duty->view.clock >= duty->tidy_at || has_grown) {
-        duty->tidied_bytes = writer->written;
-        struct error *error =
-            retention_apply(writer, writer->has_tail && !duty->view.is_in_doubt ? policy : NULL,
-                            duty->view.time, state);
-        duty->tidy_at = duty->view.clock + (state->since == 0 ? MARK_INTERVAL : interval);
-        if (error != NULL) return error_wrap(error, "remove old files");
-    }
-    if (state->is_base_due && writer->has_tail && duty->view.is_current &&
-        duty->view.clock >= duty->base_at) {
-        struct base base;
-        struct error *error = begin_base(duty, &base);
-        end_base(duty, error != NULL ? error : write_base(duty, &base));
-    }
-    if (duty->base_error == NULL || !state->is_base_due) return NULL;
-    return error_new(duty->base_error->kind, "%s", duty->base_error->text);
+    const struct keeper_view view = keeper_view_of(duty);
+    struct error *error = keeper_step(duty->keeper, duty->writer, &view);
+    struct base base;
+    if (duty->fits) note_tail(duty);
+    if (!duty->view.is_current || !keeper_is_base_due(duty->keeper, &view, false)) return error;
+    struct error *failure = begin_base(duty, &base);
+    end_base(duty, failure != NULL ? failure : write_base(duty, &base));
+    return error;
 }
 
 /* ---- a step ---- */
@@ -408,6 +445,7 @@ static struct error *tidy(struct duty *duty)
 struct error *duty_step(struct duty *duty)
 {
     const struct duty_view *view = &duty->view;
+    duty->fits = false;
     TRY(look_at_member(duty));
     if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm");
     TRY(list_series(duty));
@@ -417,18 +455,12 @@ struct error *duty_step(struct duty *duty)
         (view->is_leader ||
          (has_waited(duty, duty->current_at, PATIENCE) && has_waited(duty, duty->moved_at, PATIENCE))))
         error = end_reading(duty, begin_series(duty));
-    duty->status.is_writing = duty->writer != NULL && duty->writer->has_tail;
-    if (duty->writer == NULL || view->is_stopping) return error;
+    if (duty->writer == NULL) return error;
     /* Also after an error, because old files may take the space. */
-    struct error *second = tidy(duty);
+    struct error *second = view->is_stopping ? writer_finish(duty->writer) : keep_series(duty);
     if (error == NULL) return second;
     error_free(second);
     return error;
-}
-
-const struct duty_status *duty_status(const struct duty *duty)
-{
-    return &duty->status;
 }
 
 struct duty *duty_new(const struct duty_config *config)
@@ -437,6 +469,9 @@ struct duty *duty_new(const struct duty_config *config)
     duty->config = *config;
     duty->why = config->series == 0 ? "this member knows of none that it could continue" : "it was removed";
     rng_init(&duty->rng, config->seed);
+    duty->keeper = keeper_new(&(const struct keeper_config){&duty->config.writer, config->health,
+                                                            config->retention, config->has_inline_trials,
+                                                            config->member.tell, config->member.context});
     return duty;
 }
 
@@ -445,6 +480,6 @@ void duty_free(struct duty *duty)
     writer_free(duty->writer);
     writer_free(duty->candidate);
     backlog_deinit(&duty->backlog);
-    error_free(duty->base_error);
+    keeper_free(duty->keeper);
     free(duty);
 }

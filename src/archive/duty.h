@@ -11,14 +11,19 @@
  *     differ                         begins a new series
  *
  * A member continues a series only if it remembers it, or if it has seen the series grow to a state that it has
- * been in itself. It never trusts names or ids alone: a restored cluster may have the same.
+ * been in itself. It never trusts names or ids alone: a restored cluster may have the same. Every two seconds it
+ * hashes its database for the marks. keeper.h does the rest.
  */
 #ifndef ARCHIVE_DUTY_H
 #define ARCHIVE_DUTY_H
 
 #include "archive/backlog.h"
-#include "archive/retention.h"
+#include "archive/keeper.h"
 #include "archive/revision_times.h"
+
+/* In the folder `member`: the series that it continues after a restart. Whoever changes the database behind the
+ * member's back removes it. etcd ignores it. */
+#define DUTY_MEMORY_FILE "archive"
 
 /* The member at one moment. */
 struct duty_view {
@@ -28,7 +33,8 @@ struct duty_view {
     bool is_corrupt;  /* it writes nothing */
     bool is_in_doubt; /* another member is corrupt, or this one is; it removes nothing */
     bool is_stopping;
-    uint64_t reserve; /* bytes that must stay free in the directory */
+    uint64_t database; /* its size */
+    uint64_t reserve;  /* bytes that must stay free in the directory */
 };
 
 /* How a duty reaches its member. */
@@ -46,6 +52,7 @@ struct duty_member {
      * the series, and NULL if it has joined it. `lost_after` is the last revision before a gap; 0: none. */
     void (*has_series)(void *context, const struct archive_series *series, const char *why,
                        int64_t lost_after);
+    void (*tell)(void *context, enum keeper_news news, const char *text);
     void *context;
 };
 
@@ -55,12 +62,8 @@ struct duty_config {
     uint64_t series; /* the id of the one that the member remembers; 0: none */
     uint64_t seed;
     struct duty_member member;
-};
-
-struct duty_status {
-    struct changes_mark tail; /* the last that the member has found to be of its own history */
-    struct retention_state retention;
-    bool is_writing;
+    struct archive_health *health; /* borrowed */
+    bool has_inline_trials;
 };
 
 struct duty;
@@ -71,7 +74,5 @@ void duty_free(struct duty *duty);
 #define DUTY_INTERVAL (250 * MILLISECOND)
 /* Call this at every interval, also after an error. A step that makes a base takes long, but goes on appending. */
 struct error *duty_step(struct duty *duty) __attribute__((warn_unused_result));
-/* Also within duty_member.look. */
-const struct duty_status *duty_status(const struct duty *duty);
 
 #endif

@@ -2,8 +2,7 @@
 
 #include "archive/restore_plan.h"
 #include "archive/rows.h"
-#include "base/duration.h"
-#include "base/moment.h"
+#include "archive/series_replay.h"
 #include "base/wire.h"
 #include "lease/lessor.h"
 #include "member/snapshot_file.h"
@@ -25,12 +24,17 @@ struct restoring {
     struct backend *backend;
     struct series_replay replay;
     uint64_t made_leases;
+    bool has_shrunk;
+    bool has_witness;    /* that has not been passed */
+    bool is_settled;     /* nothing was replayed since the keys were last read and compacted */
     struct error *error; /* of a callback */
 };
 
-static void add_note(struct archive_restored *restored, const char *note)
+const char *archive_find_note(const struct archive_notes *notes, unsigned kinds)
 {
-    if (restored->note_count < ARCHIVE_NOTES_MAX) restored->notes[restored->note_count++] = note;
+    for (size_t i = 0; i < notes->count; i++)
+        if ((notes->kinds[i] & kinds) != 0) return notes->texts[i];
+    return NULL;
 }
 
 static struct error *report(const struct restoring *restoring, enum archive_step step, uint64_t done,
@@ -39,6 +43,111 @@ static struct error *report(const struct restoring *restoring, enum archive_step
     const struct archive_progress *progress = &restoring->restore->progress;
     if (progress->goes_on == NULL || progress->goes_on(progress->context, step, done, total)) return NULL;
     return error_new(ERROR_CANCELED, "it was canceled");
+}
+
+/* ---- settling and comparing ---- */
+
+/* A key whose lease is unknown would never expire. */
+static void require_lease(void *context, int64_t lease, struct bytes key)
+{
+    struct restoring *restoring = context;
+    struct bytes value;
+    struct buf row = {0};
+    uint8_t id[8];
+    bool found = true;
+    (void)key;
+    be64_put(id, (uint64_t)lease);
+    if (restoring->error == NULL)
+        restoring->error =
+            backend_get(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), &found, &value);
+    if (found || restoring->error != NULL) return;
+    lessor_encode_row(&row, lease, UNKNOWN_TTL, 0);
+    backend_put(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), buf_bytes(&row));
+    buf_deinit(&row);
+    restoring->made_leases++;
+}
+
+static struct error *compact(struct restoring *restoring, struct mvcc_store *store)
+{
+    int64_t finished;
+    while (mvcc_compact_pending(store)) {
+        TRY(mvcc_compact_step(store, COMPACTION_ROWS, &finished));
+        TRY(backend_commit_active(restoring->backend));
+        TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+    }
+    return backend_commit_active(restoring->backend);
+}
+
+static void compare(struct restoring *restoring, uint32_t hash)
+{
+    const struct changes_witness *witness = &restoring->plan.at.witness;
+    if (hash == witness->hash)
+        restoring->restored->agreed = witness->position.revision;
+    else
+        restore_plan_note(&restoring->restored->notes, restoring->arena, ARCHIVE_DOUBT_DAMAGE,
+                          "at revision %" PRId64
+                          ", the data of %s differ from what the cluster had: their hash is "
+                          "%08" PRIx32 ", not %08" PRIx32,
+                          witness->position.revision, restoring->plan.series->path, hash, witness->hash);
+}
+
+/* Hashes of different compactions cannot be compared. */
+static struct error *compare_hash_kv(struct restoring *restoring, struct mvcc_store *store)
+{
+    const struct changes_position seen = restoring->plan.at.witness.position;
+    struct mvcc_hash_job *job;
+    struct mvcc_hash hash;
+    struct error *error = NULL;
+    if (seen.revision == 0 || mvcc_hash_begin(store, seen.revision, &job) != MVCC_OK) return NULL;
+    for (bool done = false; error == NULL && !done;) error = mvcc_hash_step(job, COMPACTION_ROWS, &done);
+    mvcc_hash_finish(job, error == NULL ? &hash : NULL);
+    if (error == NULL && (hash.compact_revision > 0 ? (uint64_t)hash.compact_revision : 0) == seen.index &&
+        seen.revision > hash.compact_revision)
+        compare(restoring, hash.hash);
+    return error;
+}
+
+/* Reads all keys as a member would, and carries out the compaction. */
+static struct error *settle(struct restoring *restoring)
+{
+    const struct mvcc_options options = {.leases = {.context = restoring, .attach = require_lease}};
+    const struct archive_series *series = restoring->plan.series;
+    struct mvcc_store *store;
+    if (restoring->is_settled) return NULL;
+    TRY(backend_commit_active(restoring->backend));
+    TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+    TRY(mvcc_open(restoring->backend, &options, &store));
+    struct error *error = restoring->error != NULL ? restoring->error : compact(restoring, store);
+    restoring->error = NULL;
+    if (error == NULL && series != NULL && series->is_from_api) error = compare_hash_kv(restoring, store);
+    restoring->has_shrunk = restoring->has_shrunk || mvcc_compacted_rows(store) > 0;
+    restoring->is_settled = true;
+    mvcc_close(store);
+    return error;
+}
+
+static struct error *read_sums(struct restoring *restoring, struct rows_sums *sums)
+{
+    struct backend_reader reader;
+    TRY(backend_commit_active(restoring->backend));
+    TRY(backend_read_begin(restoring->backend, &reader));
+    struct error *error = rows_read_sums(&reader, sums);
+    backend_read_end(&reader);
+    return error;
+}
+
+/* The replay is at a member's witness, unless a writer has missed the entries around it. */
+static struct error *pass_witness(struct restoring *restoring, struct changes_position at, bool is_missed)
+{
+    struct rows_sums sums;
+    restoring->has_witness = false;
+    if (is_missed || changes_is_partial(at) || at.revision != restoring->plan.at.witness.position.revision)
+        return NULL;
+    TRY(read_sums(restoring, &sums));
+    if (sums.is_compacting) TRY(settle(restoring));
+    if (sums.is_compacting) TRY(read_sums(restoring, &sums));
+    compare(restoring, sums.shared);
+    return NULL;
 }
 
 /* ---- replaying ---- */
@@ -76,13 +185,19 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     struct backend *backend = restoring->backend;
     bool has_new_keys = entry->position.revision > restoring->replay.at.position.revision;
     struct bytes rest = entry->operations;
+    const struct changes_position at = restoring->replay.at.position,
+                                  seen = restoring->plan.at.witness.position;
+    if (restoring->has_witness && changes_compare(entry->position, seen) > 0)
+        TRY(pass_witness(restoring, at, changes_fills_in(entry) && changes_compare(at, seen) < 0));
+    restoring->is_settled = false;
     for (struct changes_operation operation; changes_next_operation(&rest, &operation);) {
         if (operation.kind == CHANGES_CLEAR) {
             TRY(clear_bucket(backend, operation.bucket));
         } else if (operation.kind == CHANGES_DELETE) {
             backend_delete(backend, operation.bucket, operation.key);
         } else if (operation.bucket == BUCKET_META) {
-            if (!restoring->restore->keeps_history) TRY(raise_compaction(backend, operation.value));
+            if (restoring->restore->purpose != ARCHIVE_FOR_READING)
+                TRY(raise_compaction(backend, operation.value));
         } else if (operation.bucket != BUCKET_KEY || has_new_keys) {
             backend_put(backend, operation.bucket, operation.key, operation.value);
         }
@@ -126,51 +241,6 @@ static struct error *replay_changes(struct restoring *restoring)
 
 /* ---- finishing ---- */
 
-/* A key whose lease is unknown would never expire. */
-static void require_lease(void *context, int64_t lease, struct bytes key)
-{
-    struct restoring *restoring = context;
-    struct bytes value;
-    struct buf row = {0};
-    uint8_t id[8];
-    bool found = true;
-    (void)key;
-    be64_put(id, (uint64_t)lease);
-    if (restoring->error == NULL)
-        restoring->error =
-            backend_get(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), &found, &value);
-    if (found || restoring->error != NULL) return;
-    lessor_encode_row(&row, lease, UNKNOWN_TTL, 0);
-    backend_put(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), buf_bytes(&row));
-    buf_deinit(&row);
-    restoring->made_leases++;
-}
-
-static struct error *compact(struct restoring *restoring, struct mvcc_store *store)
-{
-    int64_t finished;
-    while (mvcc_compact_pending(store)) {
-        TRY(mvcc_compact_step(store, COMPACTION_ROWS, &finished));
-        TRY(backend_commit_active(restoring->backend));
-        TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
-    }
-    return backend_commit_active(restoring->backend);
-}
-
-/* Hours of changes that were compacted away would otherwise fill the quota of the restored member. */
-static struct error *finish(struct restoring *restoring)
-{
-    const struct mvcc_options options = {.leases = {.context = restoring, .attach = require_lease}};
-    struct mvcc_store *store;
-    bool is_fatal;
-    TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
-    TRY(mvcc_open(restoring->backend, &options, &store));
-    struct error *error = restoring->error != NULL ? restoring->error : compact(restoring, store);
-    bool has_shrunk = mvcc_compacted_rows(store) > 0;
-    mvcc_close(store);
-    return error == NULL && has_shrunk ? backend_defragment(restoring->backend, &is_fatal) : error;
-}
-
 static struct error *sync_output(const struct archive_restore *restore)
 {
     struct fs_file *file;
@@ -180,6 +250,25 @@ static struct error *sync_output(const struct archive_restore *restore)
     return error;
 }
 
+static struct error *finish(struct restoring *restoring)
+{
+    const struct restore_plan *plan = &restoring->plan;
+    struct archive_restored *restored = restoring->restored;
+    struct rows_sums sums;
+    if (restoring->has_witness) TRY(pass_witness(restoring, plan->at.position, false));
+    TRY(settle(restoring));
+    TRY(read_sums(restoring, &sums));
+    restored->point.has_check = true;
+    restored->point.check = sums.whole;
+    restored->leases = sums.leases;
+    restored->users = sums.users;
+    if (restoring->made_leases > 0)
+        restore_plan_note(&restored->notes, restoring->arena, ARCHIVE_DOUBT_REST,
+                          "the time to live of %" PRIu64 " leases is not known, and was set to %d s",
+                          restoring->made_leases, UNKNOWN_TTL);
+    return NULL;
+}
+
 /* ---- the whole ---- */
 
 /* After ERROR_CORRUPT, another base may do. */
@@ -187,18 +276,17 @@ static struct error *open_base(struct restoring *restoring)
 {
     const struct archive_restore *restore = restoring->restore;
     const struct series_file *base = restoring->plan.base;
-    const struct backend_options options = {.no_sync = true, .initial_map_size = 1 << 30};
+    /* With a large map, the file would grow in large steps, which a small volume may not have. */
+    const struct backend_options options = {.no_sync = true, .initial_map_size = 1 << 15};
     struct changes_mark mark;
     TRY(report(restoring, ARCHIVE_COPYING, 0, 0));
     error_free(fs_remove(restore->place.fs, restore->output));
     if (base->path != NULL) TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, false));
     TRY(backend_open(restore->place.fs, restore->output, &options, &restoring->backend));
     TRY(rows_read_file_mark(restore->place.fs, restore->output, &mark));
-    int64_t revision = mark.position.revision;
-    if (restoring->plan.series == NULL) restoring->plan.at.position.revision = revision;
-    if (restoring->plan.series == NULL || revision == base->position.revision) return NULL;
+    if (mark.position.revision == base->position.revision) return NULL;
     return error_new(ERROR_CORRUPT, "it has revision %" PRId64 ", which is not the one in its name",
-                     revision);
+                     mark.position.revision);
 }
 
 static struct error *close_backend(struct restoring *restoring, struct error *error)
@@ -210,97 +298,89 @@ static struct error *close_backend(struct restoring *restoring, struct error *er
     return error;
 }
 
-static struct error *open_best_base(struct restoring *restoring, struct restore_stock *stock)
+static void describe(const struct restore_plan *plan, struct archive_restored *restored)
 {
-    for (const char *damage = NULL;; restore_plan_drop_base(stock, &restoring->plan)) {
-        struct error *error = restore_plan_choose(stock, restoring->restore->target, &restoring->plan);
-        if (error != NULL && damage != NULL) {
-            error->kind = ERROR_CORRUPT;
-            return error_wrap(error, "%s; without it", damage);
-        }
-        if (error != NULL) return error;
-        error = open_base(restoring);
-        if (!error_is(error, ERROR_CORRUPT)) return error;
-        damage =
-            arena_printf(restoring->arena, "%s is damaged (%s)", restoring->plan.base->path, error->text);
-        add_note(restoring->restored, arena_printf(restoring->arena, "%s, so another base was used", damage));
-        restoring->restored->is_damaged = true;
-        error_free(close_backend(restoring, error));
-    }
+    const struct archive_series *series = plan->series;
+    *restored = (struct archive_restored){
+        .point = {series != NULL ? series->id : 0, .position = plan->at.position},
+        .revision = plan->at.position.revision,
+        .time = plan->at.time,
+        .index = series != NULL && !series->is_from_api ? plan->at.position.index : 0,
+        .digest = plan->at.digest,
+        .series = series != NULL ? series->path : NULL,
+        .base = plan->base->path,
+        .notes = plan->notes,
+    };
 }
 
-static void note_later_data(const struct restore_stock *stock, const struct restore_plan *plan,
-                            struct archive_restored *restored)
-{
-    const struct series_file *backup =
-        stock->backup_count == 0 ? NULL : &stock->backups[stock->backup_count - 1];
-    if (backup != NULL && backup->time > plan->at.time + RESTORE_PLAN_LAG_TOLERANCE)
-        add_note(restored, arena_printf(stock->arena, "the full backup %s is newer", backup->path));
-    for (size_t i = stock->count; i-- > 0;) {
-        if (stock->ends[i].position.revision <= restored->revision || &stock->series[i] == plan->series)
-            continue;
-        add_note(restored,
-                 arena_printf(stock->arena, "%s reaches revision %" PRId64 ", at %s", stock->series[i].path,
-                              stock->ends[i].position.revision, moment_text(stock->ends[i].time).text));
-        break;
-    }
-}
-
-static void describe(const struct restore_stock *stock, struct archive_target target,
-                     const struct restore_plan *plan, struct archive_restored *restored)
-{
-    restored->revision = plan->at.position.revision;
-    restored->time = target.time != 0 && !plan->is_beyond_end ? target.time : plan->at.time;
-    restored->base = plan->base->path;
-    restored->series = plan->series != NULL ? plan->series->path : NULL;
-    restored->digest = plan->at.digest;
-    if (plan->series != NULL && !plan->series->is_from_api) restored->index = plan->at.position.index;
-    if (plan->damage != NULL) add_note(restored, plan->damage);
-    restored->is_damaged = restored->is_damaged || plan->damage != NULL;
-    if (target.revision == 0 && target.time == 0) note_later_data(stock, plan, restored);
-    if (plan->is_beyond_end)
-        add_note(restored, arena_printf(stock->arena, "the archive ends just before that time, at %s",
-                                        moment_text(plan->at.time).text));
-    if (plan->doubt_until != 0)
-        add_note(restored, arena_printf(stock->arena,
-                                        "the writer of the archive was out of touch until %s, so changes of "
-                                        "the last seconds before that time may be missing",
-                                        moment_text(plan->doubt_until).text));
-    if (plan->is_partial)
-        add_note(restored, "the keys are exact, but leases, users and the compaction are those of an earlier "
-                           "moment: the writer of the archive was interrupted then");
-    if (plan->series != NULL && plan->series->is_from_api && plan->entries > 0)
-        add_note(restored,
-                 arena_printf(stock->arena,
-                              "the keys are exact; users are those of %s, and leases may be a few seconds "
-                              "off: a client has written this archive",
-                              moment_text(plan->base->time).text));
-}
-
-static struct error *run(struct restoring *restoring)
+/* Sets *flaw if the base will not do. */
+static struct error *attempt(struct restoring *restoring, const char **flaw)
 {
     const struct archive_restore *restore = restoring->restore;
-    struct restore_stock stock;
-    TRY(restore_plan_take_stock(&restore->place, restoring->arena, &stock));
-    TRY(open_best_base(restoring, &stock));
+    const struct restore_plan *plan = &restoring->plan;
+    const struct changes_position seen = plan->at.witness.position;
+    struct error *error = open_base(restoring);
+    if (error_is(error, ERROR_CORRUPT))
+        *flaw = arena_printf(restoring->arena, "%s is damaged (%s)", plan->base->path, error->text);
+    if (error != NULL) return error;
+    describe(plan, restoring->restored);
+    restoring->has_witness = restore->purpose != ARCHIVE_FOR_READING && plan->series != NULL &&
+                             !plan->series->is_from_api && changes_compare(seen, plan->base->position) >= 0 &&
+                             changes_compare(seen, plan->at.position) <= 0;
     TRY(replay_changes(restoring));
-    describe(&stock, restore->target, &restoring->plan, restoring->restored);
-    if (restore->keeps_history) return NULL;
-    TRY(finish(restoring));
-    if (restoring->made_leases > 0)
-        add_note(restoring->restored,
-                 arena_printf(restoring->arena,
-                              "the time to live of %" PRIu64 " leases is not known, and was set to %d s",
-                              restoring->made_leases, UNKNOWN_TTL));
-    return sync_output(restore);
+    return restore->purpose == ARCHIVE_FOR_READING ? NULL : finish(restoring);
+}
+
+/* Hours of changes that were compacted away would otherwise fill the quota of the restored member. */
+static struct error *hand_over(struct restoring *restoring)
+{
+    bool is_fatal;
+    if (restoring->restore->purpose != ARCHIVE_FOR_MEMBER) return NULL;
+    if (restoring->has_shrunk) TRY(backend_defragment(restoring->backend, &is_fatal));
+    return sync_output(restoring->restore);
+}
+
+/* Tries one base after the other, while they are damaged or give another state than the point's. */
+static struct error *run(const struct archive_restore *restore, struct stock *stock,
+                         struct archive_restored *restored)
+{
+    const struct archive_point *point = &restore->target.point;
+    const char *damage = NULL;
+    for (bool has_differed = false;;) {
+        struct restoring restoring = {.restore = restore, .arena = stock->arena, .restored = restored};
+        const char *flaw = NULL;
+        struct error *error = restore_plan_choose(stock, restore->target, &restoring.plan);
+        if (error != NULL && has_differed) {
+            error_free(error);
+            return error_new(
+                ERROR_NOT_FOUND,
+                "these files give another state than the point %s has: use those of the first restore",
+                point_text(*point).text);
+        }
+        if (error != NULL && damage != NULL) error->kind = ERROR_CORRUPT;
+        if (error != NULL) return damage != NULL ? error_wrap(error, "%s; without it", damage) : error;
+        error = attempt(&restoring, &flaw);
+        bool differs = error == NULL && point->has_check && restored->point.has_check &&
+                       restored->point.check != point->check;
+        if (error == NULL && !differs && damage != NULL)
+            restore_plan_note(&restored->notes, stock->arena, ARCHIVE_DOUBT_DAMAGE,
+                              "%s, so another base was used", damage);
+        error = close_backend(&restoring, error != NULL || differs ? error : hand_over(&restoring));
+        if (flaw == NULL && !differs) return error;
+        error_free(error);
+        has_differed = has_differed || differs;
+        if (flaw != NULL) damage = flaw;
+        stock_drop(stock, restoring.plan.base);
+    }
 }
 
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored)
 {
-    struct restoring restoring = {.restore = restore, .arena = arena, .restored = restored};
+    struct stock stock;
     *restored = (struct archive_restored){0};
-    struct error *error = close_backend(&restoring, run(&restoring));
+    struct error *error = stock_take(&restore->place, arena, &stock);
+    if (error == NULL) error = run(restore, &stock, restored);
     if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));
     return error;
 }
@@ -308,21 +388,42 @@ struct error *archive_restore(const struct archive_restore *restore, struct aren
 struct error *archive_locate(const struct archive_place *place, struct archive_target target,
                              struct arena *arena, struct archive_restored *restored)
 {
-    struct restore_stock stock;
+    struct stock stock;
     struct restore_plan plan;
     *restored = (struct archive_restored){0};
-    TRY(restore_plan_take_stock(place, arena, &stock));
+    TRY(stock_take(place, arena, &stock));
     TRY(restore_plan_choose(&stock, target, &plan));
-    describe(&stock, target, &plan, restored);
+    describe(&plan, restored);
+    restored->entries = plan.entries;
     return NULL;
+}
+
+/* ---- directories ---- */
+
+struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena)
+{
+    const char **directories = arena_alloc(arena, (strlen(list) + 1) * sizeof(char *));
+    size_t count = 0;
+    while (*list != '\0') {
+        size_t size = strcspn(list, ",");
+        for (size_t longer = size; list[longer] != '\0';) {
+            bool exists = false;
+            longer += 1 + strcspn(list + longer + 1, ",");
+            error_free(fs_exists(fs, arena_string(arena, bytes_of(list, longer)), &exists));
+            if (exists) size = longer;
+        }
+        if (size > 0) directories[count++] = arena_string(arena, bytes_of(list, size));
+        list += size + (list[size] == ',');
+    }
+    return (struct archive_place){fs, directories, count};
 }
 
 bool archive_is_directory(struct fs *fs, const char *path)
 {
     struct arena *arena = arena_new();
-    struct restore_stock stock;
-    struct error *error = restore_plan_take_stock(&(const struct archive_place){fs, &path, 1}, arena, &stock);
-    bool is_archive = error == NULL || stock.count > 0 || error_is(error, ERROR_INVALID);
+    struct stock stock;
+    struct error *error = stock_take(&(const struct archive_place){fs, &path, 1}, arena, &stock);
+    bool is_archive = error == NULL || stock.count > 0;
     error_free(error);
     arena_free(arena);
     return is_archive;

@@ -1,20 +1,23 @@
-/* restore: makes the database of one moment from an archive (series.h).
+/* restore: makes the database of one point from an archive (series.h), a full backup or a named point.
  *
  * It has the keys, history, leases, users and alarms that the cluster had then. What cannot be had exactly is
- * refused, or said in archive_restored.notes.
+ * refused, or said in archive_restored.notes. On its way, it compares the data with the last hash that the cluster had.
  */
 #ifndef ARCHIVE_RESTORE_H
 #define ARCHIVE_RESTORE_H
 
+#include "archive/point.h"
 #include "base/arena.h"
-#include "base/error.h"
 #include "fs/fs.h"
 
-/* Set at most one of revision and time. With neither, it is the last state in the archive. */
+/* Set at most one of the first four. With none, it is the newest point. */
 struct archive_target {
-    int64_t revision;     /* the moment at which it was made */
-    int64_t time;         /* nanoseconds since 1970 */
-    bool stops_at_damage; /* the last state that can be read will do */
+    int64_t revision; /* the moment at which it was made */
+    int64_t time;     /* nanoseconds since 1970 */
+    struct archive_point point;
+    const char *name;        /* kept.h */
+    bool stops_at_damage;    /* the last state that can be read will do */
+    bool leaves_out_backups; /* a newer full backup is only mentioned */
 };
 
 /* Directories are read together, such as those of several members. */
@@ -24,6 +27,9 @@ struct archive_place {
     size_t count;
 };
 
+/* Cuts a list at its commas, unless they are part of the name of a directory. */
+struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena);
+
 enum archive_step { ARCHIVE_COPYING, ARCHIVE_REPLAYING, ARCHIVE_COMPACTING, ARCHIVE_VERIFYING };
 
 struct archive_progress {
@@ -32,40 +38,64 @@ struct archive_progress {
     void *context;
 };
 
+enum archive_purpose {
+    ARCHIVE_FOR_MEMBER,
+    ARCHIVE_FOR_TRIAL,   /* the same data, but neither defragmented nor synced */
+    ARCHIVE_FOR_READING, /* keeps all revisions since its base; there is no check, and nothing is compared */
+};
+
 struct archive_restore {
     struct archive_place place;
     struct archive_target target;
     const char *output; /* a database without a digest; it is replaced, and removed after an error */
-    /* The output is only read, and soon: it is not synced, and keeps all revisions since its base. */
-    bool keeps_history;
+    enum archive_purpose purpose;
     struct archive_progress progress;
 };
 
-enum { ARCHIVE_NOTES_MAX = 8 };
+enum { ARCHIVE_NOTES_MAX = 12 };
 
-struct archive_restored {
-    int64_t revision;
-    int64_t time;                         /* at which the cluster had this state */
-    uint64_t index;                       /* of the raft log; 0: unknown */
-    uint32_t digest;                      /* of the revision (changes.h); 0: unknown */
-    const char *series;                   /* its folder; NULL: it is a full backup */
-    bool is_damaged;                      /* the archive; a note says how */
-    const char *base;                     /* the snapshot file that it was made from; NULL: none was needed */
-    uint64_t entries;                     /* replayed */
-    const char *notes[ARCHIVE_NOTES_MAX]; /* sentences that the user must see */
-    size_t note_count;
+/* What a note is about. */
+enum archive_doubt {
+    ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
+    ARCHIVE_DOUBT_MOMENT =
+        2, /* changes may lie on the wrong side of the time, or there may be a newer point */
+    ARCHIVE_DOUBT_CLOCK = 4,  /* the time fits another point, too */
+    ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
 };
 
-/* Whether the directory has series or full backups. */
+struct archive_notes {
+    const char *texts[ARCHIVE_NOTES_MAX]; /* sentences that the user must see */
+    enum archive_doubt kinds[ARCHIVE_NOTES_MAX];
+    size_t count;
+};
+
+/* The first of one of these kinds, or NULL. */
+const char *archive_find_note(const struct archive_notes *notes, unsigned kinds);
+
+struct archive_restored {
+    struct archive_point point;
+    int64_t revision;
+    int64_t time;       /* at which the cluster had this state */
+    uint64_t index;     /* of the raft log; 0: unknown */
+    uint32_t digest;    /* of the revision (changes.h); 0: unknown */
+    const char *series; /* its folder; NULL: it is a snapshot file */
+    const char *base;   /* the snapshot file that it was made from; NULL: none was needed */
+    uint64_t entries;   /* replayed */
+    uint64_t leases, users;
+    int64_t agreed; /* the revision at which it had the cluster's hash; 0: none was compared */
+    struct archive_notes notes;
+};
+
+/* Whether the directory has series, full backups or named points. */
 bool archive_is_directory(struct fs *fs, const char *path);
 
-/* The revision that archive_restore would give, without writing anything. Errors as below. */
+/* The point that archive_restore would give, without its check, and without writing anything. Errors as below. */
 struct error *archive_locate(const struct archive_place *place, struct archive_target target,
                              struct arena *arena, struct archive_restored *restored)
     __attribute__((warn_unused_result));
 
-/* Texts lie in `arena`. ERROR_NOT_FOUND: the archive lacks the moment, and the text says what it has.
- * ERROR_CORRUPT: a damaged file is in the way. ERROR_INVALID: several histories have the moment. */
+/* Texts lie in `arena`. ERROR_NOT_FOUND: the archive lacks the point, and the text says what it has.
+ * ERROR_CORRUPT: a damaged file is in the way. ERROR_INVALID: the target fits several points. */
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored) __attribute__((warn_unused_result));
 

@@ -1,278 +1,504 @@
 #include "archive/restore_plan.h"
 
-#include "archive/rows.h"
+#include "archive/series_replay.h"
+#include "archive/timeline.h"
 #include "base/duration.h"
 #include "base/moment.h"
-#include "member/backup.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* A series that is being written lags by about a second, and "now" should be found in it. */
+#define LAG_TOLERANCE (2 * SECOND)
 /* Two series whose times of one revision differ by more than this have different histories. */
 #define CLOCK_TOLERANCE MINUTE
-
 /* A writer that has missed an election is in doubt for a few seconds. That is worth a note, but no refusal. */
 #define DOUBT_MAX (10 * SECOND)
 
 enum { SERIES_SHOWN = 8 };
 
-/* ---- stock ---- */
-
-static void *grown(struct arena *arena, const void *items, size_t count, size_t more, size_t size)
+void restore_plan_note(struct archive_notes *notes, struct arena *arena, enum archive_doubt kind,
+                       const char *format, ...)
 {
-    void *larger = arena_alloc(arena, (count + more + 1) * size);
-    if (count > 0) memcpy(larger, items, count * size);
-    return larger;
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    notes->count += notes->count < ARCHIVE_NOTES_MAX;
+    notes->texts[notes->count - 1] = arena_string(arena, buf_bytes(&text));
+    notes->kinds[notes->count - 1] = kind;
+    buf_deinit(&text);
 }
 
-static struct error *add_series(struct restore_stock *stock, const char *directory)
+#define NOTE(stock, plan, kind, ...)                                                                         \
+    restore_plan_note(&(plan)->notes, (stock)->arena, ARCHIVE_DOUBT_##kind, __VA_ARGS__)
+
+static bool has_point(struct archive_target target)
 {
-    struct archive_series *all;
-    size_t count;
-    TRY(series_list(stock->fs, directory, stock->arena, &all, &count));
-    stock->series = grown(stock->arena, stock->series, stock->count, count, sizeof(*stock->series));
-    stock->ends = grown(stock->arena, stock->ends, stock->count, count, sizeof(*stock->ends));
-    for (size_t i = 0; i < count; i++) {
-        struct changes_mark *end = &stock->ends[stock->count];
-        TRY(series_list_files(stock->fs, stock->arena, &all[i]));
-        TRY(series_find_end(stock->fs, &all[i], end));
-        const struct series_file *base = all[i].base_count == 0 ? NULL : &all[i].bases[all[i].base_count - 1];
-        if (base != NULL && changes_compare(base->position, end->position) > 0)
-            *end = (struct changes_mark){base->position, base->time, 0};
-        if (end->position.revision > 0) stock->series[stock->count++] = all[i];
-    }
-    return NULL;
+    return target.point.position.revision != 0;
 }
 
-static struct error *add_backups(struct restore_stock *stock, const char *directory)
+static bool is_newest(struct archive_target target)
 {
-    char **names;
-    size_t count;
-    struct error *error = fs_list(stock->fs, directory, &names, &count);
-    if (error != NULL && error->system == ENOTDIR)
-        return error_wrap(error, "an archive is a directory; name a snapshot file without --from");
-    if (error != NULL) return error;
-    stock->backups = grown(stock->arena, stock->backups, stock->backup_count, count, sizeof(*stock->backups));
-    for (size_t i = 0; i < count; i++) {
-        int64_t seconds = backup_time(names[i]);
-        if (seconds > 0 && seconds < INT64_MAX / SECOND)
-            stock->backups[stock->backup_count++] = (struct series_file){
-                .path = arena_printf(stock->arena, "%s/%s", directory, names[i]),
-                .time = seconds * SECOND,
-            };
-    }
-    fs_names_free(names, count);
-    return NULL;
+    return target.revision == 0 && target.time == 0 && !has_point(target) && target.name == NULL;
 }
 
-static int compare_times(const void *first, const void *second)
-{
-    const struct series_file *a = first, *b = second;
-    return (a->time > b->time) - (a->time < b->time);
-}
+/* ---- a position or a revision in one series ---- */
 
-struct error *restore_plan_take_stock(const struct archive_place *place, struct arena *arena,
-                                      struct restore_stock *stock)
-{
-    *stock = (struct restore_stock){.fs = place->fs, .arena = arena};
-    for (size_t i = 0; i < place->count; i++) {
-        TRY(add_backups(stock, place->directories[i]));
-        TRY(add_series(stock, place->directories[i]));
-    }
-    if (stock->count == 0 && stock->backup_count == 0)
-        return error_new(
-            ERROR_NOT_FOUND,
-            "%s has no archive: name the --backup-dir of a member, or the directory of \"etcdctl "
-            "backup follow\"",
-            place->count > 0 ? place->directories[0] : "");
-    qsort(stock->backups, stock->backup_count, sizeof(*stock->backups), compare_times);
-    return NULL;
-}
-
-void restore_plan_drop_base(struct restore_stock *stock, const struct restore_plan *plan)
-{
-    struct archive_series *series =
-        plan->series == NULL ? NULL : &stock->series[plan->series - stock->series];
-    struct series_file *bases = series == NULL ? stock->backups : series->bases;
-    size_t *count = series == NULL ? &stock->backup_count : &series->base_count;
-    --*count;
-    memmove(plan->base, plan->base + 1, (size_t)(bases + *count - plan->base) * sizeof(*bases));
-}
-
-/* ---- one series ---- */
-
-/* Whether the entry belongs to the target's past, given the position before it. */
-static bool is_included(struct archive_target target, struct changes_position before,
-                        const struct changes_entry *entry)
-{
-    if (target.time != 0) return entry->time <= target.time;
-    if (target.revision == 0 || before.revision < target.revision) return true;
-    return changes_is_partial(before) && entry->position.revision <= target.revision;
-}
-
-struct trial {
+struct search {
     struct series_replay replay;
-    struct archive_target target;
-    uint64_t entries;
-    struct changes_entry next; /* the first after the target */
+    struct archive_target target; /* without a time */
+    uint64_t entries, made_by;
 };
+
+static bool is_included(struct archive_target target, struct changes_position before,
+                        struct changes_position entry)
+{
+    if (has_point(target)) return changes_compare(entry, target.point.position) <= 0;
+    if (target.revision == 0 || before.revision < target.revision) return true;
+    return changes_is_partial(before) && entry.revision <= target.revision;
+}
 
 static bool try_entry(void *context, const struct changes_entry *entry)
 {
-    struct trial *trial = context;
-    if (!is_included(trial->target, trial->replay.at.position, entry)) {
-        trial->next = *entry;
-        return false;
-    }
-    trial->entries++;
-    return true;
+    struct search *search = context;
+    bool is_wanted = is_included(search->target, search->replay.at.position, entry->position);
+    search->entries += is_wanted;
+    if (is_wanted && entry->position.revision > search->replay.at.position.revision)
+        search->made_by = entry->position.index;
+    return is_wanted;
 }
 
-/* Whether the first entry after the target may in truth have been before it. */
-static bool is_in_doubt(const struct trial *trial, int64_t end)
+static bool is_reached(const struct search *search)
 {
-    const struct changes_entry *next = &trial->next;
-    return trial->target.time != 0 && trial->replay.is_stopped && next->earliest < trial->target.time &&
-           !moment_is_precise(next->earliest, next->time, end);
+    const struct changes_position at = search->replay.at.position, point = search->target.point.position;
+    if (!has_point(search->target))
+        return search->target.revision != 0 && at.revision >= search->target.revision;
+    return changes_compare(at, point) >= 0 || (search->replay.is_stopped && at.revision == point.revision);
 }
 
-static struct error *refuse_doubt(const struct trial *trial)
+static struct error *limit_by_damage(struct error *error, const struct changes_mark *at)
 {
-    return error_new(
-        ERROR_NOT_FOUND,
-        "the writer of %s was not following the cluster at %s, and got the changes after revision "
-        "%" PRId64 " only at %s: add the directory of another member, or use --rev",
-        trial->replay.series->path, moment_text(trial->target.time).text, trial->replay.at.position.revision,
-        moment_text(trial->next.time).text);
+    return error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
+                      at->position.revision, moment_text(at->time).text);
 }
 
-/* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
-static bool is_within_lag(const struct restore_stock *stock, int64_t end, int64_t time)
+/* Makes no plan if the series ends too early. */
+static struct error *try_base(const struct stock *stock, const struct archive_series *series,
+                              const struct series_file *base, struct archive_target target,
+                              struct restore_plan *plan)
 {
-    for (size_t i = 0; i < stock->count; i++)
-        if (stock->ends[i].time >= time) return false;
-    return time <= end + RESTORE_PLAN_LAG_TOLERANCE;
-}
-
-/* Leaves plan->series NULL if the series ends too early. */
-static struct error *try_base(const struct restore_stock *stock, size_t index, struct series_file *base,
-                              struct archive_target target, struct restore_plan *plan)
-{
-    const struct archive_series *series = &stock->series[index];
-    struct trial trial = {{stock->fs, series, try_entry, .context = &trial}, .target = target};
-    struct error *error = series_replay_run(&trial.replay, base);
-    const struct changes_mark *at = &trial.replay.at;
-    bool is_reached = trial.replay.is_stopped || (target.time != 0 && at->time >= target.time) ||
-                      (target.revision != 0 && at->position.revision >= target.revision);
-    const char *damage = NULL;
-    if (error != NULL && !is_reached) {
-        error = error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
-                           at->position.revision, moment_text(at->time).text);
-        if (!target.stops_at_damage) return error;
-        damage = arena_printf(stock->arena, "%s", error->text);
+    struct search search = {{stock->fs, series, try_entry, .context = &search}, .target = target};
+    struct error *error = series_replay_run(&search.replay, base);
+    const struct changes_mark *at = &search.replay.at;
+    if (error != NULL && !is_reached(&search)) {
+        error = limit_by_damage(error, at);
+        if (!target.stops_at_damage || !is_newest(target)) return error;
+        NOTE(stock, plan, DAMAGE, "%s", error->text);
     }
     error_free(error);
-    if (!is_reached &&
-        (target.revision != 0 || (target.time != 0 && !is_within_lag(stock, at->time, target.time))))
-        return NULL;
-    bool is_doubted = is_in_doubt(&trial, stock->ends[index].time);
-    if (is_doubted && trial.next.time - trial.next.earliest > DOUBT_MAX) return refuse_doubt(&trial);
-    *plan = (struct restore_plan){
-        .series = series,
-        .base = base,
-        .at = *at,
-        .bytes = trial.replay.bytes,
-        .entries = trial.entries,
-        .damage = damage,
-        .is_partial = changes_is_partial(at->position),
-        .doubt_until = is_doubted ? trial.next.time : 0,
-        .is_beyond_end = !is_reached && target.time != 0,
-    };
-    struct changes_mark own = {0}; /* without a change of keys, only the base tells its history from others */
-    if ((target.revision != 0 || target.time != 0) && base->path != NULL &&
-        base->position.revision == at->position.revision) {
-        error_free(rows_read_file_mark(stock->fs, base->path, &own)); /* the restore names damage */
-        plan->at.digest = own.digest;
-    }
+    if (!is_reached(&search) && !is_newest(target)) return NULL;
+    plan->series = series;
+    plan->base = base;
+    plan->at = *at;
+    if (has_point(target) && !changes_is_partial(at->position)) plan->at.position = target.point.position;
+    plan->bytes = search.replay.bytes;
+    plan->entries = search.entries;
+    plan->made_by = series->is_from_api ? 0 : search.made_by;
+    if (search.replay.stranger != NULL)
+        NOTE(stock, plan, DAMAGE,
+             "%s was left out, because it has another history: two copies of a host have continued this "
+             "series",
+             search.replay.stranger);
+    if (changes_is_partial(at->position))
+        NOTE(stock, plan, REST,
+             "the keys are exact, but leases, users and the compaction are those of an earlier "
+             "moment: the writer of the archive was interrupted then");
+    if (series->is_from_api && plan->entries > 0)
+        NOTE(stock, plan, REST,
+             "the keys are exact; users are those of %s, and leases may be a few seconds off: a client has "
+             "written this archive",
+             moment_text(base->time).text);
     return NULL;
+}
+
+/* In a client's series, only the bases have users, so one of a later time is avoided. */
+static struct error *try_position(const struct stock *stock, const struct archive_series *series,
+                                  struct archive_target target, struct restore_plan *plan)
+{
+    const struct series_file *best = NULL;
+    for (const struct series_file *base = series->bases; base < series->bases + series->base_count; base++)
+        if (changes_compare(base->position, target.point.position) <= 0 &&
+            (best == NULL || !series->is_from_api || target.time == 0 || base->time <= target.time))
+            best = base;
+    return best == NULL ? NULL
+                        : try_base(stock, series, best, (struct archive_target){.point = target.point}, plan);
 }
 
 /* A base that has the target's revision may have later changes of leases and users, so the one before it is
  * tried first. */
-static struct error *try_series(const struct restore_stock *stock, size_t index, struct archive_target target,
-                                struct restore_plan *plan)
+static struct error *try_revision(const struct stock *stock, const struct archive_series *series,
+                                  struct archive_target target, struct restore_plan *plan)
 {
-    const struct archive_series *series = &stock->series[index];
-    struct series_file *base = series->bases, *end = base + series->base_count;
+    const struct series_file *base = series->bases, *end = base + series->base_count;
     struct error *error = NULL;
-    *plan = (struct restore_plan){0};
-    while (base < end && (target.time == 0 || base->time <= target.time) &&
-           (target.revision == 0 || base->position.revision < target.revision))
-        base++;
-    if (base > series->bases) error = try_base(stock, index, base - 1, target, plan);
-    if (plan->series != NULL || base == end || base->position.revision != target.revision) return error;
+    while (base < end && (target.revision == 0 || base->position.revision < target.revision)) base++;
+    if (base > series->bases) error = try_base(stock, series, base - 1, target, plan);
+    if (plan->base != NULL || base == end || base->position.revision != target.revision) return error;
     error_free(error);
-    return try_base(stock, index, base, target, plan);
+    return try_base(stock, series, base, target, plan);
 }
 
-/* ---- all series ---- */
+/* ---- a time in one series ---- */
 
-static int64_t end_time(const struct restore_stock *stock, const struct archive_series *series)
+struct scan {
+    struct series_replay replay;
+    struct timeline timeline;
+    struct error *damage; /* the last that begins before the time */
+};
+
+static bool scan_entry(void *context, const struct changes_entry *entry)
 {
-    return stock->ends[series - stock->series].time;
+    struct scan *scan = context;
+    if (changes_compare(entry->position, scan->replay.at.position) > 0)
+        timeline_take_entry(&scan->timeline, scan->replay.at.position, entry);
+    return true;
 }
+
+static void scan_mark(void *context, const struct changes_mark *mark)
+{
+    timeline_take_mark(&((struct scan *)context)->timeline, mark->position, mark->time);
+}
+
+/* No time says which files may be skipped, so all are read. */
+static void scan_series(struct scan *scan)
+{
+    struct series_replay *replay = &scan->replay;
+    for (size_t i = 0; i < replay->series->base_count; i = series_replay_next_base(replay, i)) {
+        timeline_begin(&scan->timeline, replay->series->bases[i].time, replay->at.position);
+        struct error *error = series_replay_run(replay, &replay->series->bases[i]);
+        bool matters = error != NULL && replay->at.time < scan->timeline.time;
+        error_free(matters ? scan->damage : error);
+        if (matters) scan->damage = limit_by_damage(error, &replay->at);
+    }
+    timeline_end(&scan->timeline, replay->at.position);
+}
+
+static void list_crossings(struct buf *text, const struct scan *scan, const struct timeline_crossing *chosen,
+                           const char *separator)
+{
+    const struct timeline *timeline = &scan->timeline;
+    for (size_t i = 0; i < timeline->count && i < TIMELINE_CROSSINGS_MAX; i++) {
+        const struct timeline_crossing *crossing = &timeline->crossings[i];
+        if (crossing == chosen) continue;
+        buf_printf(
+            text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
+            point_text((struct archive_point){scan->replay.series->id, .position = crossing->position}).text,
+            crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
+            moment_text(crossing->before).text);
+        if (crossing->after != 0) buf_printf(text, " and %s", moment_text(crossing->after).text);
+    }
+}
+
+static struct error *refuse_crossings(const struct scan *scan)
+{
+    struct buf text = {0};
+    list_crossings(&text, scan, NULL, "\n  ");
+    struct error *error =
+        error_new(ERROR_INVALID,
+                  "a clock was wrong, so %s stands for several points in %s. In the order of the log:%s",
+                  moment_text(scan->timeline.time).text, scan->replay.series->path, buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+/* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
+static bool is_within_lag(const struct stock *stock, const struct archive_series *series, int64_t end,
+                          int64_t time)
+{
+    for (size_t i = 0; i < stock->count; i++)
+        if (&stock->series[i] != series && stock->ends[i].time >= time) return false;
+    return time <= end + LAG_TOLERANCE;
+}
+
+static void note_clocks(const struct stock *stock, const struct scan *scan,
+                        const struct timeline_crossing *crossing, struct restore_plan *plan)
+{
+    struct buf others = {0};
+    list_crossings(&others, scan, crossing, "; ");
+    if (scan->timeline.set_back > 0)
+        NOTE(stock, plan, CLOCK, "a clock went back across that time, so it may mean another point%s",
+             buf_string(&others));
+    buf_deinit(&others);
+    if (plan->is_beyond_end)
+        NOTE(stock, plan, MOMENT, "the archive ends just before that time, at %s",
+             moment_text(crossing->before).text);
+    if (plan->is_in_doubt)
+        NOTE(stock, plan, MOMENT,
+             "the writer of the archive was out of touch until %s, so changes of the last seconds before "
+             "that time may be missing",
+             moment_text(crossing->latest).text);
+    else if (crossing->after != 0 && !timeline_is_close(crossing))
+        NOTE(stock, plan, MOMENT,
+             "the archive has nothing between %s and %s: its writer was stopped, or its clock jumped",
+             moment_text(crossing->before).text, moment_text(crossing->after).text);
+}
+
+static struct error *try_crossing(const struct stock *stock, struct scan *scan, struct restore_plan *plan)
+{
+    const struct archive_series *series = scan->replay.series;
+    const struct timeline_crossing *crossing = timeline_choose(&scan->timeline);
+    int64_t time = scan->timeline.time;
+    if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan);
+    plan->is_beyond_end = crossing->after == 0 && crossing->before < time;
+    if (crossing->is_lost ||
+        (plan->is_beyond_end &&
+         (scan->damage != NULL || !is_within_lag(stock, series, crossing->before, time)))) {
+        struct error *damage = scan->damage;
+        scan->damage = NULL;
+        return damage;
+    }
+    plan->is_in_doubt =
+        crossing->latest != 0 && crossing->earliest < time &&
+        !moment_is_precise(crossing->earliest, crossing->latest, stock_end(stock, series)->time);
+    if (plan->is_in_doubt && crossing->latest - crossing->earliest > DOUBT_MAX)
+        return error_new(
+            ERROR_NOT_FOUND,
+            "the writer of %s was not following the cluster at %s, and got the changes after revision "
+            "%" PRId64 " only at %s: add the directory of another member, or use --rev",
+            series->path, moment_text(time).text, crossing->position.revision,
+            moment_text(crossing->latest).text);
+    note_clocks(stock, scan, crossing, plan);
+    TRY(try_position(stock, series,
+                     (struct archive_target){.time = time, .point.position = crossing->position}, plan));
+    plan->at.time = plan->is_beyond_end ? crossing->before : time;
+    return NULL;
+}
+
+static struct error *try_series(const struct stock *stock, const struct archive_series *series,
+                                struct archive_target target, struct restore_plan *plan)
+{
+    *plan = (struct restore_plan){0};
+    if (has_point(target))
+        return series->id == target.point.series ? try_position(stock, series, target, plan) : NULL;
+    if (target.time == 0) return try_revision(stock, series, target, plan);
+    struct scan scan = {{stock->fs, series, scan_entry, scan_mark, .context = &scan},
+                        .timeline.time = target.time};
+    scan_series(&scan);
+    struct error *error = try_crossing(stock, &scan, plan);
+    error_free(scan.damage);
+    return error;
+}
+
+/* ---- which series ---- */
 
 static int64_t start_time(const struct archive_series *series)
 {
-    return series->change_count > 0 ? series->changes[0].time : series->created;
+    return series->base_count > 0 ? series->bases[0].time : series->created;
 }
 
-static bool overlap(const struct restore_stock *stock, const struct archive_series *a,
-                    const struct archive_series *b)
+static bool overlap(const struct stock *stock, const struct archive_series *a, const struct archive_series *b)
 {
-    return start_time(a) < end_time(stock, b) && start_time(b) < end_time(stock, a);
+    return start_time(a) < stock_end(stock, b)->time && start_time(b) < stock_end(stock, a)->time &&
+           !stock_succeeds(stock, a, b) && !stock_succeeds(stock, b, a);
 }
 
-static bool are_rivals(const struct restore_stock *stock, struct archive_target target,
-                       const struct restore_plan *a, const struct restore_plan *b)
+static bool is_later(const struct stock *stock, const struct archive_series *a,
+                     const struct archive_series *b)
 {
-    bool are_contemporary = overlap(stock, a->series, b->series);
-    if (a->series->cluster != b->series->cluster && are_contemporary) return true;
-    if (target.revision == 0 || a->at.digest == 0 || b->at.digest == 0) return false;
-    return a->at.digest != b->at.digest ||
-           (!are_contemporary && llabs(a->at.time - b->at.time) > CLOCK_TOLERANCE &&
-            a->series->cluster != b->series->cluster);
+    if (stock_succeeds(stock, a, b) || stock_succeeds(stock, b, a)) return stock_succeeds(stock, a, b);
+    return stock_end(stock, a)->time > stock_end(stock, b)->time;
 }
 
 /* A time in a series is never earlier than the change. So of two that have a time, the further one is right. */
-static bool is_better(const struct restore_stock *stock, struct archive_target target,
-                      const struct restore_plan *a, const struct restore_plan *b)
+static bool is_better(const struct stock *stock, struct archive_target target, const struct restore_plan *a,
+                      const struct restore_plan *b)
 {
     if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
     if (target.revision == 0 && !overlap(stock, a->series, b->series))
-        return end_time(stock, a->series) > end_time(stock, b->series);
+        return is_later(stock, a->series, b->series);
     if (a->at.position.revision != b->at.position.revision)
         return a->at.position.revision > b->at.position.revision;
-    if (a->is_partial != b->is_partial) return b->is_partial;
-    if ((a->doubt_until == 0) != (b->doubt_until == 0)) return a->doubt_until == 0;
+    if (changes_is_partial(a->at.position) != changes_is_partial(b->at.position))
+        return changes_is_partial(b->at.position);
+    if (a->is_in_doubt != b->is_in_doubt) return b->is_in_doubt;
     if (a->series->is_from_api != b->series->is_from_api) return b->series->is_from_api;
     int order = changes_compare(a->at.position, b->at.position);
     return target.revision != 0 ? order < 0 : order > 0;
 }
 
-static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b)
+static bool are_rivals(const struct stock *stock, struct archive_target target, const struct restore_plan *a,
+                       const struct restore_plan *b)
 {
-    return error_new(ERROR_INVALID,
-                     "two histories have this moment; name the folder of one instead of the directory:\n"
-                     "  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s\n"
-                     "  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s",
-                     a->series->path, a->series->cluster, a->at.position.revision,
-                     moment_text(a->at.time).text, b->series->path, b->series->cluster,
-                     b->at.position.revision, moment_text(b->at.time).text);
+    bool are_contemporary = overlap(stock, a->series, b->series),
+         is_one_cluster = a->series->cluster == b->series->cluster;
+    if (!is_one_cluster && are_contemporary) return true;
+    if (is_newest(target) || a->at.position.revision != b->at.position.revision) return false;
+    if (changes_digests_differ(a->at.digest, b->at.digest)) return true;
+    if (target.revision == 0 || a->at.digest == 0 || b->at.digest == 0) return false;
+    return (a->made_by != 0 && b->made_by != 0 && a->made_by != b->made_by) ||
+           (!is_one_cluster && llabs(a->at.time - b->at.time) > CLOCK_TOLERANCE);
 }
 
-static void describe_stock(struct buf *text, const struct restore_stock *stock, struct archive_target target)
+static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b)
+{
+    struct buf text = {0};
+    for (const struct restore_plan *plan = a; plan != NULL; plan = plan == a ? b : NULL)
+        buf_printf(&text, "\n  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s, --point %s",
+                   plan->series->path, plan->series->cluster, plan->at.position.revision,
+                   moment_text(plan->at.time).text,
+                   point_text((struct archive_point){plan->series->id, .position = plan->at.position}).text);
+    struct error *error =
+        error_new(ERROR_INVALID,
+                  "two histories have this moment; name the folder of one instead of the directory:%s",
+                  buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+/* Whether `other`, which has chosen another revision for the time, has the best one's at about that time. */
+static bool confirms(const struct stock *stock, int64_t time, const struct restore_plan *best,
+                     const struct restore_plan *other)
+{
+    struct restore_plan same;
+    if (other->is_beyond_end || other->is_in_doubt ||
+        other->at.position.revision == best->at.position.revision)
+        return true;
+    error_free(try_series(stock, other->series,
+                          (struct archive_target){.revision = best->at.position.revision}, &same));
+    if (same.base == NULL)
+        return overlap(stock, best->series, other->series) &&
+               stock_end(stock, other->series)->time <= time + LAG_TOLERANCE;
+    return !changes_digests_differ(same.at.digest, best->at.digest) &&
+           llabs(same.at.time - time) <= LAG_TOLERANCE;
+}
+
+/* What speaks for another series than the newest point's. */
+static void note_others(const struct stock *stock, struct restore_plan *plan)
+{
+    for (size_t i = stock->count, told = 0; i-- > 0 && told < 2;) {
+        const struct archive_series *other = &stock->series[i];
+        const struct changes_mark *end = &stock->ends[i];
+        bool is_past = plan->series != NULL && stock_succeeds(stock, plan->series, other);
+        bool is_beside = plan->series != NULL && overlap(stock, plan->series, other) &&
+                         (other->is_from_api || plan->series->is_from_api ||
+                          changes_may_lead(end->position, plan->at.position));
+        bool may_be_later = !is_past && !is_beside &&
+                            (end->time > plan->at.time + LAG_TOLERANCE ||
+                             (plan->series != NULL && series_link_to(other, plan->series) != NULL));
+        if (other == plan->series || (end->position.revision <= plan->at.position.revision && !may_be_later))
+            continue;
+        NOTE(stock, plan, MOMENT, "%s reaches revision %" PRId64 ", at %s", other->path,
+             end->position.revision, moment_text(end->time).text);
+        told++;
+    }
+}
+
+/* An older series must not pass for the last state because the newest is damaged. */
+static bool hides_failure(const struct stock *stock, const struct restore_plan *plan,
+                          const struct archive_series *failed)
+{
+    return overlap(stock, failed, plan->series)
+               ? stock_end(stock, failed)->position.revision > plan->at.position.revision
+               : is_later(stock, failed, plan->series);
+}
+
+/* Makes no plan if no series has the target. */
+static struct error *choose_series(const struct stock *stock, struct archive_target target,
+                                   struct restore_plan *plan)
+{
+    struct restore_plan *plans = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*plans)), *best = NULL;
+    const struct archive_series *failed = NULL;
+    struct error *failure = NULL;
+    for (size_t i = 0; i < stock->count; i++) {
+        struct error *error = try_series(stock, &stock->series[i], target, &plans[i]);
+        bool is_kept = error != NULL && (failed == NULL || is_later(stock, &stock->series[i], failed));
+        error_free(is_kept ? failure : error);
+        if (is_kept) failure = error;
+        if (is_kept) failed = &stock->series[i];
+        if (plans[i].base != NULL && (best == NULL || is_better(stock, target, &plans[i], best)))
+            best = &plans[i];
+    }
+    if (failure != NULL && (best == NULL || (is_newest(target) && hides_failure(stock, best, failed))))
+        return failure;
+    if (error_is(failure, ERROR_INVALID))
+        NOTE(stock, best, MOMENT, "the clock of %s was wrong about that time", failed->path);
+    error_free(failure);
+    for (const struct restore_plan *other = plans; best != NULL && other < plans + stock->count; other++) {
+        if (other->base == NULL || other == best) continue;
+        if (are_rivals(stock, target, best, other)) return refuse_rivals(best, other);
+        if (target.time != 0 && !confirms(stock, target.time, best, other))
+            NOTE(stock, best, CLOCK,
+                 "clocks disagree: by that of %s, it is --point %s, with revision %" PRId64,
+                 other->series->path,
+                 point_text((struct archive_point){other->series->id, .position = other->at.position}).text,
+                 other->at.position.revision);
+    }
+    if (best != NULL) *plan = *best;
+    return NULL;
+}
+
+/* ---- snapshot files ---- */
+
+static void use_snapshot(const struct series_file *file, struct restore_plan *plan)
+{
+    *plan = (struct restore_plan){.base = file, .at = {file->position, .time = file->time}};
+}
+
+static void find_snapshot(const struct series_file *files, size_t count, struct archive_target target,
+                          struct restore_plan *plan)
+{
+    for (size_t i = count; i-- > 0 && plan->base == NULL;)
+        if (has_point(target)
+                ? target.point.series == 0 && changes_compare(files[i].position, target.point.position) == 0
+                : target.revision != 0 && files[i].position.revision == target.revision)
+            use_snapshot(&files[i], plan);
+}
+
+static struct error *find_kept(const struct stock *stock, const char *name, struct restore_plan *plan)
+{
+    struct buf names = {0};
+    struct error *error = NULL;
+    for (size_t i = 0; i < stock->kept_count && error == NULL; i++) {
+        const struct kept_point *kept = &stock->kept[i];
+        buf_printf(&names, "%s%s", i == 0 ? "; the names are " : ", ", kept->name);
+        if (strcmp(kept->name, name) != 0) continue;
+        if (plan->base != NULL && plan->base->time != kept->time)
+            error = error_new(ERROR_INVALID, "two points have this name; restore one as a file:\n  %s\n  %s",
+                              plan->base->path, kept->path);
+        use_snapshot(&stock->kept_files[i], plan);
+    }
+    if (plan->base == NULL)
+        error = error_new(ERROR_NOT_FOUND,
+                          "that is neither a point as a restore prints it, nor the name of one%s",
+                          buf_string(&names));
+    buf_deinit(&names);
+    return error;
+}
+
+/* A full backup takes the place of the archive if it is both further and later. Its name has only seconds. */
+static void weigh_backups(const struct stock *stock, struct archive_target target, struct restore_plan *plan)
+{
+    const struct series_file *last = &stock->backups[stock->backup_count - 1];
+    bool is_further =
+        last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time;
+    if (plan->base == NULL ||
+        (is_further && !target.leaves_out_backups && last->time > start_time(plan->series) + SECOND))
+        use_snapshot(last, plan);
+    for (const struct series_file *backup = last + 1; backup-- > stock->backups;) {
+        bool is_newer = backup->time > plan->at.time + LAG_TOLERANCE;
+        if (backup == plan->base || (!is_newer && backup->position.revision <= plan->at.position.revision))
+            continue;
+        NOTE(stock, plan, MOMENT, "the full backup %s %s revision %" PRId64, backup->path,
+             is_newer ? "is newer, with" : "reaches", backup->position.revision);
+        break;
+    }
+}
+
+/* ---- the whole ---- */
+
+static void describe_stock(struct buf *text, const struct stock *stock, struct archive_target target)
 {
     size_t shown = 0;
     for (size_t i = stock->count; i-- > 0 && shown < SERIES_SHOWN;) {
@@ -289,15 +515,21 @@ static void describe_stock(struct buf *text, const struct restore_stock *stock, 
                    stock->backups[i].path);
         break;
     }
+    for (size_t i = 0; i < stock->kept_count && i < SERIES_SHOWN; i++)
+        buf_printf(text, "\n--point %s has revision %" PRId64 ".", stock->kept[i].name,
+                   stock->kept[i].revision);
 }
 
-static struct error *refuse_target(const struct restore_stock *stock, struct archive_target target)
+static struct error *refuse_target(const struct stock *stock, struct archive_target target)
 {
     struct buf text = {0};
     if (target.time != 0)
         buf_printf(&text, "the archive does not have the moment %s", moment_text(target.time).text);
     else if (target.revision != 0)
         buf_printf(&text, "the archive does not have revision %" PRId64, target.revision);
+    else if (has_point(target))
+        buf_printf(&text, "these files do not have the point %s: use those of the first restore",
+                   point_text(target.point).text);
     else
         buf_append_string(&text, "the archive has no base to begin with");
     describe_stock(&text, stock, target);
@@ -306,41 +538,16 @@ static struct error *refuse_target(const struct restore_stock *stock, struct arc
     return error;
 }
 
-/* An older series must not pass for the last state because the newest is damaged. */
-static bool hides_failure(const struct restore_stock *stock, const struct restore_plan *plan,
-                          const struct archive_series *failed)
-{
-    return end_time(stock, failed) > plan->at.time &&
-           (!overlap(stock, failed, plan->series) ||
-            stock->ends[failed - stock->series].position.revision > plan->at.position.revision);
-}
-
-struct error *restore_plan_choose(const struct restore_stock *stock, struct archive_target target,
+struct error *restore_plan_choose(const struct stock *stock, struct archive_target target,
                                   struct restore_plan *plan)
 {
-    bool is_last = target.revision == 0 && target.time == 0;
-    struct restore_plan *plans = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*plans)), *best = NULL;
-    const struct archive_series *failed = NULL;
-    struct error *failure = NULL;
-    for (size_t i = 0; i < stock->count; i++) {
-        struct error *error = try_series(stock, i, target, &plans[i]);
-        if (error != NULL && (failed == NULL || stock->ends[i].time > end_time(stock, failed))) {
-            error_free(failure);
-            failure = error;
-            failed = &stock->series[i];
-        } else {
-            error_free(error);
-        }
-        if (plans[i].series != NULL && (best == NULL || is_better(stock, target, &plans[i], best)))
-            best = &plans[i];
-    }
-    if (failure != NULL && (best == NULL || (is_last && hides_failure(stock, best, failed)))) return failure;
-    error_free(failure);
-    for (size_t i = 0; best != NULL && i < stock->count; i++)
-        if (plans[i].series != NULL && are_rivals(stock, target, best, &plans[i]))
-            return refuse_rivals(best, &plans[i]);
-    if (best == NULL && (!is_last || stock->backup_count == 0)) return refuse_target(stock, target);
-    struct series_file *backup = best != NULL ? NULL : &stock->backups[stock->backup_count - 1];
-    *plan = best != NULL ? *best : (struct restore_plan){.base = backup, .at.time = backup->time};
+    *plan = (struct restore_plan){0};
+    if (target.name != NULL) return find_kept(stock, target.name, plan);
+    TRY(choose_series(stock, target, plan));
+    find_snapshot(stock->backups, stock->backup_count, target, plan);
+    if (has_point(target)) find_snapshot(stock->kept_files, stock->kept_count, target, plan);
+    if (is_newest(target) && stock->backup_count > 0) weigh_backups(stock, target, plan);
+    if (plan->base == NULL) return refuse_target(stock, target);
+    if (is_newest(target)) note_others(stock, plan);
     return NULL;
 }

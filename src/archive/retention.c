@@ -1,150 +1,293 @@
 #include "archive/retention.h"
 
-/* A generation ends at this share of the age, or when its changes take this share of the size. So the archive
- * has at most three bases unless it is limited by size. */
-enum { GENERATIONS_PER_AGE = 2, GENERATIONS_PER_SIZE = 4 };
+#include "archive/shipping.h"
+#include "base/moment.h"
+#include "base/text.h"
+#include "member/backup.h"
 
-struct survey {
-    struct fs *fs;
-    struct arena *arena;
-    const struct writer *writer;
-    struct archive_series *series; /* those that count, oldest first, and the writer's last */
-    int64_t *ends;                 /* their last times */
+#include <stdlib.h>
+
+/* A generation; or the rest of a series after its older generations. */
+struct unit {
+    const struct archive_series *series;
+    const struct series_file *next_base; /* NULL: it is the rest */
+    struct series_file *files;           /* in the order in which they go */
     size_t count;
     uint64_t bytes;
+    int64_t from, until; /* by the calendar */
+    int64_t end_steady;  /* of its series */
+    enum retention_extent extent;
+    bool is_own;
 };
 
-/* Another writer may be removing the same files. */
-static struct error *unless_gone(struct error *error)
-{
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error);
-    return NULL;
-}
-
-static struct error *add_series(struct survey *survey, struct archive_series series)
-{
-    struct changes_mark end = survey->writer->tail;
-    TRY(series_list_files(survey->fs, survey->arena, &series));
-    if (series.id != survey->writer->series.id) TRY(series_find_end(survey->fs, &series, &end));
-    if (end.position.revision > survey->writer->tail.position.revision) return NULL;
-    survey->bytes += series_size_of(survey->fs, series.bases, series.base_count) +
-                     series_size_of(survey->fs, series.changes, series.change_count);
-    survey->ends[survey->count] = end.time > series.created ? end.time : series.created;
-    survey->series[survey->count++] = series;
-    return NULL;
-}
-
-static struct error *make_survey(struct survey *survey)
-{
-    const struct archive_series *own = &survey->writer->series;
-    struct archive_series *all;
+struct survey {
+    const struct writer_config *place;
+    const struct retention_policy *policy;
+    struct arena *arena;
+    /* The writer's series; its id is 0 if there is none yet. */
+    struct archive_series own;
+    struct changes_mark tail;
+    struct changes_position position; /* of the cluster */
+    struct unit *units;               /* oldest first, and the writer's last */
     size_t count;
-    TRY(series_list(survey->fs, survey->writer->config.directory, survey->arena, &all, &count));
-    survey->series = arena_alloc(survey->arena, (count + 1) * sizeof(*survey->series));
-    survey->ends = arena_alloc(survey->arena, (count + 1) * sizeof(*survey->ends));
-    for (size_t i = 0; i < count; i++)
-        if (all[i].cluster == own->cluster && all[i].is_from_api == own->is_from_api && all[i].id != own->id)
-            error_free(add_series(survey, all[i])); /* what cannot be read stays */
-    return add_series(survey, *own);
+};
+
+/* ---- the survey ---- */
+
+static struct unit *add_unit(struct survey *survey, struct unit unit)
+{
+    struct unit *units = arena_alloc(survey->arena, (survey->count + 1) * sizeof(*units));
+    if (survey->count > 0) memcpy(units, survey->units, survey->count * sizeof(*units));
+    survey->units = units;
+    unit.files = arena_alloc(survey->arena, (unit.series->change_count + 2) * sizeof(*unit.files));
+    units[survey->count] = unit;
+    return &units[survey->count++];
 }
 
-static struct error *remove_file(struct survey *survey, const struct series_file *file)
+static void add_file(struct survey *survey, struct unit *unit, const struct series_file *file)
 {
-    uint64_t size = series_size_of(survey->fs, file, 1);
-    struct fs_file *opened;
-    if (file->path == NULL) return NULL;
-    struct error *error = fs_open(survey->fs, file->path, FS_WRITE, &opened);
-    if (error == NULL) error = fs_remove_large(survey->fs, file->path, opened);
-    survey->bytes -= size < survey->bytes ? size : survey->bytes;
-    return unless_gone(error);
+    if (file->path == NULL) return;
+    unit->files[unit->count++] = *file;
+    unit->bytes += series_size_of(survey->place->fs, file, 1);
 }
 
-/* The last file stays, because it holds the tail. */
-static struct error *remove_changes_before(struct survey *survey, struct archive_series *series,
-                                           struct changes_position position)
+/* The file with the tail stays in any case. */
+static bool ends_before(struct survey *survey, const struct archive_series *series, struct series_file *file,
+                        const struct series_file *base, const struct changes_mark *tail)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < series->change_count; i++) {
-        const struct series_file *file = &series->changes[i];
-        struct series_end end = {0};
-        bool goes = series_is_superseded(series, i, position);
-        if (!goes && i + 1 < series->change_count && changes_compare(file->position, position) < 0) {
-            TRY(series_read_end(survey->fs, series, file, &end));
-            goes = changes_compare(end.mark.position, position) < 0;
+    struct series_end end = {0};
+    if (series_compare(file->position, file->steady, base->position, base->steady) >= 0) return false;
+    if (file->end.revision == INT64_MAX) error_free(series_read_end(survey->place->fs, series, file, &end));
+    if (file->end.revision != INT64_MAX)
+        end.mark = (struct changes_mark){file->end, .steady = file->end_steady};
+    return end.mark.steady != 0 &&
+           series_compare(end.mark.position, end.mark.steady, base->position, base->steady) < 0 &&
+           series_compare_marks(&end.mark, tail) < 0;
+}
+
+/* A crash in between leaves a series that is whole, only shorter: a generation loses its base first, and the rest of
+ * a series its newest changes. */
+static void add_units(struct survey *survey, const struct archive_series *series,
+                      const struct changes_mark *end, struct unit kind)
+{
+    bool *is_taken = arena_zalloc(survey->arena, series->change_count + 1);
+    kind.series = series;
+    kind.end_steady = end->steady;
+    for (const struct series_file *base = series->bases; base + 1 < series->bases + series->base_count;
+         base++) {
+        struct unit *unit = add_unit(survey, kind);
+        unit->next_base = base + 1;
+        unit->from = base->time;
+        unit->until = base[1].time;
+        add_file(survey, unit, base);
+        for (size_t i = 0; i < series->change_count; i++) {
+            if (is_taken[i] || !ends_before(survey, series, &series->changes[i], base + 1, end)) continue;
+            is_taken[i] = true;
+            add_file(survey, unit, &series->changes[i]);
         }
-        if (goes)
-            TRY(remove_file(survey, file));
-        else
-            series->changes[kept++] = *file;
     }
-    series->change_count = kept;
+    struct unit *rest = add_unit(survey, kind);
+    rest->from = series->base_count > 0 ? series->bases[series->base_count - 1].time : end->time;
+    rest->until = end->time;
+    if (rest->is_own) rest->extent = RETENTION_NEWEST;
+    for (size_t i = series->change_count; i-- > 0;)
+        if (!is_taken[i]) add_file(survey, rest, &series->changes[i]);
+    if (series->base_count > 0) add_file(survey, rest, &series->bases[series->base_count - 1]);
+}
+
+static bool is_succeeded(const struct survey *survey, const struct archive_series *series, int64_t end_steady)
+{
+    const struct series_link *link = series_link_to(&survey->own, series);
+    return link != NULL && end_steady <= link->steady;
+}
+
+/* One that has gone on beside the writer's may lead to any later position. A client's series has an index of its own,
+ * so it never leads to another. */
+static bool is_spared(const struct survey *survey, const struct archive_series *series,
+                      const struct changes_mark *end)
+{
+    const struct archive_series *own = &survey->own;
+    int64_t grace = survey->policy != NULL && survey->policy->age < RETENTION_SECOND_TRY
+                        ? survey->policy->age
+                        : RETENTION_SECOND_TRY;
+    bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
+    bool is_before = own->change_count > 0 && is_succeeded(survey, series, end->steady);
+    bool leads_here =
+        !series->is_from_api &&
+        changes_may_lead(end->position, is_before ? own->changes[0].position : survey->position);
+    return series->base_count > 0 &&
+           (end->position.revision > survey->position.revision || (is_young && !leads_here));
+}
+
+static struct error *add_other(struct survey *survey, struct archive_series *series)
+{
+    struct changes_mark end;
+    TRY(series_list_files(survey->place->fs, survey->arena, series));
+    TRY(series_find_end(survey->place->fs, series, &end));
+    add_units(survey, series, &end,
+              (struct unit){.extent = is_spared(survey, series, &end) ? RETENTION_ALL : RETENTION_OLD});
     return NULL;
 }
 
-static struct error *remove_generation(struct survey *survey, struct archive_series *series)
+static bool counts(const struct survey *survey, const struct archive_series *series)
 {
-    TRY(remove_changes_before(survey, series, series->bases[1].position));
-    TRY(remove_file(survey, &series->bases[0]));
-    series->bases++;
-    series->base_count--;
+    return series->cluster == survey->place->cluster && series->is_from_api == survey->place->is_from_api;
+}
+
+static struct error *make_survey(struct survey *survey, const struct writer *writer,
+                                 const struct changes_position *position)
+{
+    struct fs *fs = survey->place->fs;
+    struct archive_series *all, *own = &survey->own;
+    size_t count;
+    TRY(series_list(fs, survey->place->directory, survey->arena, &all, &count));
+    for (size_t i = 0; i < count && writer == NULL && position == NULL; i++)
+        if (counts(survey, &all[i])) *own = all[i];
+    if (writer != NULL) *own = writer->series;
+    if (own->id != 0) TRY(series_list_files(fs, survey->arena, own));
+    if (writer != NULL) survey->tail = writer->tail;
+    if (writer == NULL) TRY(series_find_end(fs, own, &survey->tail));
+    survey->position = position != NULL ? *position : survey->tail.position;
+    for (size_t i = 0; i < count; i++)
+        if (counts(survey, &all[i]) && all[i].id != own->id)
+            error_free(add_other(survey, &all[i])); /* what cannot be read stays */
+    if (own->id != 0) add_units(survey, own, &survey->tail, (struct unit){.is_own = true});
     return NULL;
 }
 
-static struct error *remove_series(struct survey *survey, const struct archive_series *series)
+/* ---- removing ---- */
+
+/* An open file among old ones is damaged, or has a finished twin. */
+static size_t count_unshipped(const struct survey *survey, const struct unit *unit)
 {
-    for (size_t i = series->change_count; i-- > 0;) TRY(remove_file(survey, &series->changes[i]));
-    for (size_t i = 0; i < series->base_count; i++) TRY(remove_file(survey, &series->bases[i]));
-    return fs_remove_tree(survey->fs, series->path);
+    size_t count = 0;
+    for (size_t i = 0; survey->policy->awaits_shipping && i < unit->count; i++)
+        count += unit->files[i].kind != SERIES_OPEN &&
+                 !shipping_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
+    return count;
 }
 
-static struct error *remove_old(struct survey *survey, const struct retention_policy *policy, int64_t now)
+/* Another writer may be removing the same files. */
+static struct error *remove_unit(struct survey *survey, const struct unit *unit)
 {
-    for (size_t i = 0; i < survey->count; i++) {
-        struct archive_series *series = &survey->series[i];
-        while (series->base_count > 1 &&
-               (series->bases[1].time <= now - policy->age || survey->bytes > policy->bytes_max))
-            TRY(remove_generation(survey, series));
-        if (i + 1 < survey->count &&
-            (survey->ends[i] <= now - policy->age || survey->bytes > policy->bytes_max))
-            TRY(remove_series(survey, series));
+    struct fs *fs = survey->place->fs;
+    for (size_t i = 0; i < unit->count; i++) {
+        struct fs_file *file;
+        struct error *error = fs_open(fs, unit->files[i].path, FS_WRITE, &file);
+        if (error == NULL) error = fs_remove_large(fs, unit->files[i].path, file);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+        error_free(error);
+    }
+    return unit->next_base == NULL ? fs_remove_tree(fs, unit->series->path) : NULL;
+}
+
+/* A series that has gone on beside the writer's is a copy from another member. */
+static bool has_expired(const struct survey *survey, const struct unit *unit)
+{
+    int64_t limit = survey->tail.steady - survey->policy->age;
+    if (unit->is_own) return unit->next_base->steady <= limit;
+    return survey->own.bases[0].steady <= limit &&
+           (unit->end_steady <= limit || is_succeeded(survey, unit->series, unit->end_steady));
+}
+
+static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t *bytes)
+{
+    const struct archive_series *staying = NULL; /* its later generations need this one */
+    for (const struct unit *unit = survey->units; unit < survey->units + survey->count; unit++) {
+        if (unit->extent != RETENTION_OLD || unit->series == staying) continue;
+        bool is_replaced = proved != 0 && (!unit->is_own || unit->next_base->steady <= proved);
+        if (!is_replaced || (!has_expired(survey, unit) && *bytes <= survey->policy->bytes_max) ||
+            count_unshipped(survey, unit) > 0) {
+            staying = unit->series;
+            continue;
+        }
+        TRY(remove_unit(survey, unit));
+        *bytes -= unit->bytes;
     }
     return NULL;
 }
 
-static bool is_base_due(struct fs *fs, const struct archive_series *series,
-                        const struct retention_policy *policy, int64_t now)
-{
-    const struct series_file *base = &series->bases[series->base_count - 1];
-    size_t first = 0;
-    while (first < series->change_count &&
-           changes_compare(series->changes[first].position, base->position) < 0)
-        first++;
-    return now - base->time >= policy->age / GENERATIONS_PER_AGE ||
-           series_size_of(fs, series->changes + first, series->change_count - first) >=
-               policy->bytes_max / GENERATIONS_PER_SIZE;
-}
-
-static struct error *apply(struct survey *survey, const struct retention_policy *policy, int64_t now,
+static struct error *apply(struct survey *survey, const struct writer *writer, int64_t proved,
                            struct retention_state *state)
 {
-    TRY(make_survey(survey));
-    const struct archive_series *own = &survey->series[survey->count - 1];
-    bool has_base = own->base_count > 0;
-    struct error *error = has_base && policy != NULL ? remove_old(survey, policy, now) : NULL;
-    *state = (struct retention_state){
-        .since = has_base ? own->bases[0].time : 0,
-        .bytes = survey->bytes,
-        .is_base_due = !has_base || (policy != NULL && is_base_due(survey->fs, own, policy, now)),
-    };
+    const struct archive_series *own = &survey->own;
+    TRY(make_survey(survey, writer, NULL));
+    *state = (struct retention_state){0};
+    for (size_t i = 0; i < survey->count; i++)
+        if (survey->units[i].extent != RETENTION_ALL) state->bytes += survey->units[i].bytes;
+    if (own->base_count == 0) return NULL;
+    const struct series_file *base = &own->bases[own->base_count - 1];
+    state->base_bytes = series_size_of(survey->place->fs, base, 1);
+    for (const struct series_file *file = own->changes; file < own->changes + own->change_count; file++)
+        if (changes_compare(file->position, base->position) >= 0)
+            state->new_bytes += series_size_of(survey->place->fs, file, 1);
+    return survey->policy == NULL ? NULL : remove_old(survey, proved, &state->bytes);
+}
+
+struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy,
+                              int64_t proved, struct retention_state *state)
+{
+    struct survey survey = {.place = &writer->config, .policy = policy, .arena = arena_new()};
+    struct error *error = apply(&survey, writer, proved, state);
+    arena_free(survey.arena);
     return error;
 }
 
-struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy, int64_t now,
-                              struct retention_state *state)
+/* ---- lack of space ---- */
+
+/* A disk that does not tell is given a try. */
+static uint64_t lacking(const struct retention_need *need)
 {
-    struct survey survey = {.fs = writer->config.fs, .arena = arena_new(), .writer = writer};
-    struct error *error = apply(&survey, policy, now, state);
+    uint64_t free = UINT64_MAX;
+    struct error *error = fs_space(need->place->fs, need->place->directory, &free);
+    bool has_room = error != NULL || free >= need->bytes;
+    error_free(error);
+    if (has_room) return 0;
+    free += backup_unfinished_bytes(need->place->fs, need->place->directory);
+    return free >= need->bytes ? 0 : need->bytes - free;
+}
+
+/* Files take whole blocks. */
+static uint64_t room_of(const struct unit *unit)
+{
+    return unit->bytes + unit->count * 4096;
+}
+
+static void give_up(struct survey *survey, const struct unit *unit, struct retention_loss *loss)
+{
+    if (loss->from == 0 || unit->from < loss->from) loss->from = unit->from;
+    if (unit->until > loss->until) loss->until = unit->until;
+    loss->bytes += unit->bytes;
+    loss->unshipped += count_unshipped(survey, unit);
+    error_free(remove_unit(survey, unit));
+}
+
+bool retention_make_room(const struct retention_need *need, struct retention_loss *loss)
+{
+    uint64_t lack = lacking(need), expendable = 0;
+    if (lack == 0) return true;
+    struct survey survey = {.place = need->place, .policy = need->policy, .arena = arena_new()};
+    error_free(make_survey(&survey, need->writer, need->position));
+    for (size_t i = 0; i < survey.count; i++)
+        if (survey.units[i].extent <= need->extent) expendable += room_of(&survey.units[i]);
+    bool is_enough = expendable >= lack;
+    for (enum retention_extent extent = RETENTION_OLD; is_enough && extent <= need->extent; extent++) {
+        for (size_t i = 0; i < survey.count && lack > 0; i++) {
+            if (survey.units[i].extent != extent) continue;
+            give_up(&survey, &survey.units[i], loss);
+            lack = lacking(need);
+        }
+    }
     arena_free(survey.arena);
-    return error;
+    return lack == 0;
+}
+
+void retention_describe_loss(const struct retention_loss *loss, struct buf *out)
+{
+    text_humanize_bytes(out, loss->bytes);
+    buf_append_string(out, " were removed, and the archive's window shrank by ");
+    text_go_duration(out, loss->until > loss->from ? (loss->until - loss->from + SECOND / 2) / SECOND * SECOND
+                                                   : 0);
+    buf_printf(out, ": it lost the moments from %s to %s", moment_text(loss->from).text,
+               moment_text(loss->until).text);
 }

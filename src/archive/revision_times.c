@@ -52,9 +52,12 @@ static void thin_out(struct revision_times *times, int64_t now)
 void revision_times_add(struct revision_times *times, struct revision_period period)
 {
     if (period.revision <= revision_times_newest(times)) return;
-    /* Periods must not overlap. They would after the clock was set back, and while the member is catching up. */
+    /* Periods must not overlap. They would after the clock was set back, and while the member is catching up.
+     * Of one that the clock has put after this one, it is only known that it came after its predecessor. */
     while (times->count > 0 && times->periods[times->count - 1].latest > period.earliest) {
         int64_t earliest = times->periods[--times->count].earliest;
+        if (earliest > period.latest)
+            earliest = times->count > 0 ? times->periods[times->count - 1].latest : 0;
         if (earliest < period.earliest) period.earliest = earliest;
     }
     if (times->count > 0 && join(&times->periods[times->count - 1], period, JOINED_IN_MEMORY)) return;

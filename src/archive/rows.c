@@ -1,6 +1,7 @@
 #include "archive/rows.h"
 
 #include "bolt/bolt.h"
+#include "bolt/salvage.h"
 #include "mvcc/revision.h"
 
 #include <inttypes.h>
@@ -81,6 +82,96 @@ struct error *rows_read_file_mark(struct fs *fs, const char *path, struct change
     error_free(bolt_close(bolt));
     return error;
 }
+
+/* ---- sums ---- */
+
+struct bucket_sums {
+    uint32_t rows, keys;
+    uint64_t count;
+};
+
+static struct error *sum_bucket(const struct backend_reader *reader, struct bytes name,
+                                struct bucket_sums *sums)
+{
+    struct bolt_bucket bucket;
+    struct bolt_cursor cursor;
+    bool found;
+    *sums = (struct bucket_sums){0};
+    TRY(bolt_bucket(reader->tx, name, &bucket, &found));
+    if (!found) return NULL;
+    bolt_cursor_init(&cursor, &bucket);
+    TRY(bolt_cursor_first(&cursor));
+    for (; cursor.valid; sums->count++) {
+        sums->rows += bolt_salvage_row_checksum(cursor.key, cursor.value);
+        sums->keys += bolt_salvage_row_checksum(cursor.key, BYTES_EMPTY);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    return NULL;
+}
+
+static bool is_named(struct bytes name, enum backend_bucket bucket)
+{
+    return bytes_equal(name, bytes_from_string(backend_bucket_name(bucket)));
+}
+
+static void add_bucket(struct rows_sums *sums, struct bytes name, const struct bucket_sums *bucket)
+{
+    if (is_named(name, BUCKET_LEASE)) sums->leases = bucket->count;
+    if (is_named(name, BUCKET_AUTH_USERS)) sums->users = bucket->count;
+    bool may_differ = is_named(name, BUCKET_LEASE) || is_named(name, BUCKET_AUTH_USERS);
+    if (!may_differ && !is_named(name, BUCKET_AUTH_ROLES) && !is_named(name, BUCKET_ALARM)) return;
+    sums->shared += may_differ ? bucket->keys : bucket->rows;
+    sums->whole += bucket->rows;
+}
+
+/* A member writes some of these rows when it starts, so only a set value counts. */
+static struct error *add_settings(const struct backend_reader *reader, struct rows_sums *sums)
+{
+    struct bolt_bucket bucket;
+    struct bytes scheduled, finished, enabled;
+    bool is_scheduled, has_finished, is_known;
+    TRY(open_bucket(reader, BUCKET_META, &bucket));
+    TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &scheduled, &is_scheduled));
+    TRY(bolt_get(&bucket, MVCC_META_FINISHED, &finished, &has_finished));
+    TRY(open_bucket(reader, BUCKET_AUTH, &bucket));
+    TRY(bolt_get(&bucket, BYTES_LITERAL("authEnabled"), &enabled, &is_known));
+    sums->is_compacting = is_scheduled && (!has_finished || bytes_compare(finished, scheduled) < 0);
+    uint32_t sum = (is_scheduled ? bolt_salvage_row_checksum(MVCC_META_SCHEDULED, scheduled) : 0) +
+                   (is_known && enabled.size > 0 ? enabled.data[0] : 0);
+    sums->shared += sum;
+    sums->whole += sum;
+    return NULL;
+}
+
+struct error *rows_read_sums(const struct backend_reader *reader, struct rows_sums *sums)
+{
+    struct bolt_bucket root = bolt_root(reader->tx);
+    struct bolt_cursor cursor;
+    struct bucket_sums bucket;
+    uint32_t keys = 0;
+    bool has_sum = bolt_rows_checksum(reader->tx, &keys);
+    *sums = (struct rows_sums){0};
+    bolt_cursor_init(&cursor, &root);
+    TRY(bolt_cursor_first(&cursor));
+    while (cursor.valid) {
+        bucket.rows = 0;
+        if (!is_named(cursor.key, BUCKET_KEY)) {
+            TRY(sum_bucket(reader, cursor.key, &bucket));
+            add_bucket(sums, cursor.key, &bucket);
+        }
+        keys -= bucket.rows + bolt_salvage_bucket_checksum(cursor.key);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    if (!has_sum) {
+        TRY(sum_bucket(reader, bytes_from_string(backend_bucket_name(BUCKET_KEY)), &bucket));
+        keys = bucket.rows;
+    }
+    sums->shared += keys;
+    sums->whole += keys;
+    return add_settings(reader, sums);
+}
+
+/* ---- missed changes ---- */
 
 struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,
                                 struct changes_mark *mark)

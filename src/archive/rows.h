@@ -1,4 +1,4 @@
-/* rows: reads from a database what the archive needs: where it stands, and the changes that a writer has missed. */
+/* rows: reads from a database what the archive needs: where it stands, its hash, and the changes that a writer has missed. */
 #ifndef ARCHIVE_ROWS_H
 #define ARCHIVE_ROWS_H
 
@@ -12,6 +12,17 @@ struct error *rows_read_file_mark(struct fs *fs, const char *path, struct change
     __attribute__((warn_unused_result));
 /* The digest of the last row of this revision; 0 if it has none. */
 struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)
+    __attribute__((warn_unused_result));
+
+/* Hashes of a state. They take time only for leases and users, because bolt keeps a sum of all rows. Neither covers
+ * the list of members. */
+struct rows_sums {
+    uint32_t shared; /* of what all members have alike: not passwords, or the time that a lease has left */
+    uint32_t whole;
+    uint64_t leases, users;
+    bool is_compacting; /* so the sums will change without an entry */
+};
+struct error *rows_read_sums(const struct backend_reader *reader, struct rows_sums *sums)
     __attribute__((warn_unused_result));
 
 /* Appends the operations of the revision after mark->position, and moves the mark to that partial position. The

@@ -1,7 +1,8 @@
 #include "archive/verify.h"
 
-#include "archive/restore_plan.h"
 #include "archive/rows.h"
+#include "archive/series_replay.h"
+#include "archive/stock.h"
 #include "bolt/bolt.h"
 #include "member/restore.h"
 #include "mvcc/store.h"
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 
 struct verification {
-    struct restore_stock stock;
+    struct stock stock;
     const struct archive_progress *progress;
     struct archive_report *report;
     uint64_t done, total; /* bytes */
@@ -90,7 +91,8 @@ static struct error *read_files(struct verification *verification, struct archiv
     for (size_t i = 0; i < series->change_count; i++) {
         struct changes_file at = {0};
         TRY(count_file(verification, &series->changes[i], &verification->report->change_files));
-        check(verification, series_read_file(fs, series, &series->changes[i], &at, accept_block, NULL));
+        if (!series_is_leftover(series, i))
+            check(verification, series_read_file(fs, series, &series->changes[i], &at, accept_block, NULL));
     }
     return NULL;
 }
@@ -132,6 +134,9 @@ static size_t find_span(struct verification *verification, const struct archive_
     verification->next_base = first + 1;
     verification->flaw = NULL;
     check(verification, series_replay_run(&verification->replay, base));
+    if (verification->replay.stranger != NULL)
+        check(verification, error_new(ERROR_CORRUPT, "%s has another history than the files beside it",
+                                      verification->replay.stranger));
     if (verification->flaw != NULL)
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
@@ -143,9 +148,7 @@ static size_t find_span(struct verification *verification, const struct archive_
         .first_time = base->time,
         .last_time = at->time,
     };
-    do first++;
-    while (first < series->base_count && changes_compare(series->bases[first].position, at->position) <= 0);
-    return first;
+    return series_replay_next_base(&verification->replay, first);
 }
 
 static struct error *check_series(struct verification *verification, struct archive_series *series)
@@ -186,11 +189,11 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
                              struct arena *arena, struct archive_report *report)
 {
     struct verification verification = {.progress = progress, .report = report};
-    const struct restore_stock *stock = &verification.stock;
+    const struct stock *stock = &verification.stock;
     struct changes_mark mark;
     *report = (struct archive_report){0};
-    TRY(restore_plan_take_stock(place, arena, &verification.stock));
-    size_t files = stock->backup_count;
+    TRY(stock_take(place, arena, &verification.stock));
+    size_t files = stock->backup_count + stock->kept_count;
     verification.total = series_size_of(stock->fs, stock->backups, stock->backup_count);
     for (const struct archive_series *series = stock->series; series < stock->series + stock->count;
          series++) {
@@ -198,13 +201,17 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
         verification.total += series_size_of(stock->fs, series->bases, series->base_count) +
                               series_size_of(stock->fs, series->changes, series->change_count);
     }
-    /* Each file has at most one problem of its own, and the replay from a base one more. */
-    report->problems = arena_alloc(arena, (2 * files + stock->count + 1) * sizeof(*report->problems));
+    /* Each file has at most one problem of its own, and the replay from a base two more. */
+    report->problems = arena_alloc(arena, (3 * files + stock->count + 1) * sizeof(*report->problems));
     report->spans = arena_alloc(arena, (files + 1) * sizeof(*report->spans));
     for (size_t i = 0; i < stock->backup_count; i++) {
         TRY(count_file(&verification, &stock->backups[i], &report->backups));
         check(&verification, read_snapshot(stock->fs, stock->backups[i].path, &mark));
     }
+    report->kept = stock->kept;
+    report->kept_count = stock->kept_count;
+    for (size_t i = 0; i < stock->kept_count; i++)
+        check(&verification, read_snapshot(stock->fs, stock->kept[i].path, &mark));
     for (size_t i = 0; i < stock->count; i++) TRY(check_series(&verification, &stock->series[i]));
     find_gaps(report);
     return NULL;

@@ -2,6 +2,7 @@
 #ifndef ARCHIVE_VERIFY_H
 #define ARCHIVE_VERIFY_H
 
+#include "archive/kept.h"
 #include "archive/restore.h"
 
 /* Every moment from the first to the last can be restored. */
@@ -16,13 +17,15 @@ struct archive_span {
 struct archive_report {
     struct archive_span *spans; /* by cluster, then oldest first */
     size_t span_count;
+    const struct kept_point *kept;
+    size_t kept_count;
     const char **problems; /* damaged and missing files */
     size_t problem_count;
     size_t backups, bases, change_files; /* that were read */
     uint64_t entries;
 };
 
-/* Checks each full backup and each base as member_verify_snapshot does, each checksum of the changes, and that
+/* Checks each full backup, named point and base as member_verify_snapshot does, each checksum of the changes, and that
  * they lead from every base to the next, revision by revision. The report lies in `arena`. Problems are no
  * error. */
 struct error *archive_verify(const struct archive_place *place, const struct archive_progress *progress,

@@ -3,23 +3,42 @@
 #include "archive/rows.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "fs/space.h"
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PART ".part"
+#define FILE_AGE_MAX (10 * MINUTE)
+/* An open file is an orphan once the series has gone on for this long without it. */
+#define ORPHAN_AFTER (3 * SECOND)
 
-/* Readers hold a file in memory, and only whole files are removed. */
-#define FILE_AGE_MAX (6 * HOUR)
-enum { FILE_SIZE_MAX = 16 << 20, FILES_PER_LIMIT = 16 };
+enum {
+    FILE_SIZE_MAX = 16 << 20, /* writer and readers hold a file in memory */
+    OPEN_FILES_READ = 16,     /* an earlier release finished none; of the older ones, the names must do */
+    LINKS_MAX = 8,
+};
 
-static struct writer *writer_new(const struct writer_config *config, const struct archive_series *series)
+struct writer_known {
+    struct series_file file; /* without the path */
+    struct series_end end;
+};
+
+struct writer_file {
+    struct series_file file; /* without the path */
+    struct fs_file *handle;
+    struct buf content;
+    struct series_end end;
+    int64_t changed_at; /* steady: it got its first entry; 0: it has none */
+};
+
+static struct writer *writer_new(const struct writer_config *config, const struct archive_series *series,
+                                 int64_t clock)
 {
     struct writer *writer = mem_zalloc(1, sizeof(*writer));
     writer->config = *config;
+    writer->clock = clock;
+    writer->file_size = FILE_SIZE_MAX;
     writer->arena = arena_new();
     writer->listing = arena_new();
     writer->series = (struct archive_series){
@@ -33,148 +52,295 @@ static struct writer *writer_new(const struct writer_config *config, const struc
     return writer;
 }
 
-static void close_file(struct writer *writer)
+static void drop_file(struct writer *writer)
 {
-    if (writer->file == NULL) return;
-    fs_file_advise(writer->file, 0, INT64_MAX, FS_DONT_NEED);
-    error_free(fs_file_close(writer->file));
-    writer->file = NULL;
+    if (writer->open == NULL) return;
+    if (writer->open->handle != NULL) error_free(fs_file_close(writer->open->handle));
+    buf_deinit(&writer->open->content);
+    free(writer->open);
+    writer->open = NULL;
 }
 
 void writer_free(struct writer *writer)
 {
     if (writer == NULL) return;
-    close_file(writer);
+    drop_file(writer);
     arena_free(writer->arena);
     arena_free(writer->listing);
-    free(writer->ends);
+    free(writer->known);
     free(writer);
+}
+
+static const char *path_of(struct writer *writer, const struct series_file *file)
+{
+    return series_file_path(&writer->series, file, writer->listing);
+}
+
+static bool is_same_file(const struct series_file *a, const struct series_file *b)
+{
+    return a->kind == b->kind && a->writer == b->writer &&
+           series_compare(a->position, a->steady, b->position, b->steady) == 0;
+}
+
+/* ---- finishing ---- */
+
+const char *writer_part_path(struct writer *writer)
+{
+    return arena_printf(writer->listing, "%s/%" PRIx64 "%" PRIx64 SERIES_PART, writer->series.path,
+                        writer->config.id, (uint64_t)++writer->steady);
+}
+
+static struct error *write_whole(struct writer *writer, const char *path, struct bytes content)
+{
+    struct fs *fs = writer->config.fs;
+    const char *part = writer_part_path(writer);
+    struct fs_output output = {.is_uncached = true};
+    TRY(fs_open(fs, part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &output.file));
+    error_free(fs_file_lock(output.file, FS_LOCK_EXCLUSIVE));
+    struct error *error = fs_output_write(&output, content.data, content.size);
+    if (error == NULL) error = fs_file_sync(output.file);
+    error_free(fs_file_close(output.file));
+    if (error == NULL) error = fs_rename(fs, part, path);
+    if (error != NULL) error_free(fs_remove(fs, part));
+    return error != NULL ? error : fs_sync_directory(fs, writer->series.path);
+}
+
+/* Whoever finishes the same content arrives at the same name. */
+static struct error *finish(struct writer *writer, const struct series_file *open, struct bytes content,
+                            const struct changes_mark *end)
+{
+    struct series_file file = *open;
+    struct buf packed = {0};
+    file.kind = SERIES_FINISHED;
+    file.end = end->position;
+    file.end_steady = end->steady;
+    series_compress(content, &packed);
+    struct error *error = write_whole(writer, path_of(writer, &file), buf_bytes(&packed));
+    buf_deinit(&packed);
+    if (error == NULL) error_free(fs_remove(writer->config.fs, path_of(writer, open)));
+    return error;
+}
+
+struct error *writer_finish(struct writer *writer)
+{
+    const struct writer_file *open = writer->open;
+    if (open == NULL) return NULL;
+    TRY(finish(writer, &open->file, buf_bytes(&open->content), &open->end.mark));
+    drop_file(writer);
+    return NULL;
+}
+
+/* A file that is intact can be finished later, as an orphan. */
+static void finish_or_leave(struct writer *writer)
+{
+    error_free(writer_finish(writer));
+    drop_file(writer);
+}
+
+static struct series_end *known_end(const struct writer *writer, const struct series_file *file)
+{
+    for (size_t i = 0; i < writer->known_count; i++)
+        if (is_same_file(&writer->known[i].file, file)) return &writer->known[i].end;
+    return NULL;
+}
+
+static bool is_own(const struct writer *writer, const struct series_file *file)
+{
+    return writer->open != NULL && is_same_file(&writer->open->file, file);
+}
+
+static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_done)
+{
+    struct fs *fs = writer->config.fs;
+    const struct series_file *file = &writer->series.changes[i], *twin = file - (i > 0);
+    const struct series_end *known = known_end(writer, file);
+    struct series_end end = known != NULL ? *known : (struct series_end){0};
+    if (known == NULL) TRY(series_read_end(fs, &writer->series, file, &end));
+    bool is_leftover = series_is_leftover(&writer->series, i) &&
+                       series_compare(end.mark.position, end.mark.steady, twin->end, twin->end_steady) <= 0;
+    bool is_abandoned =
+        file->writer == writer->config.id || end.mark.steady + ORPHAN_AFTER < writer->tail.steady;
+    *is_done = is_leftover || (is_abandoned && !end.is_damaged && end.at.offset > 0);
+    if (is_leftover) error_free(fs_remove(fs, file->path));
+    if (is_leftover || !*is_done) return NULL;
+    struct buf content = {0};
+    struct error *error = series_read_content(fs, file, 0, &content);
+    if (error == NULL && content.size >= end.at.offset)
+        error = finish(writer, file, bytes_of(content.data, end.at.offset), &end.mark);
+    buf_deinit(&content);
+    return error;
+}
+
+struct error *writer_finish_orphan(struct writer *writer)
+{
+    bool is_done = false;
+    for (size_t i = writer->series.change_count; i-- > 0 && !is_done;)
+        if (writer->series.changes[i].kind == SERIES_OPEN && !is_own(writer, &writer->series.changes[i]))
+            TRY(finish_orphan(writer, i, &is_done));
+    return NULL;
 }
 
 /* ---- the tail ---- */
 
-static struct series_end *end_of(struct writer *writer, uint64_t id)
+/* A copy can only be shorter than the file, or as long until the next block. */
+static bool is_in_place(struct writer *writer)
 {
-    for (size_t i = 0; i < writer->end_count; i++)
-        if (writer->ends[i].file.writer == id) return &writer->ends[i];
-    writer->ends = mem_realloc(writer->ends, (writer->end_count + 1) * sizeof(*writer->ends));
-    writer->ends[writer->end_count] = (struct series_end){.file.writer = id};
-    return &writer->ends[writer->end_count++];
+    struct series_file file = writer->open->file;
+    file.path = path_of(writer, &file);
+    return series_size_of(writer->config.fs, &file, 1) == writer->open->content.size;
 }
 
-static bool is_open(struct writer *writer, const struct series_file *file)
+static bool is_ripe(const struct writer *writer)
 {
-    return writer->file != NULL && file->writer == writer->config.id &&
-           file->time == end_of(writer, file->writer)->file.time;
+    const struct writer_file *open = writer->open;
+    return open->content.size >= (writer->file_size < FILE_SIZE_MAX ? writer->file_size : FILE_SIZE_MAX) ||
+           writer->steady - open->file.steady >= FILE_AGE_MAX ||
+           (writer->config.file_age > 0 && open->changed_at > 0 &&
+            writer->steady - open->changed_at >= writer->config.file_age);
+}
+
+/* Gives the newest open files their true ends. */
+static struct error *read_open_files(struct writer *writer, struct writer_known *known, size_t *count)
+{
+    for (size_t i = writer->series.change_count; i-- > 0 && *count < OPEN_FILES_READ;) {
+        struct series_file *file = &writer->series.changes[i];
+        if (file->kind != SERIES_OPEN) continue;
+        const struct series_end *before = is_own(writer, file) ? &writer->open->end : known_end(writer, file);
+        struct series_end end = before != NULL ? *before : (struct series_end){0};
+        if (!is_own(writer, file)) TRY(series_read_end(writer->config.fs, &writer->series, file, &end));
+        file->end = end.mark.position;
+        file->end_steady = end.mark.steady;
+        known[(*count)++] = (struct writer_known){*file, end};
+    }
+    return NULL;
+}
+
+static const struct series_file *furthest_file(const struct archive_series *series)
+{
+    const struct series_file *best = &series->changes[series->change_count - 1];
+    for (const struct series_file *file = series->changes; file < series->changes + series->change_count;
+         file++) {
+        int order = series_compare(file->end, file->end_steady, best->end, best->end_steady);
+        if (file->end_steady != INT64_MAX && (order > 0 || (order == 0 && file->writer < best->writer)))
+            best = file;
+    }
+    return best;
 }
 
 static struct error *find_tail(struct writer *writer)
 {
-    const struct archive_series *series = &writer->series;
-    struct changes_mark tail = {0};
-    uint64_t author = 0;
-    bool has_file = false;
-    for (size_t i = 0; i < series->change_count; i++) {
-        const struct series_file *file = &series->changes[i];
-        if (series_is_superseded(series, i, SERIES_NO_LIMIT)) continue;
-        struct series_end *end = end_of(writer, file->writer);
-        if (is_open(writer, file))
-            has_file = true;
-        else
-            TRY(series_read_end(writer->config.fs, series, file, end));
-        int order = series_compare_marks(&end->mark, &tail);
-        if (order < 0 || (order == 0 && file->writer > author)) continue;
-        tail = end->mark;
-        author = file->writer;
-    }
-    if (!has_file) close_file(writer); /* somebody has removed it */
-    writer->tail = tail;
-    writer->has_tail = author == writer->config.id;
+    struct writer_known *known = mem_alloc(OPEN_FILES_READ * sizeof(*known));
+    size_t count = 0;
+    struct error *error = read_open_files(writer, known, &count);
+    free(writer->known);
+    writer->known = known;
+    writer->known_count = count;
+    if (error != NULL) return error;
+    const struct series_file *last = furthest_file(&writer->series);
+    struct series_end end = {.mark = writer->tail};
+    if (last->kind == SERIES_OPEN && known_end(writer, last) != NULL)
+        end = *known_end(writer, last);
+    else if (series_compare(last->end, last->end_steady, end.mark.position, end.mark.steady) != 0)
+        TRY(series_read_end(writer->config.fs, &writer->series, last, &end));
+    writer->tail = end.mark;
+    writer->has_tail = last->writer == writer->config.id;
+    if (writer->steady < writer->tail.steady) writer->steady = writer->tail.steady;
     return NULL;
 }
 
-struct error *writer_look(struct writer *writer)
+struct error *writer_look(struct writer *writer, int64_t clock)
 {
+    writer->steady += clock - writer->clock;
+    writer->clock = clock;
+    writer->series.base_count = writer->series.change_count = writer->series.link_count = 0;
     arena_reset(writer->listing);
-    struct error *error = series_list_files(writer->config.fs, writer->listing, &writer->series);
-    if (error == NULL && writer->series.change_count == 0)
-        error = error_new(ERROR_NOT_FOUND, "%s has no files of changes", writer->series.path);
-    if (error == NULL) error = find_tail(writer);
-    if (error != NULL) close_file(writer);
-    return error;
+    if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
+    if (writer->open != NULL && is_ripe(writer)) finish_or_leave(writer);
+    TRY(series_list_files(writer->config.fs, writer->listing, &writer->series));
+    if (writer->series.change_count == 0)
+        return error_new(ERROR_NOT_FOUND, "%s has no files of changes", writer->series.path);
+    return find_tail(writer);
 }
 
 /* ---- changes ---- */
 
-static struct error *write_block(struct writer *writer, struct buf *head, struct bytes entries,
-                                 const struct changes_mark *mark, struct series_end *end)
+static struct error *open_file(struct writer *writer, int64_t steady)
 {
-    uint64_t offset = end->at.offset - head->size;
-    bool is_first = offset == 0;
-    changes_write_block(head, entries, mark, &end->at);
-    end->mark = *mark;
-    TRY(fs_file_pwrite(writer->file, head->data, head->size, offset));
-    if (entries.size > 0) TRY(fs_file_pwrite(writer->file, entries.data, entries.size, offset + head->size));
-    writer->written += head->size + entries.size;
-    /* A mere time may be lost. A position may not, because the next file can begin there. */
-    if (is_first || changes_compare(mark->position, writer->tail.position) != 0)
-        TRY(fs_file_sync_data(writer->file));
-    return is_first ? fs_sync_directory(writer->config.fs, writer->series.path) : NULL;
+    struct writer_file *open = writer->open = mem_zalloc(1, sizeof(*open));
+    open->file =
+        (struct series_file){NULL, SERIES_OPEN, writer->tail.position, steady, .writer = writer->config.id};
+    changes_write_header(&open->content, writer->series.id, &writer->tail, &open->end.at);
+    return fs_open(writer->config.fs, path_of(writer, &open->file), FS_WRITE | FS_CREATE | FS_EXCLUSIVE,
+                   &open->handle);
 }
 
-static struct error *write_file(struct writer *writer, struct bytes entries, const struct changes_mark *mark,
-                                struct series_end *end)
+/* A mere time may be lost. A position may not, because the next file can begin there. */
+static struct error *write_from(struct writer *writer, size_t offset, bool moves)
 {
-    struct fs *fs = writer->config.fs;
-    struct buf head = {0};
-    /* The time orders this writer's files that begin at one position, whatever the clock does. */
-    int64_t time = mark->time > end->file.time ? mark->time : end->file.time + 1;
-    if (writer->tail.time > end->file.time && writer->tail.time < time) time = writer->tail.time;
-    end->file = (struct series_file){NULL, writer->tail.position, time, writer->config.id};
-    const char *path = series_file_path(&writer->series, &end->file, false, writer->listing);
-    TRY(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &writer->file));
-    changes_write_header(&head, writer->series.id, writer->tail.position, &end->at);
-    struct error *error = write_block(writer, &head, entries, mark, end);
-    if (error != NULL) error_free(fs_remove(fs, path));
-    buf_deinit(&head);
-    return error;
+    const struct writer_file *open = writer->open;
+    TRY(fs_file_pwrite(open->handle, open->content.data + offset, open->content.size - offset, offset));
+    if (offset == 0 || moves) TRY(fs_file_sync_data(open->handle));
+    return offset == 0 ? fs_sync_directory(writer->config.fs, writer->series.path) : NULL;
 }
 
-static bool may_continue(const struct writer *writer, const struct series_end *end, int64_t now)
+/* After a failed sync the block can be read, but may not be on the disk. */
+static void take_back(struct writer *writer, size_t offset, const struct series_end *before)
 {
-    uint64_t share = writer->config.bytes_max / FILES_PER_LIMIT;
-    return changes_compare(end->mark.position, writer->tail.position) == 0 &&
-           end->at.offset < (share < FILE_SIZE_MAX ? share : FILE_SIZE_MAX) &&
-           now - end->file.time < FILE_AGE_MAX;
+    struct writer_file *open = writer->open;
+    if (offset == 0) {
+        if (open->handle != NULL) error_free(fs_remove(writer->config.fs, path_of(writer, &open->file)));
+        drop_file(writer);
+        return;
+    }
+    error_free(fs_file_truncate(open->handle, offset));
+    open->content.size = offset;
+    open->end = *before;
+    finish_or_leave(writer);
 }
 
-struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *mark)
+static struct changes_mark stamp(struct writer *writer, struct changes_mark mark)
 {
-    struct series_end *own = end_of(writer, writer->config.id), end = *own;
-    struct buf head = {0};
+    const struct changes_position seen = writer->witness.position;
+    bool is_reached = seen.revision <= mark.position.revision &&
+                      (writer->config.is_from_api || seen.index <= mark.position.index);
+    mark.steady = ++writer->steady;
+    mark.witness = is_reached && seen.revision >= writer->tail.witness.position.revision
+                       ? writer->witness
+                       : writer->tail.witness;
+    return mark;
+}
+
+struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *unstamped)
+{
     if (entries.size > UINT32_MAX) return error_new(ERROR_LIMIT, "a single change has more than 4 GiB");
-    if (!may_continue(writer, &end, mark->time)) close_file(writer);
-    struct error *error = writer->file == NULL ? write_file(writer, entries, mark, &end)
-                                               : write_block(writer, &head, entries, mark, &end);
-    buf_deinit(&head);
+    if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
+    if (writer->open != NULL &&
+        (is_ripe(writer) || changes_compare(writer->open->end.mark.position, writer->tail.position) != 0))
+        finish_or_leave(writer);
+    const struct changes_mark mark = stamp(writer, *unstamped);
+    size_t offset = writer->open == NULL ? 0 : writer->open->content.size;
+    struct error *error = offset == 0 ? open_file(writer, mark.steady) : NULL;
+    struct writer_file *open = writer->open;
+    const struct series_end before = open->end;
+    changes_write_block(&open->content, entries, &mark, &open->end.at);
+    if (error == NULL)
+        error = write_from(writer, offset, changes_compare(mark.position, writer->tail.position) != 0);
     if (error != NULL) {
-        /* After a failed sync the block can be read, but may not be on the disk. */
-        if (writer->file != NULL && end.file.time == own->file.time)
-            error_free(fs_file_truncate(writer->file, own->at.offset));
-        close_file(writer);
+        take_back(writer, offset, &before);
         return error;
     }
-    *own = end;
-    writer->tail = *mark;
+    if (open->changed_at == 0 && entries.size > 0) open->changed_at = mark.steady;
+    writer->written += open->content.size - offset;
+    writer->tail = open->end.mark = mark;
     writer->has_tail = true;
-    return NULL;
+    return is_in_place(writer) ? NULL : writer_finish(writer);
 }
 
 /* ---- opening ---- */
 
 static struct error *finish_opening(struct writer *opened, struct error *error, struct writer **writer)
 {
-    if (error == NULL) error = writer_look(opened);
+    if (error == NULL) error = writer_look(opened, opened->clock);
     if (error == NULL)
         *writer = opened;
     else
@@ -183,34 +349,57 @@ static struct error *finish_opening(struct writer *opened, struct error *error, 
 }
 
 struct error *writer_open(const struct writer_config *config, const struct archive_series *series,
-                          struct writer **writer)
+                          int64_t clock, struct writer **writer)
 {
-    return finish_opening(writer_new(config, series), NULL, writer);
+    return finish_opening(writer_new(config, series, clock), NULL, writer);
+}
+
+/* A series that cannot be read gets no link. */
+static struct error *add_link(struct writer *writer, struct archive_series *earlier)
+{
+    struct fs *fs = writer->config.fs;
+    struct changes_mark end = {0};
+    struct fs_file *file;
+    error_free(series_list_files(fs, writer->listing, earlier));
+    error_free(series_find_end(fs, earlier, &end));
+    if (end.steady == 0) return NULL;
+    const struct series_link link = {.id = earlier->id, .steady = end.steady};
+    TRY(fs_open(fs, series_link_path(&writer->series, &link, writer->listing), FS_WRITE | FS_CREATE, &file));
+    return fs_file_close(file);
+}
+
+static struct error *create_files(struct writer *writer, struct archive_series *all, size_t count,
+                                  const struct changes_mark *start)
+{
+    writer->tail = *start;
+    writer->steady = start->time;
+    TRY(datadir_make_folder(writer->config.fs, writer->series.path));
+    for (size_t i = count > LINKS_MAX ? count - LINKS_MAX : 0; i < count; i++) TRY(add_link(writer, &all[i]));
+    return writer_append(writer, BYTES_EMPTY, start);
 }
 
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
-                            struct writer **writer)
+                            int64_t clock, struct writer **writer)
 {
-    const struct archive_series series = {
-        .created = start->time,
-        .cluster = config->cluster,
-        .id = id,
-        .is_from_api = config->is_from_api,
-    };
-    struct writer *created = writer_new(config, &series);
-    created->tail = *start;
-    struct error *error = datadir_make_folder(config->fs, created->series.path);
-    if (error == NULL) error = writer_append(created, BYTES_EMPTY, start);
+    struct archive_series *all, series = {
+                                    .created = start->time / SECOND * SECOND,
+                                    .cluster = config->cluster,
+                                    .id = id,
+                                    .is_from_api = config->is_from_api,
+                                };
+    struct arena *arena = arena_new();
+    size_t count;
+    error_free(series_list(config->fs, config->directory, arena, &all, &count));
+    if (count > 0 && all[count - 1].created >= series.created)
+        series.created = all[count - 1].created + SECOND;
+    struct writer *created = writer_new(config, &series, clock);
+    struct error *error = create_files(created, all, count, start);
     if (error != NULL) error_free(fs_remove_tree(config->fs, created->series.path));
+    arena_free(arena);
     return finish_opening(created, error, writer);
 }
 
 /* ---- bases ---- */
-
-static const char *part_path(struct writer *writer)
-{
-    return arena_printf(writer->listing, "%s/%" PRIx64 PART, writer->series.path, writer->config.id);
-}
 
 /* Removes those that killed writers have left. Not every file system has locks. */
 static void remove_parts(struct writer *writer)
@@ -220,7 +409,7 @@ static void remove_parts(struct writer *writer)
     size_t count;
     error_free(fs_list(fs, writer->series.path, &names, &count));
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(names[i] + strspn(names[i], "0123456789abcdef"), PART) != 0) continue;
+        if (strcmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART) != 0) continue;
         const char *path = arena_printf(writer->listing, "%s/%s", writer->series.path, names[i]);
         struct fs_file *file;
         struct error *error = fs_open(fs, path, FS_WRITE, &file);
@@ -232,41 +421,42 @@ static void remove_parts(struct writer *writer)
     fs_names_free(names, count);
 }
 
-struct error *writer_begin_base(struct writer *writer, uint64_t size, uint64_t reserve, struct fs_file **file)
+struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
 {
+    /* So that it can go with its generation. */
+    if (writer->series.base_count > 0) finish_or_leave(writer);
     remove_parts(writer);
-    TRY(space_require(writer->config.fs, writer->series.path, size, reserve));
-    TRY(fs_open(writer->config.fs, part_path(writer), FS_WRITE | FS_CREATE | FS_TRUNCATE, file));
+    writer->part = arena_printf(writer->arena, "%s", writer_part_path(writer));
+    TRY(fs_open(writer->config.fs, writer->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, file));
     error_free(fs_file_lock(*file, FS_LOCK_EXCLUSIVE));
     return NULL;
 }
 
-static struct error *name_base(struct writer *writer, const char *part, struct changes_position *position,
-                               int64_t time)
+static struct error *name_base(struct writer *writer, struct changes_mark *mark)
 {
     struct fs *fs = writer->config.fs;
     const struct archive_series *series = &writer->series;
-    struct changes_mark mark;
+    struct changes_mark found;
     struct fs_file *file;
-    TRY(snapshot_file_verify(fs, part, false));
-    TRY(rows_read_file_mark(fs, part, &mark));
-    position->revision = mark.position.revision;
-    if (series->change_count > 0 && position->revision < series->changes[0].position.revision)
+    TRY(snapshot_file_verify(fs, writer->part, false));
+    TRY(rows_read_file_mark(fs, writer->part, &found));
+    mark->position.revision = found.position.revision;
+    mark->digest = found.digest;
+    if (series->change_count > 0 && found.position.revision < series->changes[0].position.revision)
         return error_new(ERROR_UNAVAILABLE, "the snapshot is from a member that lags behind");
-    TRY(fs_open(fs, part, FS_READ, &file));
+    TRY(fs_open(fs, writer->part, FS_READ, &file));
     fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* it must not push the database out of the cache */
     error_free(fs_file_close(file));
-    const struct series_file base = {.position = *position, .time = time};
-    TRY(fs_rename(fs, part, series_file_path(series, &base, true, writer->listing)));
+    const struct series_file base = {.position = mark->position, .steady = mark->steady, .time = mark->time};
+    TRY(fs_rename(fs, writer->part, path_of(writer, &base)));
     return fs_sync_directory(fs, series->path);
 }
 
 struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
-                              struct changes_position *position, int64_t time)
+                              struct changes_mark *mark)
 {
-    const char *part = part_path(writer);
     error_free(fs_file_close(file)); /* on SMB, its lock would keep out the verification */
-    if (error == NULL) error = name_base(writer, part, position, time);
-    if (error != NULL) error_free(fs_remove(writer->config.fs, part));
+    if (error == NULL) error = name_base(writer, mark);
+    if (error != NULL) error_free(fs_remove(writer->config.fs, writer->part));
     return error;
 }

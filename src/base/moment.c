@@ -10,7 +10,8 @@
 #include <strings.h>
 #include <time.h>
 
-enum { YEAR_MAX = 2200, TEXT_MAX = 100, SECONDS_DIGITS = 10 };
+/* Bare seconds since 1970 are told from revisions by their size: etcd is from 2013. */
+enum { YEAR_MAX = 2200, TEXT_MAX = 100, SECONDS_DIGITS = 10, BARE_SECONDS_MIN = 1356998400 };
 
 /* ---- reading: each function moves *at only if it returns true ---- */
 
@@ -225,16 +226,31 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     bool is_numeric = take_date(&at, parts);
     if (!is_numeric && !take_month_and_day(&at, parts)) return false;
     bool has_year = is_numeric || take_year(&at, parts);
-    if (!take(&at, "T")) skip_blanks(&at);
-    take_clock(&at, !is_numeric, reading);
+    bool is_joined = is_numeric && (take(&at, "-") || take(&at, "_")); /* so no zone can follow yet */
+    if (!is_joined && !take(&at, "T")) skip_blanks(&at);
+    if (!take_clock(&at, !is_numeric, reading) && is_joined) return false;
     has_year = has_year || take_year(&at, parts);
     take_zone(&at, reading);
     if (!has_year && !take_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
     return *at == '\0' && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
 }
 
+/* The level, the month and the day, and the clock. */
+static bool parse_klog(const char *at, int64_t now, int64_t *time)
+{
+    struct reading reading = {0};
+    int month;
+    at += *at != '\0' && strchr("IWEF", *at) != NULL;
+    if (!take_number(&at, 2, 2, 12, &month) || !take_number(&at, 2, 2, 31, &reading.parts.tm_mday) ||
+        !take(&at, " ") || !take_clock(&at, true, &reading))
+        return false;
+    reading.parts.tm_mon = month - 1;
+    reading.parts.tm_year = last_year_with(&reading.parts, now);
+    return *at == '\0' && time_of(&reading, time);
+}
+
 /* A time of day that is only a little ahead is a mistake, or the clock of another machine: not yesterday. */
-static bool parse_time_of_day(const char *at, int64_t now, int64_t *time)
+static bool parse_time_of_day(const char *at, int64_t now, struct reading *result, int64_t *time)
 {
     struct reading reading = {0};
     bool is_yesterday = take(&at, "yesterday"), is_today = !is_yesterday && take(&at, "today");
@@ -242,17 +258,19 @@ static bool parse_time_of_day(const char *at, int64_t now, int64_t *time)
     if (!take_clock(&at, true, &reading)) return false;
     take_zone(&at, &reading);
     if (*at != '\0' || !time_on_day(reading, now, is_yesterday, time)) return false;
+    *result = reading;
     return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
 }
 
-/* Without "@" it may be a revision, unless it has a fraction, as in the journal. */
-static bool parse_seconds(const char *at, int64_t *time)
+/* Without "@" it may be a revision, unless it has a fraction, as in the journal, or is a likely time. */
+static bool parse_seconds(const char *at, int64_t now, int64_t *time)
 {
     char *end;
     bool is_marked = take(&at, "@");
     if (!isdigit((unsigned char)*at)) return false;
     long long seconds = strtoll(at, &end, 10);
-    if (!is_marked && (end - at != SECONDS_DIGITS || *end != '.')) return false;
+    bool is_likely = seconds >= BARE_SECONDS_MIN && seconds <= (now + DAY) / SECOND;
+    if (!is_marked && (end - at != SECONDS_DIGITS || (*end != '.' && !is_likely))) return false;
     if (seconds <= 0 || seconds >= INT64_MAX / SECOND) return false;
     at = end;
     *time = seconds * SECOND + take_fraction(&at);
@@ -281,7 +299,10 @@ static bool parse_ago(const char *at, int64_t now, int64_t *time)
     int count;
     *time = now;
     if (strcasecmp(at, "now") == 0) return true;
-    take(&at, "-");
+    bool names_now = take(&at, "now");
+    skip_blanks(&at);
+    if (!take(&at, "-") && names_now) return false;
+    skip_blanks(&at);
     if (!isdigit((unsigned char)*at)) return false;
     while (take_number(&at, 1, 9, INT32_MAX, &count)) {
         int64_t fraction = take_fraction(&at);
@@ -304,6 +325,28 @@ static const char *hint_for(const char *text, const struct reading *date)
     return "; for a zone other than the local one or UTC, write its offset, such as -05:00";
 }
 
+static bool shows_same(int64_t a, int64_t b)
+{
+    struct tm first = local_parts(a), second = local_parts(b);
+    return first.tm_mday == second.tm_mday && first.tm_hour == second.tm_hour &&
+           first.tm_min == second.tm_min;
+}
+
+/* Clocks go back by half an hour, one or two. A second occurrence that is still to come cannot be meant. */
+static struct error *require_one(const char *text, int64_t now, int64_t *time)
+{
+    for (int64_t step = -2 * HOUR; step <= 2 * HOUR; step += HOUR / 2) {
+        if (step == 0 || *time + step <= 0 || !shows_same(*time, *time + step)) continue;
+        int64_t first = step < 0 ? *time + step : *time, second = first + llabs(step);
+        *time = first;
+        if (first <= now && now < second) return NULL;
+        return error_new(ERROR_INVALID,
+                         "the local clock shows \"%s\" twice, because it goes back then: write %s or %s",
+                         text, moment_text(first).text, moment_text(second).text);
+    }
+    return NULL;
+}
+
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
 {
     char bare[TEXT_MAX] = "";
@@ -314,9 +357,10 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
     if (size < sizeof(bare)) snprintf(bare, sizeof(bare), "%.*s", (int)size, text);
     moment->is_relative = parse_ago(bare, now, &moment->time);
-    if (moment->is_relative || parse_date(bare, now, &date, &moment->time) ||
-        parse_time_of_day(bare, now, &moment->time) || parse_seconds(bare, &moment->time))
-        return NULL;
+    if (moment->is_relative || parse_seconds(bare, now, &moment->time)) return NULL;
+    if (parse_klog(bare, now, &moment->time)) return require_one(bare, now, &moment->time);
+    if (parse_date(bare, now, &date, &moment->time) || parse_time_of_day(bare, now, &date, &moment->time))
+        return date.has_zone || date.zone_name[0] != '\0' ? NULL : require_one(bare, now, &moment->time);
     struct buf quoted = {0};
     text_go_quote(&quoted, bytes_of(text, size < TEXT_MAX ? size : TEXT_MAX));
     struct error *error =

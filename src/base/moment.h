@@ -1,10 +1,11 @@
 /* moment: a point in time as people type it after --at, and as it is shown to them.
  *
- *     10m   1h30m   2d   90s ago   now          before now
+ *     10m   1h30m   2d   90s ago   now-3m       before now
  *     14:32   14:32:05.25   yesterday 14:32     the last time that the local clock showed this
  *     2026-01-02   2026-01-02 14:32:05          local time
- *     2026-01-02T14:32:05Z   ...+01:00   ... UTC   20260102T143205Z   @1767364325
+ *     2026-01-02T14:32:05Z   ...+01:00   ... UTC   20260102T143205Z   @1767364325   1767364325
  *     Fri Jan  2 15:32:05 CET 2026   Jan 02 15:32:05   Fri 2026-01-02 15:32:05 CET    from `date` and the journal
+ *     I0102 15:32:05.123456                     from klog, in local time
  *
  * Times are nanoseconds since 1970.
  */
@@ -20,7 +21,8 @@ struct moment {
     bool is_relative; /* it was given as a time before now, so another machine should use its own clock */
 };
 
-/* Returns ERROR_INVALID, with the forms that are understood. The moment may lie in the future. */
+/* Returns ERROR_INVALID, with the forms that are understood, or with both choices for a local time that has occurred
+ * twice. The moment may lie in the future. */
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     __attribute__((warn_unused_result));
 

@@ -156,6 +156,8 @@ struct bolt_bucket {
 /* The bucket that contains the top-level buckets. Read it with a cursor: its rows have is_bucket set. Rows
  * cannot be put into it. */
 struct bolt_bucket bolt_root(const struct bolt_tx *tx);
+/* The sum over all rows that a read transaction sees (page.h). Returns false if bbolt has committed last. */
+bool bolt_rows_checksum(const struct bolt_tx *tx, uint32_t *sum);
 /* Sets *found to false, without an error, if there is no such bucket. */
 struct error *bolt_bucket(const struct bolt_tx *tx, struct bytes name, struct bolt_bucket *bucket,
                           bool *found) __attribute__((warn_unused_result));

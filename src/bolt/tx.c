@@ -135,6 +135,11 @@ struct bolt_bucket bolt_root(const struct bolt_tx *tx)
         .tx = tx, .tree = tx->root, .page = tx->meta.root, .sequence = tx->meta.sequence, .nesting = 0};
 }
 
+bool bolt_rows_checksum(const struct bolt_tx *tx, uint32_t *sum)
+{
+    return meta_rows_checksum(&tx->meta, sum);
+}
+
 static struct error *open_row(const struct bolt_bucket *parent, struct bytes name, struct bolt_bucket *bucket,
                               bool *found)
 {

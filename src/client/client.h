@@ -196,9 +196,10 @@ struct client_watch_options {
     bool prev_kv;
     bool no_put; /* filters */
     bool no_delete;
-    bool fragment;       /* allow the server to split large responses */
-    bool created_notify; /* deliver the `created` response, too */
-    const char *token;   /* as in client_call_options */
+    bool fragment;         /* allow the server to split large responses */
+    bool created_notify;   /* deliver the `created` response, too */
+    bool ends_with_stream; /* do not continue on a new one: the cluster may have been restored meanwhile */
+    const char *token;     /* as in client_call_options */
 };
 
 struct client_watch *client_watch_start(struct client *client, const struct client_watch_options *options,

@@ -259,6 +259,9 @@ static void on_end(struct operation *operation, struct client_error *error)
     bool broken = error != NULL && error->known != API_ERROR_NO_LEADER &&
                   (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
     if (broken || wants_login || error == NULL) {
+        struct client_watch *watch;
+        TAILQ_FOREACH (watch, &hub->watches, all)
+            if (watch->options.ends_with_stream && watch->created) end_later(watch, client_error_copy(error));
         if (wants_login) client_forget_token(hub->client);
         reopen_later(hub, hub->reopen_pause);
         hub->reopen_pause += hub->reopen_pause / 4 + 1;

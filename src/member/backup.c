@@ -13,9 +13,8 @@
 
 #define TIME_FORMAT "etcd-%Y%m%dT%H%M%SZ.db"
 #define PART        ".part"
-#define DIGEST      ".sha256"
 
-enum { NAMES_TRIED = 60 };
+enum { NAMES_TRIED = 60, SECONDS_PER_DAY = 24 * 60 * 60 };
 
 /* ---- names ---- */
 
@@ -98,6 +97,8 @@ struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin 
     *origin = (struct backup_origin){0};
     TRY(read_members(tx, BUCKET_MEMBERS, &origin->members));
     TRY(read_members(tx, BUCKET_MEMBERS_REMOVED, &origin->members));
+    const struct backend_reader reader = {.tx = (struct bolt_tx *)(uintptr_t)tx};
+    TRY(backend_reader_index(&reader, &origin->index));
     return read_revision(tx, &origin->revision);
 }
 
@@ -136,6 +137,13 @@ static bool have_common_member(const struct buf *one, const struct buf *other)
     return false;
 }
 
+/* In one log, each revision takes an entry. A restore starts the index again. */
+static bool is_former(const struct backup_origin *older, const struct backup_origin *newer)
+{
+    int64_t first = older->revision > 1 ? older->revision : 1;
+    return older->index > newer->index || newer->revision - first > (int64_t)(newer->index - older->index);
+}
+
 enum worth {
     WORTHLESS,     /* no database, or that of a member which had not joined its cluster yet */
     SUPERSEDED,    /* an earlier state of the same cluster */
@@ -151,6 +159,7 @@ static enum worth worth_beside(const struct backup_place *place, const char *nam
     if (error_is(error, ERROR_CORRUPT) || (error == NULL && origin.members.size == 0 && origin.revision == 0))
         worth = WORTHLESS;
     else if (error == NULL && origin.revision <= newer->revision &&
+             !(place->spares_former_history && is_former(&origin, newer)) &&
              have_common_member(&origin.members, &newer->members))
         worth = SUPERSEDED;
     error_free(error);
@@ -171,7 +180,7 @@ struct making {
 
 static bool goes_on(const struct making *making)
 {
-    return making->source->goes_on(making->source->context);
+    return making->source == NULL || making->source->goes_on(making->source->context);
 }
 
 /* Old files that stay do not make the backup fail. */
@@ -217,29 +226,116 @@ static void remove_parts(const struct making *making)
     fs_names_free(names, count);
 }
 
-/* Backups with a later time than the new one are neither counted nor removed: one of the two clocks was
- * wrong, and it is unknown which. A worthless file goes when its turn has come, but takes the place of no
- * other. The digest goes last, because it does less harm without its backup than the other way round. */
-static void remove_old(const struct making *making)
+/* The backups that are kept for their day or week, from the newest backwards. */
+struct rota {
+    int64_t day, week;
+    uint64_t days, weeks;
+};
+
+/* 1970 began on a Thursday, and weeks begin on Monday. */
+static bool is_on_rota(const struct backup_place *place, struct rota *rota, const char *name)
+{
+    int64_t day = backup_time(name) / SECONDS_PER_DAY, week = (day + 3) / 7;
+    bool is_daily = (rota->days == 0 || day != rota->day) && rota->days++ < place->daily;
+    bool is_weekly = (rota->weeks == 0 || week != rota->week) && rota->weeks++ < place->weekly;
+    rota->day = day;
+    rota->week = week;
+    return is_daily || is_weekly;
+}
+
+/* Sets has_expired[i] for those that `newest` makes unnecessary. Backups with a later time are neither counted nor
+ * removed: one of the two clocks was wrong, and it is unknown which. A worthless file goes when its turn has come, but
+ * takes the place of no other. */
+static void find_expired(const struct making *making, const char *newest, char *const *names, size_t count,
+                         bool *has_expired)
 {
     const struct backup_place *place = making->place;
-    struct backup_origin origin;
-    char **names = NULL;
-    size_t count = 0, good = 1, all = 1;
-    struct error *error = origin_of_file(place, making->made->name, &origin);
-    note_untidy(making, error != NULL ? error : fs_list(place->fs, place->directory, &names, &count));
-    for (size_t i = count; i-- > 0 && goes_on(making);) {
-        if (!is_backup(names[i]) || strcmp(names[i], making->made->name) >= 0) continue;
+    struct backup_origin origin = {0};
+    struct rota rota = {0};
+    size_t good = 1, all = 1;
+    struct error *error = place->keep == 0 ? NULL : origin_of_file(place, newest, &origin);
+    is_on_rota(place, &rota, newest);
+    for (size_t i = count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(making);) {
+        if (!is_backup(names[i]) || strcmp(names[i], newest) >= 0) continue;
         enum worth worth = worth_beside(place, names[i], &origin);
         if (worth == IRREPLACEABLE) continue;
         all++;
         good += worth == SUPERSEDED;
-        if ((worth == SUPERSEDED ? good : all) <= place->keep) continue;
-        remove_file(making, names[i], "");
-        remove_file(making, names[i], DIGEST);
+        has_expired[i] = worth == SUPERSEDED ? !is_on_rota(place, &rota, names[i]) && good > place->keep
+                                             : all > place->keep;
+    }
+    note_untidy(making, error);
+    backup_origin_deinit(&origin);
+}
+
+/* The digest goes last, because it does less harm without its backup than the other way round. */
+static void remove_backup(const struct making *making, const char *name)
+{
+    remove_file(making, name, "");
+    remove_file(making, name, BACKUP_DIGEST);
+}
+
+static void remove_old(const struct making *making)
+{
+    const struct backup_place *place = making->place;
+    char **names;
+    size_t count;
+    note_untidy(making, fs_list(place->fs, place->directory, &names, &count));
+    bool *has_expired = mem_zalloc(count + 1, sizeof(bool));
+    find_expired(making, making->made->name, names, count, has_expired);
+    for (size_t i = count; i-- > 0 && goes_on(making);) {
+        char *path = mem_printf("%s/%s", place->directory, names[i]);
+        if (has_expired[i] && (place->stays == NULL || !place->stays(place, path)))
+            remove_backup(making, names[i]);
+        free(path);
+    }
+    free(has_expired);
+    fs_names_free(names, count);
+}
+
+size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes)
+{
+    struct backup_made made = {0};
+    const struct making making = {.place = place, .made = &made};
+    char **names;
+    size_t count, removed = 0;
+    error_free(fs_list(place->fs, place->directory, &names, &count));
+    bool *has_expired = mem_zalloc(count + 1, sizeof(bool));
+    size_t newest = count;
+    while (newest > 0 && !is_backup(names[newest - 1])) newest--;
+    if (newest > 0) find_expired(&making, names[newest - 1], names, count, has_expired);
+    for (size_t i = 0; i < count; i++) {
+        if (!has_expired[i]) continue;
+        struct error *lack = space_require(place->fs, place->directory, bytes, 0);
+        if (lack != NULL) remove_backup(&making, names[i]);
+        removed += lack != NULL;
+        error_free(lack);
+    }
+    free(has_expired);
+    error_free(made.untidy);
+    fs_names_free(names, count);
+    return removed;
+}
+
+uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory)
+{
+    char **names;
+    size_t count;
+    uint64_t sum = 0;
+    error_free(fs_list(fs, directory, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        struct fs_file *file = NULL;
+        uint64_t size = 0;
+        char *path = mem_printf("%s/%s", directory, names[i]);
+        if (is_part(names[i])) error_free(fs_open(fs, path, FS_READ, &file));
+        free(path);
+        if (file == NULL) continue;
+        error_free(fs_file_size(file, &size));
+        error_free(fs_file_close(file));
+        sum += size;
     }
     fs_names_free(names, count);
-    backup_origin_deinit(&origin);
+    return sum;
 }
 
 /* ---- new backups ---- */
@@ -249,7 +345,7 @@ static struct error *write_digest(const struct backup_place *place, const char *
 {
     struct buf line = {0};
     struct fs_file *file;
-    char *path = mem_printf("%s/%s" DIGEST, place->directory, name);
+    char *path = mem_printf("%s/%s" BACKUP_DIGEST, place->directory, name);
     for (size_t i = 0; i < SNAPSHOT_DIGEST_SIZE; i++) buf_printf(&line, "%02x", digest[i]);
     buf_printf(&line, "  %s\n", name);
     struct error *error = fs_open(place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file);
@@ -341,7 +437,7 @@ struct error *backup_make(const struct backup_place *place, const struct snapsho
     struct making making = {.place = place, .source = source, .made = made};
     *made = (struct backup_made){.size = source->size + SNAPSHOT_DIGEST_SIZE};
     struct error *error = make(&making, now);
-    if (error == NULL && place->keep != 0) remove_old(&making);
+    if (error == NULL) remove_old(&making);
     free(making.path);
     free(making.part);
     return error == NULL ? NULL : error_wrap(error, "backup in %s", place->directory);

@@ -24,7 +24,21 @@ struct backup_place {
     const char *directory;
     uint64_t keep;    /* number of backups to keep, including the new one; 0: all */
     uint64_t reserve; /* bytes that must stay free on its disk */
+    uint64_t daily,
+        weekly; /* beyond `keep`: the last backup of so many days and weeks that have one; in UTC */
+    /* Those from before a restore stay, because it may have gone to the wrong moment. */
+    bool spares_former_history;
+    /* May be NULL. Whether a backup stays although its turn has come. */
+    bool (*stays)(const struct backup_place *place, const char *path);
 };
+
+#define BACKUP_DIGEST ".sha256"
+
+/* The space that a backup of such a database takes, in whole blocks. */
+static inline uint64_t backup_room(uint64_t database)
+{
+    return database + 2 * 4096;
+}
 
 enum { BACKUP_NAME_SIZE = sizeof("etcd-20260102T030405Z.db") };
 
@@ -43,11 +57,17 @@ struct backup_made {
 struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
                           struct backup_made *made) __attribute__((warn_unused_result));
 
+/* Removes backups that only `stays` has kept, oldest first, until so many bytes are free. Returns their number. */
+size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
+/* The size of the .part files. */
+uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory);
+
 /* Where a database comes from. It does not contain the id of its cluster, but those of all members that the
  * cluster has ever had. */
 struct backup_origin {
     struct buf members; /* their ids, each between two line feeds */
     int64_t revision;
+    uint64_t index; /* of the log */
 };
 
 /* Call backup_origin_deinit even after an error. */

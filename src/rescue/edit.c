@@ -1,20 +1,20 @@
 #include "rescue/edit.h"
 
 #include "api/message.h"
+#include "archive/duty.h"
 #include "auth/store.h"
 #include "base/text.h"
-#include "base/wire.h"
 #include "node/replay.h"
 #include "raft/codec.h"
 #include "raft/memory_storage.h"
+#include "rescue/resets.h"
 #include "wal/snap.h"
+
+#include <stdlib.h>
 
 #include "raft_internal.pb-c.h"
 
 #define ROOT BYTES_LITERAL("root")
-
-/* The fields of authpb.User. */
-enum { USER_NAME = 1, USER_PASSWORD = 2, USER_ROLES = 3, USER_OPTIONS = 4 };
 
 /* Whether the member's --max-learners decides about the entry. */
 static bool adds_further_learner(const struct cluster *cluster, const struct raft_entry *entry)
@@ -101,28 +101,15 @@ struct error *edit_close(struct edit *edit, struct error *error)
 
 /* ---- authentication ---- */
 
-/* The row is written directly, because the revision of the users must stay that of the other members. */
+/* Neither the log nor the archive learns of the change, so it is recorded, and the archive begins a new series. */
 struct error *edit_root_password(struct edit *edit, struct bytes hash)
 {
-    struct auth_store *auth;
-    TRY(auth_store_open(edit->member.backend, &log_discard, &auth));
-    const struct auth_user *root = auth_find_user(auth, ROOT);
-    struct error *error = NULL;
-    if (root == NULL && !auth_is_enabled(auth)) {
-        error = error_new(ERROR_INVALID, "there is no user root, and authentication is off");
-    } else {
-        struct buf row = {0};
-        wire_bytes_field(&row, USER_NAME, ROOT);
-        wire_bytes_field(&row, USER_PASSWORD, hash);
-        for (size_t i = 0; root != NULL && i < root->role_count; i++)
-            wire_bytes_field(&row, USER_ROLES, root->roles[i]);
-        if (root == NULL) wire_bytes_field(&row, USER_ROLES, ROOT); /* a rescue may have lost the user */
-        wire_bytes_field(&row, USER_OPTIONS, BYTES_EMPTY);
-        backend_put(edit->member.backend, BUCKET_AUTH_USERS, ROOT, buf_bytes(&row));
-        buf_deinit(&row);
-    }
-    auth_store_close(auth);
-    return error;
+    struct fs *fs = edit->member.wal_options.fs;
+    TRY(resets_add(fs, edit->member.directory.member, edit->member.backend, hash));
+    char *memory = mem_printf("%s/" DUTY_MEMORY_FILE, edit->member.directory.member);
+    struct error *error = fs_remove_tree(fs, memory);
+    free(memory);
+    return error != NULL ? error : fs_sync_directory(fs, edit->member.directory.member);
 }
 
 /* An entry, not only a change of rows: whoever applies the log again must accept the writes that follow. */

@@ -3,6 +3,7 @@
 #include "rescue/array.h"
 #include "rescue/mend.h"
 #include "rescue/replay.h"
+#include "rescue/resets.h"
 #include "rescue/selection.h"
 
 #include <inttypes.h>
@@ -454,6 +455,10 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
     *outcome = (struct rescue_outcome){.arena = arena_new()};
     struct error *error = selection_init(&rebuild.selection, sources, count, &rebuild.doubts);
     if (error == NULL) error = build(&rebuild);
+    bool has_result = !options->is_trial && (outcome->is_exact || !options->is_repair);
+    for (size_t i = 0; i < count && error == NULL && has_result; i++)
+        if (sources[i]->is_directory)
+            error = resets_repeat(options->fs, sources[i]->member_folder, path, options->map_size);
     state_file_deinit(&rebuild.reference);
     state_file_deinit(&rebuild.rewound);
     selection_deinit(&rebuild.selection);

@@ -90,10 +90,11 @@ static struct error *read_restored(struct examination *examination, const struct
     file->states[0].term = 0;
     file->states[0].is_unplaced = restored->index == 0;
     part->revision = restored->revision;
-    for (size_t i = 0; i < restored->note_count; i++)
-        buf_printf(&notes, "%s%s", i > 0 ? "; " : "", restored->notes[i]);
+    for (size_t i = 0; i < restored->notes.count; i++)
+        buf_printf(&notes, "%s%s", i > 0 ? "; " : "", restored->notes.texts[i]);
     if (notes.size > 0) part->detail = arena_string(examination->source->arena, buf_bytes(&notes));
-    part->condition = restored->is_damaged ? RESCUE_DAMAGED : RESCUE_INTACT;
+    part->condition =
+        archive_find_note(&restored->notes, ARCHIVE_DOUBT_DAMAGE) != NULL ? RESCUE_DAMAGED : RESCUE_INTACT;
     buf_deinit(&notes);
     return NULL;
 }
@@ -103,7 +104,7 @@ static struct error *read_archive(struct examination *examination, int64_t *time
 {
     struct rescue_source *source = examination->source;
     const struct archive_restore restore = {.place = {examination->fs, &source->path, 1},
-                                            .target.stops_at_damage = true,
+                                            .target = {.stops_at_damage = true, .leaves_out_backups = true},
                                             .output = examination->scratch};
     struct rescue_part part = {.kind = RESCUE_ARCHIVE, .condition = RESCUE_DAMAGED, .path = source->path};
     struct archive_restored restored;
@@ -452,6 +453,7 @@ static struct error *read_directory(struct examination *examination)
     source->is_directory = true;
     examination->member.wal_options = (struct wal_options){.fs = examination->fs, .logger = &log_discard};
     source->root = arena_printf(source->arena, "%s", directory->root);
+    source->member_folder = arena_printf(source->arena, "%s", directory->member);
     source->is_renamed =
         strcmp(directory->root, directory->member) == 0 && strcmp(directory->member, ".") != 0;
     TRY(read_database(examination));

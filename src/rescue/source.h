@@ -46,6 +46,7 @@ struct rescue_source {
     struct history_log log;
 
     /* The rest is for src/rescue. */
+    const char *member_folder;
     struct arena *arena;
     struct {
         struct state_file **items;

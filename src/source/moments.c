@@ -9,14 +9,10 @@
 #include "net/loop.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* each takes a trial replay */ };
-
-static struct archive_place place_of(const struct moments *moments)
-{
-    return (struct archive_place){.fs = fs_real(), .directories = &moments->path, .count = 1};
-}
 
 /* ---- states ---- */
 
@@ -28,18 +24,19 @@ static struct error *restore_state(const struct moments *moments, int64_t revisi
     char *folder =
         arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary != NULL && *temporary ? temporary : "/tmp");
     struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
-    const struct archive_restore restore = {.place = place_of(moments),
-                                            .target.revision = revision,
+    const struct archive_restore restore = {.place = moments->place,
+                                            .target = {revision, .stops_at_damage = true,
+                                                       .leaves_out_backups = true},
                                             .output = arena_printf(arena, "%s/db", folder),
-                                            .keeps_history = true};
+                                            .purpose = ARCHIVE_FOR_READING};
     struct archive_restored restored = {0};
     if (error == NULL) {
         error = archive_restore(&restore, arena, &restored);
         if (error == NULL) error = stored_open(restore.output, stored);
         error_free(fs_remove_tree(fs_real(), folder));
     }
-    for (size_t i = 0; error == NULL && i < restored.note_count; i++)
-        buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes[i]);
+    for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
+        buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
     arena_free(arena);
     return error_is(error, ERROR_NO_SPACE)
                ? error_wrap(error, "set TMPDIR to a folder with room for the database")
@@ -59,14 +56,19 @@ static struct error *open_state(const struct moments *moments, int64_t revision,
 
 struct error *moments_open(struct moments *moments, const char *path)
 {
-    *moments = (struct moments){.path = path};
-    moments->is_archive = !stored_is_directory(path) && archive_is_directory(fs_real(), path);
+    *moments = (struct moments){.path = path, .arena = arena_new()};
+    moments->place = archive_place_of(fs_real(), path, moments->arena);
+    for (size_t i = 0; i < moments->place.count && !stored_is_directory(path); i++)
+        moments->is_archive =
+            moments->is_archive || archive_is_directory(fs_real(), moments->place.directories[i]);
     return open_state(moments, 0, &moments->states[0]);
 }
 
 void moments_close(struct moments *moments)
 {
     for (size_t i = 0; i < MOMENTS_MAX; i++) stored_close(&moments->states[i].stored);
+    arena_free(moments->arena);
+    moments->arena = NULL;
 }
 
 struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
@@ -93,7 +95,7 @@ struct error *moments_find(struct moments *moments, int64_t revision, struct mom
 
 static bool has_rival(const struct moments *moments, int64_t revision)
 {
-    const struct archive_place place = place_of(moments);
+    const struct archive_place place = moments->place;
     struct arena *arena = arena_new();
     struct archive_restored found;
     struct error *error =
@@ -146,7 +148,7 @@ static struct error *check_history(struct moments *moments, const struct archive
 static struct error *times_of_archive(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
                                       struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
 {
-    const struct archive_place place = place_of(moments);
+    const struct archive_place place = moments->place;
     struct archive_restored found;
     for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
         struct error *error =
@@ -157,6 +159,10 @@ static struct error *times_of_archive(struct moments *moments, const Cetcdpb__Re
     if (request->n_revisions > 0) return NULL;
     int64_t time = request->time != 0 ? request->time : response->now - request->ago;
     TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
+    const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
+    if (doubt != NULL)
+        return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
+                         found.revision, doubt);
     response->revision = found.revision;
     return check_history(moments, &found);
 }

@@ -6,6 +6,7 @@
 #ifndef SOURCE_MOMENTS_H
 #define SOURCE_MOMENTS_H
 
+#include "archive/restore.h"
 #include "archive/revision_times.h"
 #include "source/stored.h"
 
@@ -14,6 +15,8 @@ enum { MOMENTS_MAX = 4 };
 struct moments {
     const char *path; /* borrowed */
     bool is_archive;
+    struct archive_place place; /* of an archive: the path may be a list */
+    struct arena *arena;
     struct moment_state {
         struct stored stored; /* node NULL: the place is free */
         int64_t oldest, newest;

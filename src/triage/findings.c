@@ -105,6 +105,7 @@ static const struct {
     {"version-held-back", rule_version_held_back, RESOURCE(UNSPECIFIED), UNFELT},
     {"backup-late", rule_backup_late, RESOURCE(UNSPECIFIED), UNFELT},
     {"archive-late", rule_archive_late, RESOURCE(UNSPECIFIED), UNFELT},
+    {"backup-unshipped", rule_backup_unshipped, RESOURCE(UNSPECIFIED), UNFELT},
     {"archive-gap", rule_archive_gap, RESOURCE(UNSPECIFIED), UNFELT},
     {"errors-reported", rule_errors_reported, RESOURCE(UNSPECIFIED), UNFELT},
     {"fragmented", rule_fragmented, RESOURCE(UNSPECIFIED), UNFELT},

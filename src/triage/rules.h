@@ -160,7 +160,8 @@ const char *triage_say_own_error(const struct model *model, struct model_finding
 void triage_quote_log(const struct model *model, struct model_finding *finding);
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
-    rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap;
+    rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap,
+    rule_backup_unshipped;
 /* Whether every voter that answers is above its quota. The alarm comes only with the next write, which it refuses. */
 bool triage_is_over_quota(const struct model *model);
 /* rules_load.c: disks, speed, and the clients that cause load. */

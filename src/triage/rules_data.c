@@ -23,6 +23,7 @@
 #define INODES_LOW       10000 /* if that is also less than a twentieth of all */
 #define INODES_LAST      10
 #define ARCHIVE_LAG_MAX  30   /* seconds */
+#define SHIP_WAIT_MAX    900  /* seconds */
 #define ARCHIVE_GAP_NEWS 3600 /* seconds for which a gap is reported */
 #define BACKUPS_MISSED   2
 #define HORIZON          60 /* predict at most this many times the observed period */
@@ -661,14 +662,17 @@ void rule_archive_late(struct triage *triage)
 {
     const struct model *model = triage->model;
     struct triage_names late = {.count = 0};
-    double least_lag = NAN;
+    double least_lag = NAN, least_age = NAN;
     uint64_t failed = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
         if (!member->has_metrics || isnan(scrape->archive_lag) || member->leader == 0) continue;
-        least_lag = fmin(least_lag, scrape->archive_lag);
-        if (scrape->archive_failing != 1 && scrape->archive_lag <= ARCHIVE_LAG_MAX) continue;
+        bool is_broken = scrape->archive_failing == 1 || scrape->archive_trial_failed == 1;
+        least_lag = fmin(least_lag, is_broken && scrape->archive_since == 0 ? INFINITY : scrape->archive_lag);
+        least_age =
+            fmin(least_age, isnan(scrape->restorable_age) ? scrape->archive_lag : scrape->restorable_age);
+        if (!is_broken && scrape->archive_lag <= ARCHIVE_LAG_MAX) continue;
         triage_name(&late, member);
         failed = member->serial;
     }
@@ -677,11 +681,16 @@ void rule_archive_late(struct triage *triage)
         triage_add(triage, least_lag > ARCHIVE_LAG_MAX ? MODEL_WARNING : MODEL_NOTE, 0,
                    "the archive of changes is not being written by %s", late.text);
     finding->member = failed;
-    triage_show(finding, "the newest moment in any archive is %s old",
-                units_age((int64_t)(least_lag * 1e9)).text);
+    if (isinf(least_age))
+        triage_show(finding, "nothing can be restored, from an archive or a full backup");
+    else
+        triage_show(finding, "the newest point that can be restored is %s old",
+                    units_age((int64_t)(least_age * 1e9)).text);
     const struct model_member *member = model_member_by_serial(model, failed);
     if (model_scrape(member, 0)->archive_failing == 1)
         say_why_unwritten(finding, member, "failed to write the archive");
+    else if (model_scrape(member, 0)->archive_trial_failed == 1)
+        say_why_unwritten(finding, member, "failed a trial restore");
     else
         triage_say_error(finding, "",
                          "a --backup-dir that is slow or does not answer, more changes than it takes");
@@ -689,6 +698,36 @@ void rule_archive_late(struct triage *triage)
         "search the log for \"archive\" and repair the directory or make room in it; the member then fills "
         "in what is not compacted by then");
     SAY(finding, check, "this finding disappears");
+}
+
+void rule_backup_unshipped(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        if (!member->has_metrics || (scrape->ship_failing != 1 && !(scrape->ship_waiting > SHIP_WAIT_MAX)))
+            continue;
+        bool has_lost = scrape->unshipped_removed > 0;
+        struct model_finding *finding =
+            triage_add(triage, has_lost ? MODEL_ALERT : MODEL_WARNING, 0,
+                       "the backups of %s do not leave its host", model_member_label(member).text);
+        finding->member = member->serial;
+        triage_show(finding, "files have been waiting for %s",
+                    units_age((int64_t)(scrape->ship_waiting * 1e9)).text);
+        if (has_lost)
+            triage_show(finding, "%.0f were removed for lack of space before they were shipped",
+                        scrape->unshipped_removed);
+        if (scrape->ship_failing == 1)
+            say_why_unwritten(finding, member, "failed to ship a backup");
+        else
+            triage_say_error(finding, "",
+                             "--backup-ship-command is slower than the files are made, or hangs");
+        SAY(finding, advice,
+            "run the member's --backup-ship-command by hand, as its user, and fix what it reports; the "
+            "member tries again by itself");
+        SAY(finding, check, "this finding disappears");
+    }
 }
 
 void rule_archive_gap(struct triage *triage)

@@ -58,11 +58,16 @@ struct scrape {
     double leases_granted, leases_revoked, leases_expired; /* counters */
     double compact_revision;                               /* -1: no compaction since the start */
     double current_revision;
-    double backup_interval;  /* seconds; NAN: the member makes no backups */
-    double backup_at;        /* when the newest backup was made, seconds since 1970; 0: there is none */
-    double backup_size;      /* of the last backup since the start, bytes */
-    double backup_failed;    /* 1: the last attempt failed */
-    double archive_lag;      /* seconds; NAN: the member writes no archive */
+    double backup_interval; /* seconds; NAN: the member makes no backups */
+    double backup_at;       /* when the newest backup was made, seconds since 1970; 0: there is none */
+    double backup_size;     /* of the last backup since the start, bytes */
+    double backup_failed;   /* 1: the last attempt failed */
+    double restorable_age; /* of the newest point that can be restored, in seconds; INFINITY: there is none */
+    double ship_failing;   /* 1: the command fails; NAN: the member has none */
+    double ship_waiting;   /* seconds for which files have been waiting */
+    double unshipped_removed;    /* counter */
+    double archive_trial_failed; /* 1: the last trial restore has */
+    double archive_lag;          /* seconds; NAN: the member writes no archive */
     double archive_since;    /* every moment since then can be restored, seconds since 1970; 0: none can */
     double archive_size;     /* bytes */
     double archive_failing;  /* 1: it cannot be written */

@@ -1,6 +1,7 @@
-/* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times and as the text after --at.
+/* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times and as the text after --at or --point.
  * Nothing may crash, and what is accepted must be the same after it is written and read again. */
 #include "archive/changes.h"
+#include "archive/point.h"
 #include "archive/revision_times.h"
 #include "base/duration.h"
 #include "base/moment.h"
@@ -29,8 +30,8 @@ static void check_file(struct bytes input)
 {
     struct bytes rest = input, entries;
     struct changes_file file;
-    struct changes_mark mark;
-    struct error *error = changes_read_header(&rest, 7, CHANGES_EMPTY, &file);
+    struct changes_mark mark = {.position = CHANGES_EMPTY};
+    struct error *error = changes_read_header(&rest, 7, &mark, &file);
     while (error == NULL && (error = changes_read_block(&rest, &entries, &mark, &file)) == NULL)
         check_entries(entries);
     FUZZ_CHECK(file.offset + rest.size == input.size);
@@ -55,6 +56,10 @@ static void check_moment(struct bytes input)
     struct error *error = moment_parse(buf_string(&text), NOW, &moment);
     FUZZ_CHECK(error != NULL || (moment.time > 0 && (!moment.is_relative || moment.time <= NOW)));
     error_free(error);
+    struct archive_point point, again;
+    if (point_parse(buf_string(&text), &point))
+        FUZZ_CHECK(point_parse(point_text(point).text, &again) && again.series == point.series &&
+                   again.check == point.check && changes_compare(again.position, point.position) == 0);
     buf_deinit(&text);
 }
 
@@ -82,8 +87,9 @@ static void seed_entries(struct buf *out)
 
 bool fuzz_seed(size_t number, struct buf *out)
 {
-    static const char *const texts[] = {"1h30.5m ago", "yesterday 14:32:05.5+01:00", "2026-01-02T14:32:05Z",
-                                        "@1767364325.5"};
+    static const char *const texts[] = {"1h30.5m ago",           "yesterday 14:32:05.5+01:00",
+                                        "2026-01-02T14:32:05Z",  "@1767364325.5",
+                                        "I0102 14:32:05.123456", "5c1d90e3-12-13-8f02ab11"};
     struct revision_period periods[] = {{5, 0, NOW}, {9, NOW + MINUTE, NOW + HOUR}};
     const struct revision_times times = {periods, 2, 2, NOW + DAY};
     struct buf entries = {0};
@@ -92,15 +98,15 @@ bool fuzz_seed(size_t number, struct buf *out)
         seed_entries(out);
     } else if (number == 1) {
         seed_entries(&entries);
-        changes_write_header(out, 7, CHANGES_EMPTY, &file);
-        changes_write_block(out, buf_bytes(&entries), &(const struct changes_mark){{2, 5}, NOW, 1}, &file);
-        buf_append_bytes(out, buf_bytes(&entries));
+        changes_write_header(out, 7, &(const struct changes_mark){.position = CHANGES_EMPTY}, &file);
+        changes_write_block(out, buf_bytes(&entries),
+                            &(const struct changes_mark){{2, 5}, NOW, 1, .steady = NOW}, &file);
         buf_deinit(&entries);
     } else if (number == 2) {
         revision_times_write_header(&times, 7, out);
         revision_times_write(&times, 0, out);
-    } else if (number < 7) {
+    } else if (number < 9) {
         buf_append_string(out, texts[number - 3]);
     }
-    return number < 7;
+    return number < 9;
 }

@@ -165,9 +165,9 @@ def test_a_moment_is_restored_with_its_leases_and_users(sandbox):
     assert "Restored revision 3" in restore(spare, directory).stdout
     assert "revisions 1 to 3" in restore(spare, directory, "--rev=4", status=1).stderr
     assert not spare.data.exists()
-    changes, = directory.glob("archive/*/*.changes")
+    changes, = directory.glob("archive/*/*.changes.zst")
     assert [(span["firstRevision"], span["lastRevision"]) for span in verify(directory)["spans"]] == [(1, 3)]
-    changes.write_bytes(changes.read_bytes().replace(b"alice", b"alicf", 1))
+    changes.write_bytes(changes.read_bytes()[:-20])
     assert changes.name in verify(directory, status=1)["problems"][0]
     assert changes.name in restore(spare, directory, status=1).stderr
 
@@ -402,7 +402,7 @@ def test_a_rescue_goes_on_from_the_archive_with_the_log(sandbox):
         member.client.put(part, b"a mark in the " + part)
         wait_until_archived(member)
     archived = state_of(member)
-    member.stop()
+    member.kill()  # so its file stays open, and is not compressed
     member.flags.pop()
     member.start().client.put(b"after", b"the archive")
     last = state_of(member)

@@ -165,6 +165,16 @@ def test_archive_fails(sandbox):
     goes("archive-late", [member])
 
 
+def test_shipping_fails(sandbox):
+    remote = sandbox.path("remote")
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={sandbox.path('backups')}",
+                            f"--backup-ship-command=cp %p '{remote}/'").start()
+    comes([member], says="the backups of m1 do not leave its host")
+    wait_for("the command's error", lambda: "cp ended with status 1" in first_is("backup-unshipped", [member])["cause"])
+    remote.mkdir()
+    goes("backup-unshipped", [member])
+
+
 @pytest.mark.soak
 def test_fragmented(sandbox, release):
     member = sandbox.member(COMMITS_SOON, release=release).start()

@@ -171,7 +171,7 @@ static void the_file_of_another_writer_stays(void **state)
 
 static void a_backup_leaves_room_for_its_member(void **state)
 {
-    const struct backup_place place = {fs_sim_fs(*state), DIRECTORY, 1, UINT64_C(4) * FILE_SIZE};
+    const struct backup_place place = {fs_sim_fs(*state), DIRECTORY, 1, .reserve = UINT64_C(4) * FILE_SIZE};
     struct backup_made made;
     back_up(*state, 1, (struct past){2, "a1", NULL, 10, 0});
     fs_sim_set_capacity(*state, place.reserve);
@@ -179,6 +179,29 @@ static void a_backup_leaves_room_for_its_member(void **state)
     assert_true(error_is(error, ERROR_NO_SPACE));
     error_free(error);
     must_keep(*state, "02 ");
+}
+
+/* The fifth of January 1970 was a Monday. */
+static void the_last_backups_of_days_and_weeks_stay(void **state)
+{
+    const struct backup_place place = {fs_sim_fs(*state), DIRECTORY, 1, .daily = 3, .weekly = 3};
+    struct backup_made made;
+    for (int day = 2; day <= 21; day++)
+        for (int i = 0; i < 2; i++)
+            must(try_backup(&place, (struct past){day, "a1", NULL, 2 * day + i, 0}, &made));
+    must_keep(*state, "11 18 19 20 21 ");
+}
+
+static void a_restore_with_a_higher_revision_leaves_its_source_for_a_second_try(void **state)
+{
+    const struct backup_place place = {fs_sim_fs(*state), DIRECTORY, 1, .spares_former_history = true};
+    struct backup_made made;
+    back_up(*state, 1, (struct past){2, "a1", NULL, 10, 0});
+    for (int day = 3; day <= 4; day++)
+        must(try_backup(&place, (struct past){day, "a1", NULL, 1000000010, 0}, &made));
+    must_keep(*state, "02 04 ");
+    back_up(*state, 1, (struct past){5, "a1", NULL, 1000000010, 0});
+    must_keep(*state, "05 ");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -193,6 +216,8 @@ int main(void)
         TEST(only_own_backups_count_as_the_newest),
         TEST(the_file_of_another_writer_stays),
         TEST(a_backup_leaves_room_for_its_member),
+        TEST(the_last_backups_of_days_and_weeks_stay),
+        TEST(a_restore_with_a_higher_revision_leaves_its_source_for_a_second_try),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

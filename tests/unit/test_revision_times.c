@@ -25,6 +25,13 @@ static void times_are_read_as_people_type_them(void **unused)
         {"250ms", 250 * MILLISECOND},
         {"now", 0},
         {"0s", 0},
+        {"now-3m", 3 * MINUTE},
+        {"now - 1h", HOUR},
+        {"1767364324", SECOND},
+        {"I0102 15:32:04.500000", SECOND / 2},
+        {"0102 15:32:05", 0},
+        {"2026-01-02-15:32", 5 * SECOND},
+        {"2026-01-02_15:32:05", 0},
         {"15:32", 5 * SECOND},
         {"15:32:04.75", 250 * MILLISECOND},
         {"9:32:05", 6 * HOUR},
@@ -75,7 +82,7 @@ static void times_are_read_as_people_type_them(void **unused)
                                  "999999999w",
                                  "@99999999999999999999",
                                  "10m later",
-                                 "1767364325",
+                                 "2020-06-30-14",
                                  "14.30",
                                  "Jan 2026",
                                  "Feb 30 15:32",
@@ -161,10 +168,27 @@ static void what_a_member_has_not_seen_is_in_doubt(void **unused)
     arena_free(arena);
 }
 
+static void a_local_time_that_occurred_twice_is_refused_with_both_choices(void **unused)
+{
+    struct moment moment;
+    (void)unused;
+    setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    must_fail(moment_parse("2025-10-26 02:30", NOW, &moment), ERROR_INVALID,
+              "02:30:00.000+02:00 or 2025-10-26T02:30:00.000+01:00");
+    must_fail(moment_parse("W1026 02:30:00.1", NOW, &moment), ERROR_INVALID, "twice");
+    must(moment_parse("2025-10-26 03:00", NOW, &moment));
+    const int64_t first = INT64_C(1761438600) * SECOND;
+    must(moment_parse("02:30", first + MINUTE, &moment));
+    assert_int_equal(moment.time, first);
+    must_fail(moment_parse("02:30", first + 2 * HOUR, &moment), ERROR_INVALID, "twice");
+    must_fail(moment_parse("1000000057", NOW, &moment), ERROR_INVALID, "--rev");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_read_as_people_type_them),
+        cmocka_unit_test(a_local_time_that_occurred_twice_is_refused_with_both_choices),
         cmocka_unit_test(the_map_stays_small_and_true_and_survives_in_its_file),
         cmocka_unit_test(what_a_member_has_not_seen_is_in_doubt),
     };

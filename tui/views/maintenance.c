@@ -110,6 +110,7 @@ static void write_alarms(struct page *page, const struct model *model)
 static void write_backups(struct page *page, const struct model *model)
 {
     bool any = false, is_known = true;
+    double restorable_age = NAN;
     page_heading(page, "backups");
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -118,12 +119,19 @@ static void write_backups(struct page *page, const struct model *model)
         if (!member->has_metrics || isnan(scrape->backup_interval)) continue;
         char text[MODEL_TEXT];
         int64_t age = model->wall - (int64_t)(scrape->backup_at * 1e9);
-        snprintf(text, sizeof(text), "%s%s%s", scrape->backup_at > 0 ? units_age(age).text : "none",
+        snprintf(text, sizeof(text), "%s%s%s%s", scrape->backup_at > 0 ? units_age(age).text : "none",
                  scrape->backup_at > 0 ? " ago" : "",
-                 scrape->backup_failed == 1 ? ", the last attempt failed" : "");
+                 scrape->backup_failed == 1 ? ", the last attempt failed" : "",
+                 scrape->ship_failing == 1 ? ", not shipped" : "");
         page_say(page, model_member_label(member).text, text);
+        restorable_age = fmin(restorable_age, scrape->restorable_age);
         any = true;
     }
+    if (isinf(restorable_age))
+        page_note(page, STYLE_NORMAL, "Nothing can be restored.");
+    else if (!isnan(restorable_age))
+        page_note(page, STYLE_NORMAL, "The newest point that can be restored is %s old.",
+                  units_age((int64_t)(restorable_age * 1e9)).text);
     if (!any)
         page_note(page, STYLE_DIM,
                   is_known ? "No member makes any by itself (--backup-dir)." : "? not all members answer");
@@ -139,7 +147,7 @@ static void write_archives(struct page *page, const struct model *model)
         char text[MODEL_TEXT];
         struct moment_text since = moment_brief((int64_t)(scrape->archive_since * 1e9), model->wall);
         snprintf(text, sizeof(text), "%s%s, lag %s, %s%s",
-                 scrape->archive_since > 0 ? "restores since " : "no base yet",
+                 scrape->archive_since > 0 ? "restores since " : "restores nothing",
                  scrape->archive_since > 0 ? since.text : "",
                  units_age((int64_t)(scrape->archive_lag * 1e9)).text, units_bytes(scrape->archive_size).text,
                  scrape->archive_failing == 1 ? ", cannot be written" : "");

@@ -1,0 +1,23 @@
+/* full_backup: makes a full backup (member/backup.h) in a directory that also has an archive.
+ *
+ * Full backups come first. If space is short, these go in turn, as far as it takes: the archive's older generations,
+ * backups that stayed only because they are not shipped, and the rest of the cluster's archive.
+ */
+#ifndef ARCHIVE_FULL_BACKUP_H
+#define ARCHIVE_FULL_BACKUP_H
+
+#include "archive/retention.h"
+#include "member/backup.h"
+
+struct full_backup {
+    struct backup_place place; /* without `stays` */
+    uint64_t cluster;
+    bool awaits_shipping;
+};
+
+/* As backup_make. Adds to `loss` also after an error. */
+struct error *full_backup_make(const struct full_backup *backup, const struct snapshot_source *source,
+                               int64_t now, struct backup_made *made, struct retention_loss *loss)
+    __attribute__((warn_unused_result));
+
+#endif

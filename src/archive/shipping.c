@@ -1,0 +1,164 @@
+#include "archive/shipping.h"
+
+#include "archive/kept.h"
+#include "archive/series.h"
+#include "base/memory.h"
+#include "member/backup.h"
+#include "member/datadir.h"
+
+#include <stdlib.h>
+
+#define FOLDER "/.shipped"
+#define LOCK   ".lock"
+
+struct queue {
+    const struct shipping_round *round;
+    struct arena *arena;
+    const char *folder;
+    char **marks; /* sorted */
+    bool *is_used;
+    size_t mark_count;
+    const char **paths; /* that wait */
+    size_t count;
+};
+
+/* Listings drop the slashes at the end of a directory. */
+static char *mark_of(const char *directory, const char *path, struct arena *arena)
+{
+    size_t size = strlen(directory);
+    while (size > 0 && directory[size - 1] == '/') size--;
+    char *mark = arena_printf(arena, "%s", path + size + strspn(path + size, "/"));
+    for (char *slash = mark; (slash = strchr(slash, '/')) != NULL;) *slash = '+';
+    return mark;
+}
+
+bool shipping_is_done(struct fs *fs, const char *directory, const char *path)
+{
+    struct arena *arena = arena_new();
+    bool exists = false;
+    error_free(fs_exists(fs,
+                         arena_printf(arena, "%s" FOLDER "/%s", directory, mark_of(directory, path, arena)),
+                         &exists));
+    arena_free(arena);
+    return exists;
+}
+
+/* ---- what waits ---- */
+
+static int compare_names(const void *name, const void *item)
+{
+    return strcmp(name, *(char *const *)item);
+}
+
+static void offer(struct queue *queue, const char *path)
+{
+    const char *mark = mark_of(queue->round->directory, path, queue->arena);
+    char **found = queue->mark_count == 0
+                       ? NULL
+                       : bsearch(mark, queue->marks, queue->mark_count, sizeof(char *), compare_names);
+    if (found != NULL) {
+        queue->is_used[found - queue->marks] = true;
+        return;
+    }
+    if ((queue->count & (queue->count - 1)) == 0)
+        queue->paths = mem_realloc(queue->paths, (2 * queue->count + 1) * sizeof(char *));
+    queue->paths[queue->count++] = path;
+}
+
+static void offer_series(struct queue *queue, const struct archive_series *series)
+{
+    for (size_t i = 0; i < series->link_count; i++) offer(queue, series->links[i].path);
+    for (size_t i = 0; i < series->base_count; i++)
+        if (series->bases[i].path != NULL) offer(queue, series->bases[i].path);
+    for (size_t i = 0; i < series->change_count; i++)
+        if (series->changes[i].kind == SERIES_FINISHED) offer(queue, series->changes[i].path);
+}
+
+static struct error *offer_backups(struct queue *queue)
+{
+    const struct shipping_round *round = queue->round;
+    char **names;
+    size_t count;
+    TRY(fs_list(round->fs, round->directory, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        if (backup_time(names[i]) == 0) continue;
+        offer(queue, arena_printf(queue->arena, "%s/%s", round->directory, names[i]));
+        const char *digest = arena_printf(queue->arena, "%s" BACKUP_DIGEST, names[i]);
+        if (bsearch(digest, names, count, sizeof(char *), compare_names) != NULL)
+            offer(queue, arena_printf(queue->arena, "%s/%s", round->directory, digest));
+    }
+    fs_names_free(names, count);
+    return NULL;
+}
+
+static struct error *fill(struct queue *queue)
+{
+    const struct shipping_round *round = queue->round;
+    struct archive_series *all;
+    struct kept_point *kept;
+    size_t count;
+    TRY(fs_list(round->fs, queue->folder, &queue->marks, &queue->mark_count));
+    queue->is_used = arena_zalloc(queue->arena, queue->mark_count + 1);
+    TRY(series_list(round->fs, round->directory, queue->arena, &all, &count));
+    for (size_t i = 0; i < count; i++) {
+        struct error *error = series_list_files(round->fs, queue->arena, &all[i]);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+        error_free(error);
+        offer_series(queue, &all[i]);
+    }
+    TRY(offer_backups(queue));
+    TRY(kept_list(round->fs, round->directory, queue->arena, &kept, &count));
+    for (size_t i = 0; i < count; i++) offer(queue, kept[i].path);
+    return NULL;
+}
+
+/* ---- a round ---- */
+
+/* A mark that a power failure takes costs only a second copy. A file that has gone meanwhile is no failure. */
+static struct error *ship(struct queue *queue, size_t i)
+{
+    const struct shipping_round *round = queue->round;
+    const char *mark = mark_of(round->directory, queue->paths[i], queue->arena);
+    char *name = arena_printf(queue->arena, "%s", mark);
+    struct fs_file *file;
+    bool exists = true;
+    for (char *plus = name; (plus = strchr(plus, '+')) != NULL;) *plus = '/';
+    struct error *error = round->ship(round->context, name, queue->count - i);
+    if (error != NULL) error_free(fs_exists(round->fs, queue->paths[i], &exists));
+    if (error != NULL && exists) return error_wrap(error, "%s", name);
+    error_free(error);
+    if (!exists) return NULL;
+    TRY(fs_open(round->fs, arena_printf(queue->arena, "%s/%s", queue->folder, mark), FS_WRITE | FS_CREATE,
+                &file));
+    return fs_file_close(file);
+}
+
+static struct error *run(struct queue *queue, struct fs_file **lock)
+{
+    struct fs *fs = queue->round->fs;
+    TRY(datadir_make_folder(fs, queue->folder));
+    TRY(fs_open(fs, arena_printf(queue->arena, "%s/" LOCK, queue->folder), FS_WRITE | FS_CREATE, lock));
+    struct error *error = fs_file_lock(*lock, FS_LOCK_EXCLUSIVE); /* not every file system has locks */
+    bool is_taken = error_is(error, ERROR_LOCKED);
+    error_free(error);
+    if (is_taken) return NULL;
+    TRY(fill(queue));
+    for (size_t i = 0; i < queue->mark_count; i++)
+        if (!queue->is_used[i] && strcmp(queue->marks[i], LOCK) != 0)
+            error_free(fs_remove(fs, arena_printf(queue->arena, "%s/%s", queue->folder, queue->marks[i])));
+    for (size_t i = 0; i < queue->count; i++) TRY(ship(queue, i));
+    return NULL;
+}
+
+struct error *shipping_run(const struct shipping_round *round)
+{
+    struct queue queue = {.round = round, .arena = arena_new()};
+    struct fs_file *lock = NULL;
+    queue.folder = arena_printf(queue.arena, "%s" FOLDER, round->directory);
+    struct error *error = run(&queue, &lock);
+    if (lock != NULL) error_free(fs_file_close(lock));
+    fs_names_free(queue.marks, queue.mark_count);
+    free(queue.paths);
+    arena_free(queue.arena);
+    return error;
+}

@@ -1,0 +1,88 @@
+/* archive_world: members (archive/duty.h) or a client (archive/follow.h) that archive a model cluster on a simulated
+ * volume, each with a calendar of its own. */
+#ifndef SIM_ARCHIVE_WORLD_H
+#define SIM_ARCHIVE_WORLD_H
+
+#include "archive/duty.h"
+#include "archive/follow.h"
+#include "archive/restore.h"
+#include "tests/sim/archive_model.h"
+
+enum { WORLD_WRITERS_MAX = 3, WORLD_CLUSTER = 7 };
+
+struct archive_writer {
+    struct archive_world *world;
+    uint64_t id;
+    char directory[8], series_path[128];
+    int64_t skew; /* of its calendar */
+    bool is_running, is_stopping, is_stalled;
+    struct archive_health health;
+    unsigned begun, gaps, failed_trials;
+    /* A member. */
+    struct duty *duty;
+    uint64_t series;                    /* that it remembers */
+    size_t applied;                     /* states of the model */
+    int64_t current_until;              /* by its calendar */
+    int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */
+    struct backlog fresh;
+    struct backend_reader reader;
+    /* A client. */
+    struct follow *follow;
+    int64_t watched;  /* the next revision of its watch; 0: there is none */
+    unsigned history; /* of the watch's connection */
+    bool wants_snapshot;
+    int64_t stepped_at, snapshot_failed_at;
+};
+
+struct archive_setup {
+    size_t writers;
+    bool shares_directory, follows;
+    struct retention_policy policy;
+};
+
+struct archive_world {
+    struct archive_setup setup;
+    struct rng rng;
+    struct archive_model model;
+    struct fs_sim *volume;
+    struct fs *fs;
+    uint64_t capacity; /* 0: no limit */
+    int64_t now;       /* true, and monotonic */
+    struct archive_writer writers[WORLD_WRITERS_MAX];
+    size_t leader;
+    bool fails_snapshots, tells;
+    void (*meddle)(struct archive_world *world); /* called in the middle of steps; may be NULL */
+};
+
+struct archive_world *archive_world_new(uint64_t seed, const struct archive_setup *setup);
+void archive_world_free(struct archive_world *world);
+void archive_world_tell(const struct archive_world *world, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Each takes a millisecond. */
+void archive_world_commit(struct archive_world *world, uint64_t entries);
+/* So many intervals without a fault, with so many entries in each. */
+void archive_world_pass(struct archive_world *world, int steps, uint64_t entries);
+
+void archive_writer_start(struct archive_writer *writer);
+void archive_writer_stop(struct archive_writer *writer, bool is_orderly);
+/* Takes the new entries at once. A member that has not called this since the last ones doubts their times. */
+void archive_writer_apply(struct archive_writer *writer);
+struct error *archive_writer_step(struct archive_writer *writer) __attribute__((warn_unused_result));
+
+/* In archive_client.c. */
+struct follow *archive_client_new(struct archive_writer *writer);
+struct error *archive_client_step(struct archive_writer *writer) __attribute__((warn_unused_result));
+
+struct archive_result {
+    struct archive_restored restored; /* only the kinds of its notes are valid */
+    struct model_content content;
+};
+
+/* Restores on a volume without a limit. With `database`, the result is copied there. */
+struct error *archive_world_restore(struct archive_world *world, const char *directories,
+                                    struct archive_target target, struct archive_result *result,
+                                    struct buf *database) __attribute__((warn_unused_result));
+void archive_world_set_capacity(struct archive_world *world, uint64_t capacity);
+
+#endif

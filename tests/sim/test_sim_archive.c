@@ -1,0 +1,606 @@
+/* The archive under random faults. Each seed draws a setup, and some of these:
+ *
+ *     clocks that jump and differ; writers that are killed, stopped or stalled; power failures; a small volume, which
+ *     others fill; directories that are copied at any moment; restores and offline edits; a shipping command that fails
+ *
+ * What must hold:
+ *
+ *     a restore gives a state that the cluster had, and the one that was asked for, or it says what is in doubt
+ *     its point gives the same state again
+ *     what a writer reports as restorable is, and is as new as reported
+ *     retention keeps its window whatever the clocks do, the source of a restore, and what is not shipped
+ *     a finished file never changes
+ *     a full backup succeeds whenever it would without the archive
+ *     when the faults end, the archive becomes healthy by itself
+ *
+ *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
+ */
+#include "archive/full_backup.h"
+#include "archive/shipping.h"
+#include "base/crc32c.h"
+#include "base/memory.h"
+#include "member/datadir.h"
+#include "tests/sim/archive_world.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LITTER "/litter"
+/* A writer that was out of touch for less than two seconds counts as precise. */
+#define PRECISION (2500 * MILLISECOND)
+
+enum { STEPS = 60, CALM_STEPS_MAX = 400, FILES_MAX = 1500, SEEDS_IN_CHECK = 100, PAGE = 4096 };
+
+enum fault {
+    CLOCKS = 1,
+    STOPS = 2,
+    POWER = 4,
+    SPACE = 8,
+    COPIES = 16,
+    RESTORES = 32,
+    SHIPPING = 64,
+    ALL_FAULTS = 127
+};
+
+struct file {
+    char *name; /* below its directory */
+    struct buf content;
+    uint32_t sum;
+    bool is_shipped, is_there;
+};
+
+struct files {
+    struct file items[FILES_MAX];
+    size_t count;
+};
+
+struct run {
+    struct archive_world *world;
+    struct rng rng;
+    unsigned faults;
+    struct files copy, finished;
+    /* The calendars, from each time on. */
+    struct {
+        int64_t since, skews[WORLD_WRITERS_MAX];
+    } clocks[STEPS + 2];
+    size_t clock_count;
+    int64_t stalls_until[WORLD_WRITERS_MAX];
+    struct archive_point source; /* of the last restore; its revision is 0 if it need not stay */
+    int64_t restored_at;
+    bool fails_shipping, is_calm, has_lost_unshipped;
+};
+
+static struct {
+    uint64_t exact, with_notes, refused, backups, yields;
+} totals;
+
+static struct run *running;
+
+static bool happens(struct run *run, enum fault fault, uint64_t one_in)
+{
+    return (run->faults & fault) != 0 && !run->is_calm && rng_chance(&run->rng, 1, one_in);
+}
+
+static struct archive_writer *any_writer(struct run *run)
+{
+    return &run->world->writers[rng_below(&run->rng, run->world->setup.writers)];
+}
+
+/* ---- files ---- */
+
+static void clear_files(struct files *files)
+{
+    for (; files->count > 0; files->count--) {
+        free(files->items[files->count - 1].name);
+        buf_deinit(&files->items[files->count - 1].content);
+    }
+}
+
+static struct file *find_file(struct files *files, const char *name)
+{
+    for (size_t i = 0; i < files->count; i++)
+        if (strcmp(files->items[i].name, name) == 0) return &files->items[i];
+    if (files->count == FILES_MAX) archive_fail("there are too many files");
+    files->items[files->count] = (struct file){.name = mem_strdup(name)};
+    return &files->items[files->count++];
+}
+
+typedef void visit_file(struct run *run, const char *path, const char *name);
+
+static void walk_archive(struct run *run, const char *directory, visit_file *visit)
+{
+    struct arena *arena = arena_new();
+    struct archive_series *all;
+    size_t series_count, count;
+    char **names;
+    error_free(series_list(run->world->fs, directory, arena, &all, &series_count));
+    for (size_t i = 0; i < series_count; i++) {
+        error_free(fs_list(run->world->fs, all[i].path, &names, &count));
+        for (size_t k = 0; k < count; k++) {
+            const char *path = arena_printf(arena, "%s/%s", all[i].path, names[k]);
+            visit(run, path, path + strlen(directory) + 1);
+        }
+        fs_names_free(names, count);
+    }
+    arena_free(arena);
+}
+
+static bool ends_with(const char *name, const char *end)
+{
+    return strlen(name) >= strlen(end) && strcmp(name + strlen(name) - strlen(end), end) == 0;
+}
+
+static void take_copy(struct run *run, const char *path, const char *name)
+{
+    error_free(fs_read_file(run->world->fs, path, MODEL_MAP_SIZE, &find_file(&run->copy, name)->content));
+}
+
+/* As cp does, in place, or as tar and rsync do, under a new inode. */
+static void put_copy(struct run *run, const char *directory, bool is_in_place)
+{
+    struct archive_world *world = run->world;
+    archive_world_tell(world, "the copy goes to %s%s", directory, is_in_place ? ", in place" : "");
+    for (const struct file *file = run->copy.items; file < run->copy.items + run->copy.count; file++) {
+        uint64_t room;
+        archive_must(fs_space(world->fs, directory, &room));
+        if (room < file->content.size + PAGE) continue;
+        char *path = mem_printf("%s/%s", directory, file->name), *folder = fs_parent(path);
+        archive_must(datadir_make_folder(world->fs, folder));
+        if (!is_in_place) error_free(fs_remove(world->fs, path));
+        archive_write_file(world->fs, path, buf_bytes(&file->content));
+        archive_must(fs_sync_directory(world->fs, folder));
+        free(folder);
+        free(path);
+    }
+}
+
+static void copy_about(struct run *run, uint64_t one_in)
+{
+    if (happens(run, COPIES, one_in)) {
+        const char *directory = any_writer(run)->directory;
+        archive_world_tell(run->world, "%s is copied", directory);
+        clear_files(&run->copy);
+        walk_archive(run, directory, take_copy);
+    }
+    if (happens(run, COPIES, one_in)) put_copy(run, any_writer(run)->directory, rng_chance(&run->rng, 1, 2));
+}
+
+static void meddle(struct archive_world *world)
+{
+    (void)world;
+    copy_about(running, 60);
+}
+
+/* ---- finished files, and shipping ---- */
+
+static void check_finished(struct run *run, const char *path, const char *name)
+{
+    struct buf content = {0};
+    if (!ends_with(name, ".zst") && !ends_with(name, ".db")) return;
+    struct file *file = find_file(&run->finished, name);
+    file->is_there = true;
+    if (file->sum != 0 && !run->is_calm) return;
+    archive_must(fs_read_file(run->world->fs, path, MODEL_MAP_SIZE, &content));
+    uint32_t sum = crc32c(0, content.data, content.size) | 1;
+    buf_deinit(&content);
+    if (file->sum != 0 && file->sum != sum) archive_fail("the finished file %s has changed", path);
+    file->sum = sum;
+}
+
+static struct error *ship(void *context, const char *name, size_t waiting)
+{
+    struct run *run = context;
+    (void)waiting;
+    if (run->fails_shipping) return error_new(ERROR_OTHER, "the command fails");
+    find_file(&run->finished, name)->is_shipped = true;
+    return NULL;
+}
+
+static void watch_files(struct run *run)
+{
+    struct archive_world *world = run->world;
+    for (size_t i = 0; i < run->finished.count; i++) run->finished.items[i].is_there = false;
+    for (size_t i = 0; i < world->setup.writers; i++) {
+        if (i == 0 || !world->setup.shares_directory)
+            walk_archive(run, world->writers[i].directory, check_finished);
+        run->has_lost_unshipped =
+            run->has_lost_unshipped || metric_read(&world->writers[i].health.unshipped_losses) > 0;
+    }
+    if ((run->faults & SHIPPING) == 0) return;
+    for (const struct file *file = run->finished.items; file < run->finished.items + run->finished.count;
+         file++)
+        if (file->sum != 0 && !file->is_there && !file->is_shipped && !run->has_lost_unshipped &&
+            (run->faults & POWER) == 0)
+            archive_fail("%s has gone before it was shipped, without an alarm", file->name);
+    if (happens(run, SHIPPING, 15)) run->fails_shipping = !run->fails_shipping;
+    for (size_t i = 0; i < world->setup.writers; i++)
+        if (rng_chance(&run->rng, 1, 4))
+            error_free(shipping_run(
+                &(const struct shipping_round){world->fs, world->writers[i].directory, ship, run}));
+}
+
+/* ---- restores ---- */
+
+static bool doubts(const struct archive_result *result, unsigned kinds)
+{
+    return archive_find_note(&result->restored.notes, kinds) != NULL;
+}
+
+/* A client learns of users and compactions late, and says so unless it has only its base. */
+static bool fits(const struct archive_result *result, const struct model_state *state)
+{
+    return doubts(result, ARCHIVE_DOUBT_REST) ? model_has_same_keys(&result->content, &state->content)
+                                              : model_is_same(&result->content, &state->content);
+}
+
+static bool was_between(const struct run *run, const struct archive_result *result, int64_t from,
+                        int64_t until)
+{
+    const struct archive_model *model = &run->world->model;
+    for (const struct model_state *state = archive_model_at(model, from);
+         state <= archive_model_at(model, until); state++)
+        if (fits(result, state)) return true;
+    return false;
+}
+
+/* Returns false if it was refused. */
+static bool restore(struct run *run, const char *directories, struct archive_target target,
+                    struct archive_result *result, struct buf *database)
+{
+    struct error *error = archive_world_restore(run->world, directories, target, result, database);
+    bool is_restored = error == NULL;
+    error_free(error);
+    *(!is_restored                       ? &totals.refused
+      : result->restored.notes.count > 0 ? &totals.with_notes
+                                         : &totals.exact) += 1;
+    if (!is_restored) return false;
+    if (doubts(result, ARCHIVE_DOUBT_DAMAGE))
+        archive_fail("a restore finds damage or a wrong hash, although no file was damaged");
+    if (result->restored.revision != result->content.revision ||
+        !was_between(run, result, 0, run->world->now))
+        archive_fail("a restore gives a state that the cluster never had, at revision %" PRId64,
+                     result->content.revision);
+    return true;
+}
+
+static const char *any_directories(struct run *run)
+{
+    const struct archive_setup *setup = &run->world->setup;
+    return setup->shares_directory || setup->writers == 1 || rng_chance(&run->rng, 1, 2)
+               ? any_writer(run)->directory
+               : "/dir0,/dir1,/dir2";
+}
+
+/* Whether the cluster had it when some calendar showed the time. */
+static bool was_shown(const struct run *run, const struct archive_result *result, int64_t time)
+{
+    for (size_t i = 0; i < run->clock_count; i++) {
+        int64_t until = i + 1 < run->clock_count ? run->clocks[i + 1].since : run->world->now;
+        for (size_t k = 0; k < run->world->setup.writers; k++) {
+            int64_t then = time - run->clocks[i].skews[k];
+            if (then + PRECISION >= run->clocks[i].since && then <= until + 2 * PRECISION &&
+                was_between(run, result, then - PRECISION - (then > until ? 2 * PRECISION : 0),
+                            then + (then < run->clocks[i].since ? PRECISION : MILLISECOND)))
+                return true;
+        }
+    }
+    return false;
+}
+
+static void check_any_target(struct run *run)
+{
+    const struct archive_model *model = &run->world->model;
+    const struct model_state *state = &model->states[rng_below(&run->rng, model->count)];
+    const char *directories = any_directories(run);
+    struct archive_target target = {0};
+    struct archive_result result, again;
+    if (rng_chance(&run->rng, 1, 3))
+        target.revision = state->content.revision;
+    else if (rng_chance(&run->rng, 3, 4))
+        target.time = state->time + (int64_t)rng_below(&run->rng, DUTY_INTERVAL);
+    archive_world_tell(run->world, "restoring revision %" PRId64 ", time %" PRId64, target.revision,
+                       target.time);
+    if (!restore(run, directories, target, &result, NULL)) return;
+    if (target.revision != 0 && result.content.revision != target.revision)
+        archive_fail("a restore gives another revision");
+    if (target.time != 0 && !doubts(&result, ARCHIVE_DOUBT_MOMENT | ARCHIVE_DOUBT_CLOCK) &&
+        !was_shown(run, &result, target.time))
+        archive_fail("a restore gives the state of another time, revision %" PRId64 ", without a word",
+                     result.content.revision);
+    if (rng_chance(&run->rng, 1, 2)) return;
+    const char *others = any_directories(run);
+    bool is_restored =
+        restore(run, others, (struct archive_target){.point = result.restored.point}, &again, NULL);
+    if (is_restored ? !model_is_same(&result.content, &again.content) : strcmp(others, directories) == 0)
+        archive_fail("the point %s does not give the same state again",
+                     point_text(result.restored.point).text);
+}
+
+/* Right after a step of the writer. */
+static void check_claim(struct run *run, struct archive_writer *writer)
+{
+    const struct archive_model *model = &run->world->model;
+    struct archive_result result;
+    int64_t fresh_at = metric_gauge_read(&writer->health.fresh_at);
+    if (metric_gauge_read(&writer->health.is_restorable) == 0) return;
+    const char *folder = run->world->setup.follows ? writer->directory : writer->series_path;
+    if (!restore(run, folder, (struct archive_target){.leaves_out_backups = true}, &result, NULL))
+        archive_fail("m%d reports a restorable point, but there is none", (int)writer->id);
+    if (!was_between(run, &result, fresh_at - PRECISION, run->world->now) ||
+        result.content.revision < metric_gauge_read(&writer->health.last_revision))
+        archive_fail("m%d reports a newer point than revision %" PRId64, (int)writer->id,
+                     result.content.revision);
+    if (fresh_at > model->states[model->first].time + PRECISION &&
+        restore(run, writer->directory, (struct archive_target){0}, &result, NULL) &&
+        !doubts(&result, ARCHIVE_DOUBT_MOMENT) &&
+        !was_between(run, &result, fresh_at - 2 * PRECISION, run->world->now))
+        archive_fail("the newest point of %s is not the cluster's, and nothing says so", writer->directory);
+}
+
+/* Only a loss of changes or of space may shorten it. */
+static void check_window(struct run *run)
+{
+    struct archive_world *world = run->world;
+    struct archive_result result;
+    if ((run->faults & (STOPS | POWER | SPACE | RESTORES)) != 0 ||
+        world->setup.policy.bytes_max != UINT64_MAX)
+        return;
+    int64_t start = world->model.states[0].time + 2 * PRECISION,
+            oldest = world->now - world->setup.policy.age + PRECISION;
+    int64_t revision = archive_model_at(&world->model, oldest > start ? oldest : start)->content.revision + 1;
+    if (revision <= archive_model_at(&world->model, world->now - PRECISION)->content.revision &&
+        !restore(run, any_writer(run)->directory, (struct archive_target){.revision = revision}, &result,
+                 NULL))
+        archive_fail("revision %" PRId64 " is within the window, but cannot be restored", revision);
+}
+
+static void check_source(struct run *run)
+{
+    struct archive_result result;
+    if (run->source.position.revision == 0 ||
+        run->world->now > run->restored_at + run->world->setup.policy.age - SECOND)
+        return;
+    if (!restore(run, "/dir0", (struct archive_target){.point = run->source}, &result, NULL))
+        archive_fail("the source of the restore has gone before a second try");
+}
+
+/* A client may sleep through it. */
+static void replace_cluster(struct run *run, bool is_restore)
+{
+    struct archive_world *world = run->world;
+    struct archive_result last, chosen;
+    struct buf database = {0};
+    const struct archive_target target = {
+        .revision = world->model.states[rng_below(&run->rng, world->model.count)].content.revision};
+    for (size_t i = 0; i < world->setup.writers && !world->setup.follows; i++)
+        archive_writer_stop(&world->writers[i], rng_chance(&run->rng, 1, 2));
+    world->now += rng_chance(&run->rng, 1, 3) ? 2 * DAY : 3 * SECOND;
+    run->source.position.revision = 0;
+    if (!is_restore && archive_model_last(&world->model)->index > 0) {
+        archive_world_tell(world, "the password is reset");
+        archive_model_reset_password(&world->model, world->now);
+    } else if (restore(run, "/dir0", target, &chosen, &database) &&
+               chosen.restored.index + world->setup.follows > 0) {
+        bool bumps = rng_chance(&run->rng, 1, 2);
+        if (restore(run, "/dir0", (struct archive_target){.leaves_out_backups = true}, &last, NULL) &&
+            last.restored.point.series == chosen.restored.point.series &&
+            chosen.restored.point.position.index > 20 && (run->faults & (POWER | COPIES)) == 0)
+            run->source = chosen.restored.point;
+        archive_world_tell(world, "the cluster is restored%s", bumps ? " and bumped" : "");
+        archive_model_restore(&world->model, buf_bytes(&database), bumps, world->now);
+        run->restored_at = world->now;
+    }
+    buf_deinit(&database);
+    for (size_t i = 0; i < world->setup.writers && archive_model_last(&world->model)->time == world->now; i++)
+        world->writers[i].series = 0;
+    if (world->setup.follows) archive_world_commit(world, rng_below(&run->rng, 60));
+    for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
+}
+
+/* ---- space ---- */
+
+static uint64_t archive_bytes;
+
+static void add_size(struct run *run, const char *path, const char *name)
+{
+    (void)name;
+    archive_bytes += series_size_of(run->world->fs, &(const struct series_file){.path = path}, 1);
+}
+
+static void back_up(struct run *run)
+{
+    struct archive_world *world = run->world;
+    const struct full_backup backup = {{world->fs, "/dir0", .keep = 1},
+                                       WORLD_CLUSTER,
+                                       (run->faults & SHIPPING) != 0};
+    struct backend_reader reader;
+    struct backup_made made;
+    struct retention_loss loss = {0};
+    uint64_t room;
+    const struct snapshot_source source = archive_model_image(&world->model, &reader);
+    archive_must(fs_space(world->fs, "/dir0", &room));
+    archive_bytes = 0;
+    walk_archive(run, "/dir0", add_size);
+    struct error *error =
+        full_backup_make(&backup, &source, (world->now + world->writers[0].skew) / SECOND, &made, &loss);
+    backend_read_end(&reader);
+    archive_world_tell(world, "a full backup: %s; the archive gave %" PRIu64 " bytes",
+                       error != NULL ? error->text : made.name, loss.bytes);
+    if (error != NULL && fs_sim_used(world->volume) <= world->capacity &&
+        room + archive_bytes >= backup_room(source.size))
+        archive_fail("a full backup fails, but would fit without the archive: %s", error->text);
+    totals.backups += error == NULL;
+    totals.yields += loss.bytes > 0;
+    if (loss.bytes > 0) run->source.position.revision = 0;
+    run->has_lost_unshipped = run->has_lost_unshipped || loss.unshipped > 0;
+    error_free(error);
+    error_free(made.untidy);
+}
+
+static void change_litter(struct run *run)
+{
+    struct archive_world *world = run->world;
+    struct buf litter = {0};
+    uint64_t room;
+    error_free(fs_remove(world->fs, LITTER));
+    archive_must(fs_sync_directory(world->fs, "/"));
+    archive_must(fs_space(world->fs, "/", &room));
+    litter.size = run->is_calm || rng_chance(&run->rng, 1, 2)
+                      ? 0
+                      : room / PAGE * (2 + rng_below(&run->rng, 3)) / 4 * PAGE;
+    archive_world_tell(world, "others take %zu bytes", litter.size);
+    litter.data = mem_zalloc(1, litter.size + 1);
+    archive_write_file(world->fs, LITTER, buf_bytes(&litter));
+    buf_deinit(&litter);
+}
+
+/* ---- a run ---- */
+
+static void set_clock(struct run *run, struct archive_writer *writer, int64_t skew)
+{
+    archive_world_tell(run->world, "the clock of m%d is off by %" PRId64 " s", (int)writer->id,
+                       skew / SECOND);
+    writer->skew = skew;
+    run->clocks[run->clock_count].since = run->world->now;
+    for (size_t i = 0; i < WORLD_WRITERS_MAX; i++)
+        run->clocks[run->clock_count].skews[i] = run->world->writers[i].skew;
+    run->clock_count++;
+}
+
+static void strike(struct run *run)
+{
+    static const int64_t skews[] = {0,           0,        0,         0,         8 * SECOND,
+                                    -8 * SECOND, 2 * HOUR, -2 * HOUR, 400 * DAY, -400 * DAY};
+    struct archive_world *world = run->world;
+    struct archive_writer *writer = any_writer(run);
+    if (happens(run, CLOCKS, 7))
+        set_clock(run, writer, skews[rng_below(&run->rng, sizeof(skews) / sizeof(skews[0]))]);
+    if (happens(run, STOPS, 12)) archive_writer_stop(writer, rng_chance(&run->rng, 1, 3));
+    if (happens(run, STOPS, 20))
+        run->stalls_until[writer->id - 1] = world->now + (int64_t)rng_below(&run->rng, 6 * SECOND);
+    if (happens(run, STOPS, 15)) world->leader = writer->id - 1;
+    if (happens(run, SPACE, 15)) change_litter(run);
+    if (happens(run, SPACE, 10) && !world->setup.follows) back_up(run);
+    if (happens(run, SPACE, 20)) world->model.value_size = 64 << rng_below(&run->rng, 7);
+    if (happens(run, SPACE, 25)) world->fails_snapshots = !world->fails_snapshots;
+    if (happens(run, RESTORES, 35)) replace_cluster(run, world->setup.follows || rng_chance(&run->rng, 3, 4));
+    copy_about(run, 12);
+}
+
+/* The power of a volume that is not the members' own may fail alone. */
+static void step(struct run *run)
+{
+    struct archive_world *world = run->world;
+    bool loses_power = happens(run, POWER, 20);
+    strike(run);
+    archive_world_commit(world, rng_below(&run->rng, run->is_calm ? 2 : 5));
+    if (rng_chance(&run->rng, 1, 3)) archive_model_commit(&world->model);
+    world->now += DUTY_INTERVAL;
+    if (loses_power) archive_world_tell(world, "the power fails");
+    if (loses_power) fs_sim_cut_power_after(world->volume, rng_below(&run->rng, 10));
+    world->meddle = loses_power ? NULL : meddle;
+    for (struct archive_writer *writer = world->writers; writer < world->writers + world->setup.writers;
+         writer++) {
+        writer->is_stalled = !run->is_calm && world->now < run->stalls_until[writer->id - 1];
+        if (run->is_calm || rng_chance(&run->rng, 1, 6)) archive_writer_start(writer);
+        if (!writer->is_running || writer->is_stalled) continue;
+        bool is_checked = !loses_power && rng_chance(&run->rng, 1, 20 * world->setup.writers);
+        if (is_checked) world->meddle = NULL;
+        struct error *error = archive_writer_step(writer);
+        if (error != NULL) archive_world_tell(world, "m%d fails: %s", (int)writer->id, error->text);
+        error_free(error);
+        if (writer->failed_trials > 0 && (run->faults & (POWER | COPIES)) == 0)
+            archive_fail("a trial has failed without a cause");
+        if (is_checked && (writer->duty != NULL || writer->stepped_at + 10 * MILLISECOND > world->now))
+            check_claim(run, writer);
+    }
+    world->meddle = NULL;
+    if (loses_power) fs_sim_crash(world->volume, FS_SIM_RANDOM);
+    if (loses_power && rng_chance(&run->rng, 1, 2)) archive_writer_stop(any_writer(run), false);
+    if ((run->faults & SHIPPING) != 0 || rng_chance(&run->rng, 1, 10)) watch_files(run);
+    if (rng_chance(&run->rng, 1, 30)) check_any_target(run);
+    if (rng_chance(&run->rng, 1, 40)) check_window(run);
+    if (rng_chance(&run->rng, 1, 10)) check_source(run);
+}
+
+static bool is_healthy(const struct run *run, int64_t since)
+{
+    struct archive_world *world = run->world;
+    for (struct archive_writer *writer = world->writers; writer < world->writers + world->setup.writers;
+         writer++)
+        if (metric_gauge_read(&writer->health.is_restorable) == 0 ||
+            metric_gauge_read(&writer->health.fresh_at) <= since)
+            return false;
+    return true;
+}
+
+/* The volume grows only if a base and a full backup would not fit beside what cannot go. */
+static void calm_down(struct run *run)
+{
+    struct archive_world *world = run->world;
+    int64_t since = world->now;
+    run->is_calm = true;
+    run->fails_shipping = world->fails_snapshots = false;
+    world->model.value_size = 64;
+    archive_world_tell(world, "the faults end");
+    if (world->capacity != 0) {
+        change_litter(run);
+        archive_bytes = 0;
+        if ((run->faults & RESTORES) == 0) walk_archive(run, "/dir0", add_size);
+        uint64_t needed =
+            fs_sim_used(world->volume) - archive_bytes + 3 * backup_room(backend_size(world->model.backend));
+        if (needed > world->capacity) archive_world_set_capacity(world, needed);
+    }
+    for (int i = 0; !is_healthy(run, since); i++) {
+        if (i == CALM_STEPS_MAX) archive_fail("the archive does not become healthy");
+        step(run);
+    }
+    check_any_target(run);
+    check_window(run);
+    watch_files(run);
+}
+
+static void run_seed(uint64_t seed, bool tells)
+{
+    static const int64_t ages[] = {6 * SECOND, 10 * SECOND, DAY};
+    struct run *run = running = mem_zalloc(1, sizeof(*run));
+    struct archive_setup setup = {0};
+    rng_init(&run->rng, seed * 3);
+    run->faults = (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
+    if (rng_chance(&run->rng, 1, 2)) run->faults &= (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
+    setup.follows = rng_chance(&run->rng, 1, 4);
+    setup.writers = setup.follows || rng_chance(&run->rng, 1, 2) ? 1 : WORLD_WRITERS_MAX;
+    setup.shares_directory = (run->faults & SPACE) != 0 || rng_chance(&run->rng, 1, 2);
+    setup.policy.age = ages[rng_below(&run->rng, 3)];
+    setup.policy.bytes_max = rng_chance(&run->rng, 1, 5) ? 60000 : UINT64_MAX;
+    setup.policy.awaits_shipping = (run->faults & SHIPPING) != 0;
+    run->world = archive_world_new(seed, &setup);
+    run->world->tells = tells;
+    archive_world_tell(run->world, "faults %u, %zu %s, retention %" PRId64 " s", run->faults, setup.writers,
+                       setup.follows ? "client" : "members", setup.policy.age / SECOND);
+    if ((run->faults & SPACE) != 0)
+        archive_world_set_capacity(run->world, (30 + rng_below(&run->rng, 100)) * PAGE);
+    set_clock(run, run->world->writers, 0);
+    for (int i = 0; i < STEPS; i++) step(run);
+    calm_down(run);
+    for (size_t i = 0; i < setup.writers; i++)
+        totals.yields += metric_read(&run->world->writers[i].health.yields);
+    archive_world_free(run->world);
+    clear_files(&run->copy);
+    clear_files(&run->finished);
+    free(run);
+}
+
+int main(int count, char **words)
+{
+    bool tells = count == 3 && strcmp(words[1], "tell") == 0;
+    uint64_t first = count >= 3 ? strtoull(words[1 + tells], NULL, 10) : 1;
+    uint64_t seeds = tells ? 1 : count >= 3 ? strtoull(words[2], NULL, 10) : SEEDS_IN_CHECK;
+    for (uint64_t seed = first; seed < first + seeds; seed++) run_seed(seed, tells);
+    printf("%" PRIu64 " seeds: %" PRIu64 " restores exact, %" PRIu64 " with notes, %" PRIu64
+           " refused; %" PRIu64 " full backups; the archive yielded %" PRIu64 " times\n",
+           seeds, totals.exact, totals.with_notes, totals.refused, totals.backups, totals.yields);
+    /* An archive that refuses or doubts everything would pass all other checks. */
+    return seeds >= SEEDS_IN_CHECK && (totals.exact < totals.with_notes || totals.exact < 3 * totals.refused);
+}
