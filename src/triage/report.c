@@ -1,7 +1,7 @@
 #include "triage/report.h"
 
-#include "base/visible.h"
 #include "base/duration.h"
+#include "base/visible.h"
 #include "triage/findings.h"
 #include "triage/links.h"
 #include "triage/units.h"
@@ -224,7 +224,7 @@ static void say_member(const struct model *model, const struct model_member *mem
     buf_append_byte(out, '\n');
 }
 
-void report_text(const struct model *model, const struct report_program *program, struct buf *out)
+static void say_all(const struct model *model, const struct report_program *program, struct buf *out)
 {
     say_verdict(model, out);
     buf_printf(out, "\nfindings (%zu)\n", model->finding_count);
@@ -245,6 +245,15 @@ void report_text(const struct model *model, const struct report_program *program
         say_text(out, event->text);
         buf_append_byte(out, '\n');
     }
+}
+
+/* Whatever else a member has told, such as its version, is in there, too. */
+void report_text(const struct model *model, const struct report_program *program, struct buf *out)
+{
+    struct buf text = {0};
+    say_all(model, program, &text);
+    visible_text(out, buf_bytes(&text));
+    buf_deinit(&text);
 }
 
 int report_status(const struct model *model)

@@ -1,13 +1,18 @@
-/* The main program of a fuzz target that is built without libFuzzer.
+/* The main program of a fuzz target.
  *
  *     fuzz_NAME [-runs=N] [-seconds=N] [-seed=N] [-first=N] [FILES...]
+ *     fuzz_NAME -guided FOLDER [LIBFUZZER'S ARGUMENTS...]
  *
- * Runs the files and the target's own seeds as they are, then inputs made from them by mutation, until N runs
+ * Runs the files, the target's own seeds and its corpus as they are, then inputs made from them by mutation, until N runs
  * are done or the time is over. Input number i of a seed is the same on every machine, whatever came before
  * it: `-seed=S -first=i -runs=1` repeats it. When the target dies, its input is left in crash-NAME-SEED-RUN.
+ *
+ * The corpus is $srcdir/tests/fuzz/corpus/fuzz_NAME.txt, with an input in base64 on each line. -guided writes it and
+ * the seeds into the folder, and leaves the rest to libFuzzer, if that is linked.
  */
 #include "base/memory.h"
 #include "base/rng.h"
+#include "base/text.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <inttypes.h>
@@ -38,6 +43,17 @@ static struct {
 
 /* Exists only if the program is built with a sanitizer. */
 void __sanitizer_set_death_callback(void (*callback)(void)) __attribute__((weak));
+
+int LLVMFuzzerRunDriver(int *argc, char ***argv, int (*target)(const uint8_t *data, size_t size))
+    __attribute__((weak));
+
+void (*fuzz_at_end)(void);
+
+static void end_target(void)
+{
+    if (fuzz_at_end != NULL) fuzz_at_end();
+    fuzz_at_end = NULL;
+}
 
 static void keep_input(void)
 {
@@ -83,6 +99,22 @@ static bool read_input(const char *path, struct buf *input)
     input->size = fread(buf_reserve(input, INPUT_MAX), 1, INPUT_MAX, file);
     fclose(file);
     return true;
+}
+
+static void read_corpus(struct corpus *corpus)
+{
+    const char *source = getenv("srcdir");
+    char *path = mem_printf("%s/tests/fuzz/corpus/%s.txt", source != NULL ? source : "..", current.name),
+         *line = NULL;
+    FILE *file = fopen(path, "r");
+    for (size_t room = 0; file != NULL && getline(&line, &room, file) > 0;) {
+        struct buf input = {0};
+        FUZZ_CHECK(text_parse_base64(bytes_of(line, strcspn(line, "\n")), &input));
+        corpus_add(corpus, input);
+    }
+    if (file != NULL) fclose(file);
+    free(line);
+    free(path);
 }
 
 static void generate(struct rng *rng, struct buf *input)
@@ -265,6 +297,29 @@ static void run_corpus(const struct corpus *corpus)
     }
 }
 
+static void corpus_deinit(struct corpus *corpus)
+{
+    for (size_t i = 0; i < corpus->count; i++) buf_deinit(&corpus->inputs[i]);
+    free(corpus->inputs);
+}
+
+/* argv[1] is the folder. libFuzzer ends the program itself. */
+static int run_guided(struct corpus *corpus, int argc, char **argv)
+{
+    FUZZ_CHECK(LLVMFuzzerRunDriver != NULL);
+    for (size_t i = 0; i < corpus->count; i++) {
+        char *path = mem_printf("%s/given-%zu", argv[1], i);
+        FILE *file = fopen(path, "w");
+        FUZZ_CHECK(file != NULL);
+        if (corpus->inputs[i].size > 0) fwrite(corpus->inputs[i].data, 1, corpus->inputs[i].size, file);
+        FUZZ_CHECK(fclose(file) == 0);
+        free(path);
+    }
+    corpus_deinit(corpus);
+    FUZZ_CHECK(atexit(end_target) == 0);
+    return LLVMFuzzerRunDriver(&argc, &argv, LLVMFuzzerTestOneInput);
+}
+
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
@@ -275,6 +330,12 @@ int main(int argc, char **argv)
     for (size_t i = 0; fuzz_seed != NULL && fuzz_seed(i, &input); i++) {
         corpus_add(&corpus, input);
         input = (struct buf){0};
+    }
+    buf_deinit(&input);
+    read_corpus(&corpus);
+    if (argc > 2 && strcmp(argv[1], "-guided") == 0) {
+        argv[1] = argv[0];
+        return run_guided(&corpus, argc - 1, argv + 1);
     }
     for (int i = 1; i < argc; i++) {
         if (argv[i][0] == '-' ? !parse_option(&options, argv[i]) : !read_input(argv[i], &input)) {
@@ -297,10 +358,10 @@ int main(int argc, char **argv)
         make_input(&corpus, options.seed, current.run, &current.input);
         run_current();
     }
+    end_target();
     printf("%s: %zu given inputs and %" PRIu64 " mutated ones of seed %" PRIu64 ": ok\n", current.name,
            corpus.count, done, options.seed);
-    for (size_t i = 0; i < corpus.count; i++) buf_deinit(&corpus.inputs[i]);
-    free(corpus.inputs);
+    corpus_deinit(&corpus);
     buf_deinit(&current.input);
     return 0;
 }

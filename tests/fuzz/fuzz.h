@@ -1,7 +1,7 @@
 /* fuzz: the functions that a fuzz target provides to its driver.
  *
- * A target is one file fuzz_NAME.c with LLVMFuzzerTestOneInput(), so that it can also be linked with
- * -fsanitize=fuzzer. The function receives arbitrary bytes and must return. Any crash, failed assertion or
+ * A target is one file fuzz_NAME.c with LLVMFuzzerTestOneInput(), which driver.c calls, or libFuzzer
+ * (guided.sh). The function receives arbitrary bytes and must return. Any crash, failed assertion or
  * sanitizer report is a bug, and so is a failed FUZZ_CHECK. fuzz_seed() is optional. It provides valid inputs
  * to start from, as random bytes rarely get past the first checks.
  *
@@ -20,6 +20,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* Appends the valid input `number` to `out`. Returns false if there is none with that number. Numbers begin
  * at 0 and have no gaps. */
 bool fuzz_seed(size_t number, struct buf *out) __attribute__((weak));
+
+/* A target that keeps something from one input to the next sets this. It is called when the program ends. */
+extern void (*fuzz_at_end)(void);
 
 /* A property that must hold for every input. */
 #define FUZZ_CHECK(condition)                                                                                \
