@@ -332,8 +332,11 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
     if ((flags & FS_EXCLUSIVE) != 0) open_flags |= O_EXCL;
     if ((flags & FS_TRUNCATE) != 0) open_flags |= O_TRUNC;
     int descriptor;
-    do descriptor = open(path, open_flags, mode);
-    while (descriptor < 0 && errno == EINTR);
+    /* O_NONBLOCK is against pipes. EWOULDBLOCK means a regular file with a lease, as of Samba or NFS: that is waited for. */
+    do {
+        descriptor = open(path, open_flags, mode);
+        if (descriptor < 0 && errno == EWOULDBLOCK) descriptor = open(path, open_flags & ~O_NONBLOCK, mode);
+    } while (descriptor < 0 && errno == EINTR);
     if (descriptor < 0) return fs_real_creation_error(errno, "open", path);
     struct stat status;
     if (fstat(descriptor, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode))) {
