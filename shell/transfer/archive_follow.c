@@ -72,12 +72,13 @@ static struct error *poll_at(void *context, int64_t at, int64_t *revision, uint6
     return NULL;
 }
 
-static struct error *database_size(void *context, uint64_t *size)
+static struct error *status(void *context, uint64_t *size, uint64_t *raft_index)
 {
     const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const Etcdserverpb__StatusResponse *response;
     TRY(call(context, CLIENT_STATUS, &request.base, &response));
     *size = response->dbsize > 0 ? (uint64_t)response->dbsize : 0;
+    *raft_index = response->raftindex;
     return NULL;
 }
 
@@ -229,8 +230,8 @@ static struct error *follow_cluster(struct following *following, const struct ar
         .writer = {fs_real(), options->directory,
                    .file_age = options->policy.awaits_shipping ? options->ship_interval : 0},
         .retention = options->policy,
-        .cluster = {read_clocks, poll_at, database_size, hash, lease_ttl, list_leases, auth_status, times_of,
-                    watch, snapshot, hang_up, tell, following},
+        .cluster = {read_clocks, poll_at, status, hash, lease_ttl, list_leases, auth_status, times_of, watch,
+                    snapshot, hang_up, tell, following},
         .health = &following->health,
         .seed = (uint64_t)(clock_wall() ^ clock_monotonic()),
     });

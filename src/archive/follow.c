@@ -377,7 +377,8 @@ static struct error *find_compaction(struct follow *follow)
 /* A full backup that somebody puts beside the archive must fit. */
 static struct error *ask_size(struct follow *follow)
 {
-    TRY(follow->cluster.database_size(follow->cluster.context, &follow->view.database));
+    TRY(follow->cluster.status(follow->cluster.context, &follow->view.database,
+                               &follow->view.position.index));
     follow->view.reserve = follow->has_begun ? backup_room(follow->view.database) : 0;
     return NULL;
 }

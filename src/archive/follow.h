@@ -25,7 +25,7 @@ struct follow_cluster {
     void (*read_clocks)(void *context, int64_t *monotonic, int64_t *time);
     /* A linearizable read at `at`; 0: the newest. */
     struct error *(*poll)(void *context, int64_t at, int64_t *revision, uint64_t *cluster);
-    struct error *(*database_size)(void *context, uint64_t *size);
+    struct error *(*status)(void *context, uint64_t *database_size, uint64_t *raft_index);
     struct error *(*hash)(void *context, int64_t revision, struct changes_witness *witness);
     /* The granted time to live; 0 or less: the lease is gone. */
     struct error *(*lease_ttl)(void *context, int64_t id, int64_t *ttl);

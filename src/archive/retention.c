@@ -101,8 +101,8 @@ static bool is_succeeded(const struct survey *survey, const struct archive_serie
     return link != NULL && end_steady <= link->steady;
 }
 
-/* One that has gone on beside the writer's may lead to any later position. A client's series has an index of its own,
- * so it never leads to another. */
+/* One that has gone on beside the writer's may lead to any later position. A client does not know the index at
+ * which its series ended, but the cluster's present one still shows a bumped revision. */
 static bool is_spared(const struct survey *survey, const struct archive_series *series,
                       const struct changes_mark *end)
 {
@@ -111,10 +111,11 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
                         ? survey->policy->age
                         : RETENTION_SECOND_TRY;
     bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
-    bool is_before = own->change_count > 0 && is_succeeded(survey, series, end->steady);
-    bool leads_here =
-        !series->is_from_api &&
-        changes_may_lead(end->position, is_before ? own->changes[0].position : survey->position);
+    bool is_before =
+        !series->is_from_api && own->change_count > 0 && is_succeeded(survey, series, end->steady);
+    const struct changes_position last = {end->position.revision,
+                                          series->is_from_api ? 0 : end->position.index};
+    bool leads_here = changes_may_lead(last, is_before ? own->changes[0].position : survey->position);
     return series->base_count > 0 &&
            (end->position.revision > survey->position.revision || (is_young && !leads_here));
 }

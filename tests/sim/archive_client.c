@@ -31,8 +31,9 @@ static struct error *poll_at(void *context, int64_t at, int64_t *revision, uint6
     return NULL;
 }
 
-static struct error *database_size(void *context, uint64_t *size)
+static struct error *status(void *context, uint64_t *size, uint64_t *raft_index)
 {
+    *raft_index = archive_model_last(model_of(context))->index;
     *size = backend_size(model_of(context)->backend);
     return NULL;
 }
@@ -107,8 +108,8 @@ struct follow *archive_client_new(struct archive_writer *writer)
         .writer = {world->fs, writer->directory,
                    .file_age = world->setup.policy.awaits_shipping ? SECOND : 0},
         .retention = world->setup.policy,
-        .cluster = {read_clocks, poll_at, database_size, hash_kv, NULL, list_leases, auth_status, times_of,
-                    watch, snapshot, hang_up, tell, writer},
+        .cluster = {read_clocks, poll_at, status, hash_kv, NULL, list_leases, auth_status, times_of, watch,
+                    snapshot, hang_up, tell, writer},
         .health = &writer->health,
         .seed = rng_next(&world->rng),
         .has_inline_trials = true,
