@@ -1,8 +1,8 @@
 #include "shell/base/context.h"
 
-#include "base/visible.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "base/yaml_document.h"
 #include "fs/replacement.h"
 #include "host/host.h"
@@ -325,8 +325,11 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
     host_scan(&host);
     options->recipients = host_trusted_users(&host);
     host_deinit(&host);
+    bool is_verified =
+        shell->guess.stranger == 0 && options->tls.ca_file != NULL && !options->tls.insecure_skip_verify;
     bool is_guessed =
         options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
+    if (is_guessed && is_verified) return NULL;
     if (is_guessed) {
         /* A stranger may name an address that is not its own, and an authority that vouches for anybody. */
         uid_t owner = shell->guess.stranger;
@@ -344,19 +347,26 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
     return NULL;
 }
 
+/* Keeps shell->guess up to date, and returns whether this line connects anew to the endpoint in it. */
+static bool follows_guess(struct shell *shell, const struct flag_set *flags, bool explores)
+{
+    const struct flag_value *endpoints = flag_find(flags, "endpoints");
+    bool is_named = endpoints->changed && shell->found.note == NULL;
+    /* With options for TLS the host is not looked at, but nobody has named the default endpoint either. */
+    if (explores && shell->session == NULL && !endpoints->changed)
+        snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s", endpoints->flag->initial);
+    if (is_named && endpoints->list_size == 1 && strcmp(endpoints->list[0], shell->guess.endpoint) == 0)
+        shell->guess = (struct shell_guess){0};
+    return shell->guess.endpoint[0] != 0 && !is_named && shell_needs_own_client(shell, flags);
+}
+
 int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
 {
     bool has_credentials = options->token != NULL || flag_string(&line->flags, "user")[0] != 0;
     bool explores =
         (line->command->properties & COMMAND_FINDS_CLUSTER) != 0 && shell->streams.manner != SHELL_SCRIPTED;
-    bool names_endpoints = shell->found.note == NULL && flag_changed(&line->flags, "endpoints");
-    const struct flag_value *endpoints = flag_find(&line->flags, "endpoints");
-    if (names_endpoints && endpoints->list_size == 1 &&
-        strcmp(endpoints->list[0], shell->guess.endpoint) == 0)
-        shell->guess = (struct shell_guess){0};
-    bool follows_guess =
-        shell->guess.endpoint[0] != 0 && !names_endpoints && shell_needs_own_client(shell, &line->flags);
-    if (!has_credentials || (!explores && !follows_guess)) return SHELL_OK;
+    bool is_guarded = follows_guess(shell, &line->flags, explores) || explores;
+    if (!has_credentials || !is_guarded) return SHELL_OK;
     struct error *error = limit_recipients(shell, options);
     int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
     error_free(error);

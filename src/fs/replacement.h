@@ -17,8 +17,9 @@
 /* Without flags, it works like fopen: a symbolic link is followed, and the earlier file must be writable and passes on
  * its permissions. But a first one is for its owner alone, because nearly all that the tools write may hold data. */
 enum replacement_flags {
-    REPLACEMENT_PRIVATE = 0,
-    REPLACEMENT_PUBLIC = 1 << 0,  /* a first file gets the permissions of the umask; for what holds nothing of a cluster */
+    REPLACEMENT_PRIVATE = 0, /* for a caller that depends on it */
+    REPLACEMENT_PUBLIC =
+        1 << 0, /* a first file gets the permissions of the umask; for what holds nothing of a cluster */
     REPLACEMENT_OF_NAME = 1 << 1, /* like rename: a link is itself replaced, and nothing is passed on */
     REPLACEMENT_FIRST = 1 << 2,   /* ERROR_EXISTS if anything has the name, at the beginning or at the end */
 };

@@ -57,10 +57,12 @@ static int refuse(int file, int reason)
     return -1;
 }
 
-/* Without the user's rights, the owner of the file has to tell. A service also reads root's files. */
+/* Without the user's rights, the owner of the file has to tell. A service also reads the files of others, but
+ * never gets a private one of this user. */
 static bool may_be_read_by(const struct host_member *member, const struct stat *file)
 {
-    return file->st_uid == member->user.id || (!member->is_strangers && file->st_uid != geteuid());
+    return file->st_uid == member->user.id ||
+           (!member->is_strangers && (file->st_uid != geteuid() || (file->st_mode & S_IROTH) != 0));
 }
 
 static int open_as_user(const struct host_member *member, const char *path)

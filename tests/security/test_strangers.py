@@ -85,6 +85,14 @@ def test_a_password_goes_to_a_strangers_member_only_if_it_is_named(host, url):
     assert done.stdout.startswith("OK\n") and '"members_up": 1' in done.stdout.replace('":1', '": 1')
 
 
+def test_options_for_tls_do_not_name_the_default_endpoint(host):
+    done = host("""
+        $stranger ./etcd --data-dir=theirs/d --auto-tls $(at https://127.0.0.1:2379 3001) 2>/dev/null &
+        until etcdctl --local put k v >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
+        etcdctl diagnose --insecure-skip-tls-verify --user=root:pw || true""")
+    assert "is not trusted" in done.stderr
+
+
 def test_one_shot_commands_reach_the_default_endpoint_as_etcds_do(host):
     done = host(f"$stranger ./etcd --data-dir=theirs/d --bcrypt-cost=4 2>/dev/null & serves {USUAL}; protect {USUAL}; etcdctl --user=root:pw put k v")
     assert done.stdout == "OK\n"
