@@ -27,6 +27,8 @@ def test_commands_run_and_are_recalled(top, server):
     top.send("q", ":", UP, UP).wait(":put /cmd/a 'hello there'")
     top.send(DOWN).wait(":get /cmd/a")
     top.send(ESCAPE).wait("q quit")
+    top.send(":get /cmd/a | grep x", ENTER).wait("pipes need the shell")
+    top.send(":put k 'a | b'", ENTER).wait("OK")
     top.send(":nonsense", ENTER).wait("unknown command")
 
 

@@ -3,7 +3,7 @@ import random
 
 import pytest
 from harness.options import each_seed, scale
-from harness.terminal import ENTER, ESCAPE, RIGHT, like
+from harness.terminal import CLEAR, ENTER, ESCAPE, like
 
 LIGHT_GREEN, DARK_GREEN, GREEN_FOR_BOTH = b"38;5;28m", b"38;5;71m", b"38;5;29m"
 
@@ -40,8 +40,37 @@ def test_any_key_is_added_and_deleted_and_each_change_is_undone(top, server, see
 def test_adding_overwrites_nothing(top, server):
     server.client.put(b"/app/a", b"old")
     top.send("K").wait("1 key with this prefix")
-    top.send("a", RIGHT, "a", ENTER, "new", ENTER).wait("/app/a exists already", "│ old")
-    assert stored(server) == {b"/app/a": b"old"}
+    top.send("a", "a", ENTER, "new", ENTER).wait("/app/a exists already", "│ old")
+    top.send("a", "/b", ENTER, "new", ENTER).wait("added /b")
+    assert stored(server) == {b"/app/a": b"old", b"/b": b"new"}
+
+
+def test_an_earlier_value_is_restored(top, server):
+    first = server.client.put(b"k", b"first").header.revision
+    for value in b"second", b"third":
+        server.client.put(b"k", value)
+    top.send("K").wait("version 3")
+    top.send("h").wait("first", "b revert")
+    for typed, value in ("", b"second"), (f"{first:,}", b"first"):
+        top.send(":rest", ENTER, typed, ENTER).wait("[y/N]")
+        top.send("y").wait("Z undoes it")
+        assert stored(server) == {b"k": value}
+
+
+def test_values_are_searched(top, server):
+    server.client.fill((b"/orders/%03d" % i, b"of Cust%d." % i) for i in range(250))
+    top.send("K").wait("250 keys")
+    top.send("/", "cust212", ENTER).wait("= searches values")
+    top.send("=", ENTER).wait("│ /orders/212", "(in 250 keys)", absent="/orders/211")
+    top.send(ESCAPE).wait("▾ /orders/")
+
+
+def test_a_warning_stays_until_the_last_question(top, server):
+    server.client.put(b"k", b"{}")
+    top.send("K").wait("version 1")
+    top.send("e", "}", ENTER).wait("no longer valid JSON")
+    top.until("the last question", lambda: "Put the new value?" in top.text() or not top.send("n"))
+    top.wait("no longer valid JSON")
 
 
 def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server):
@@ -63,7 +92,7 @@ def test_the_end_of_a_long_changed_line_can_be_read(top, server):
 def test_a_key_is_renamed_from_the_menu_and_the_keys_of_others_appear(top, server):
     server.client.put(b"old", b"v")
     top.send("K").wait("version 1")
-    top.send(":rena", ENTER, "new", ENTER).wait("│ new")
+    top.send(":rena", ENTER, CLEAR, "new", ENTER).wait("│ new")
     server.client.put(b"theirs", b"v")
     top.wait("theirs")
     assert stored(server).keys() == {b"new", b"theirs"}
@@ -75,9 +104,10 @@ def test_a_lease_is_granted_and_gets_keys(etcdtop, server):
     top = etcdtop("-d", "10s")  # what is made shows without a refresh
     top.wait("rev ")
     top.send(":grant lease", ENTER, "soon", ENTER).wait("this is no time")
-    top.send("\x15", "1h", ENTER).wait("granted with TTL(3600s)", like(r"^▸ \w+ +(59|60)m"))
-    top.send("+", "new", ENTER, "v", ENTER).wait("│ new")
-    top.send("+", "old", ENTER, ENTER).wait("Delete it when this lease ends?")
+    top.send(CLEAR, "1h", ENTER).wait("granted with TTL(3600s)", like(r"^▸ \w+ +(59|60)m"))
+    top.send("+", "new", ENTER).wait("value:")
+    top.send("v", ENTER).wait("│ new")
+    top.send("+", "old", ENTER).wait("Delete it when this lease ends?")
     top.send("y").wait("│ old")
     assert stored(server) == {b"new": b"v", b"old": b"kept"}
     assert {kv.lease for kv in server.client.everything().kvs} == {server.client.leases()[-1]}

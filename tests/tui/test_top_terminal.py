@@ -121,7 +121,7 @@ def test_q_leaves_a_history_and_letters_leave_an_output(top, server):
     server.client.put(b"k", b"1")
     top.send("K").wait("version 1")
     top.send("h").wait(like("created rev .*history"))
-    top.send("q").wait(like(r"created rev [\d,]+$"), like("^ keys "))
+    top.send("q").wait(like(r"created rev [\d,]+(  \S+ with history)?$"), like("^ keys "))
     top.send(":get k", ENTER).wait(like("^ :get k"))
     top.send("m").wait("voters 1")
 

@@ -638,6 +638,7 @@ static const char *const synonyms[][8] = {
     {"open", "page", "member", "client", "right", NULL},
     {"grant", "attach", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},
+    {"bring back", "revert", NULL},
 };
 
 static bool mean_the_same(const char *a, const char *b)

@@ -82,8 +82,12 @@ enum { APP_FIELDS_MAX = 3 };
 /* A line that the user is asked for. All is copied, and all but the label is optional. */
 struct app_field {
     const char *label, *hint;
-    struct bytes text; /* a suggestion, which typing replaces */
-    bool edits_text;   /* it is no suggestion: typing goes on at its end */
+    struct bytes text;
+    enum {
+        FIELD_SUGGESTION, /* typing replaces the text */
+        FIELD_PATH, /* typing goes on at its end, but a path of its own, which begins with / or ", replaces it */
+        FIELD_TEXT, /* typing goes on at its end */
+    } style;
     bool may_be_empty;
     enum word_kind takes; /* for Tab */
     /* Returns what is wrong with an answer, which is then asked for again; or NULL. */

@@ -2,6 +2,7 @@
 #include "tui/app/app_internal.h"
 
 #include "shell/base/shell.h"
+#include "shell/commands/txn_grammar.h"
 
 #include <stdio.h>
 
@@ -100,11 +101,26 @@ static void open_form(struct app *app, const char *line)
         app_open(app, &view_transaction);
 }
 
+/* Whether a | stands alone and outside quotes. It would become an argument. */
+static bool has_pipe(const char *line)
+{
+    struct arena *arena = arena_new();
+    struct words words = {0};
+    bool has = false;
+    if (strstr(line, " | ") != NULL && txn_split_words(bytes_from_string(line), arena, &words))
+        for (size_t i = 0; i < words.count; i++) has |= bytes_equal(words.items[i], BYTES_LITERAL("|"));
+    arena_free(arena);
+    return has;
+}
+
 void app_enter_line(struct app *app, const char *line)
 {
     if (enter_own(app, line)) return;
     enum app_place place = app->edges.place(line);
-    if (place == APP_HERE)
+    if (place == APP_HERE && has_pipe(line))
+        app_message(app, MODEL_WARNING,
+                    "pipes need the shell, which ! opens; / filters the output of a command");
+    else if (place == APP_HERE)
         app_command(app, line);
     else if (place == APP_NOWHERE)
         app_run(app, &(struct app_job){.line = line}); /* for its error, which suggests names */
@@ -165,7 +181,9 @@ void app_command_answered(struct app *app, bool goes_on)
     app->run.is_declined = !goes_on;
     view_pager_set_asking(pager_of(app), false);
     return_page(app);
-    if (!app->run.has_page) clear_page(app);
+    /* After a no, a warning stays on the page for the next question. */
+    if (!app->run.has_page && goes_on) clear_page(app);
+    if (!app->run.has_page) app->run.answered_at = view_pager_text(pager_of(app)).size;
 }
 
 /* ---- Its end ---- */
@@ -231,8 +249,10 @@ void app_command_ended(struct app *app, struct app_outcome outcome)
     if (app->mode == MODE_QUESTION && app->question_is_command) app->mode = MODE_VIEW;
     if (app->mode == MODE_PROMPT && app->prompt_use == USE_SECRET) app->mode = MODE_VIEW;
     return_page(app);
-    outcome.output = view_pager_text(pager_of(app));
-    app->can_undo |= outcome.can_undo;
+    struct bytes text = view_pager_text(pager_of(app));
+    outcome.output =
+        run->answered_at == 0 ? text : bytes_of(text.data + run->answered_at, text.size - run->answered_at);
+    if (!run->has_page && outcome.status == SHELL_OK) app->can_undo = outcome.can_undo;
     if (run->has_page)
         end_page(app, &outcome);
     else

@@ -65,6 +65,8 @@ static void draw_bar(const struct app *app, struct canvas *canvas)
 
 /* ---- The keys ---- */
 
+enum { BUTTON_GAP = 2 }; /* wider than the blank between a key and its label */
+
 /* The key that stands for a binding. In a view that takes text, this is a key that is not a character. */
 static struct bytes shown_key(const struct view *view, const struct binding *binding)
 {
@@ -82,10 +84,11 @@ static void add_button(struct app *app, const struct binding *binding, const cha
 {
     struct bytes key = shown_key(app_current(app), binding);
     int width = label == NULL ? 0 : (int)key.size + 1 + (int)strlen(label);
-    if (label == NULL || key.size == 0 || width >= *room || app->button_count == BUTTONS_MAX) return;
+    if (label == NULL || key.size == 0 || width + BUTTON_GAP > *room || app->button_count == BUTTONS_MAX)
+        return;
     app->buttons[app->button_count++] =
         (struct button){.end = width, .key = key, .label = label, .binding = binding};
-    *room -= width + 1;
+    *room -= width + BUTTON_GAP;
 }
 
 /* The view's own binding of the key, or else the common one. */
@@ -120,7 +123,8 @@ static void layout_buttons(struct app *app)
     const struct view *view = app_current(app);
     app->button_count = 0;
     if (app->mode != MODE_VIEW) return;
-    int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3, room = app->width - x;
+    int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3,
+        room = app->width - 1 - x + BUTTON_GAP;
     for (size_t i = 0; i < sizeof(at_right) / sizeof(at_right[0]); i++)
         add_key(app, binding_of(app, at_right[i]), &room);
     size_t right = app->button_count;
@@ -130,18 +134,14 @@ static void layout_buttons(struct app *app)
     for (size_t i = 0; i < sizeof(of_lists) / sizeof(of_lists[0]); i++)
         add_key(app, binding_of(app, of_lists[i]), &room);
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
-    int blanks = (int)app->button_count + 1; /* the last ones must not crowd the others */
-    room -= blanks;
     for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
         add_key(app, binding_of(app, at_last[i]), &room);
-    room += blanks;
-    /* Where there is room, a second blank shows which label belongs to which key. */
-    int gap = room >= (int)app->button_count - 1 ? 2 : 1, end = app->width - 1;
+    int end = app->width - 1;
     for (size_t i = 0; i < app->button_count; i++) {
         struct button *button = &app->buttons[i];
         button->x = i < right ? end - button->end : x;
         button->end += button->x;
-        *(i < right ? &end : &x) = i < right ? button->x - gap : button->end + gap;
+        *(i < right ? &end : &x) = i < right ? button->x - BUTTON_GAP : button->end + BUTTON_GAP;
     }
 }
 
@@ -158,7 +158,9 @@ static int draw_field(const struct app *app, struct canvas *canvas, int y)
     }
     buf_append_string(&hint, form->fields[form->at].hint);
     if (app->prompt.is_suggested)
-        buf_printf(&hint, "%sTyping replaces the suggestion; Right keeps it.", hint.size > 0 ? " " : "");
+        buf_printf(&hint, "%s%s", hint.size > 0 ? " " : "",
+                   app->prompt.is_path ? "Type on, or begin anew with / or Ctrl-U."
+                                       : "Typing replaces the suggestion; Right keeps it.");
     y = prompt_draw_above(canvas, y, STYLE_DIM, buf_bytes(&hint));
     buf_deinit(&hint);
     view_draw_rule(canvas, --y);

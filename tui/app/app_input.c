@@ -27,7 +27,8 @@ static void start_field(struct app *app)
 {
     const struct app_field *field = &app->form.fields[app->form.at];
     app_start_prompt(app, USE_FIELD, field->label, field->text);
-    app->prompt.is_suggested &= !field->edits_text;
+    app->prompt.is_suggested &= field->style != FIELD_TEXT;
+    app->prompt.is_path = field->style == FIELD_PATH;
 }
 
 void app_prompt(struct app *app, const struct app_field *fields, size_t count,
@@ -252,7 +253,8 @@ void app_run_binding(struct app *app, const struct binding *binding)
     }
     bool applies = app_only_moves(binding) || app_label(app, binding) != NULL;
     binding->run(view, app);
-    if (!applies && app->message[0] == 0 && app_may_ask(app, view) && !app->run.is_running)
+    if (!applies && app_label(app, binding) == NULL && app->message[0] == 0 && app_may_ask(app, view) &&
+        !app->run.is_running)
         app_message(app, MODEL_NOTE, "%s: nothing is selected that it applies to", binding->label);
 }
 

@@ -53,6 +53,7 @@ struct run {
     struct arena *arena;
     struct view *view;                                       /* that has started it */
     void (*judge)(struct bytes output, struct buf *verdict); /* interprets the output; or NULL */
+    size_t answered_at; /* the size of a job's output at the last answer */
     bool is_running, is_stopped, is_declined;
     bool has_page;     /* it is no job */
     bool borrows_page; /* for a question */
@@ -103,7 +104,7 @@ struct app {
     bool question_is_command;
     int64_t question_number; /* the number that the user must type */
     struct run run;
-    bool can_undo; /* the last change */
+    bool can_undo; /* the last job that has succeeded */
 
     char message[MODEL_TEXT * 4]; /* "": none */
     enum model_severity message_severity;

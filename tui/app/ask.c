@@ -101,7 +101,7 @@ static void ask_range(struct asker *asker, const struct key_request *request)
     range.range_end = message_binary(request->range_end);
     range.limit = request->limit;
     range.revision = request->revision;
-    range.keys_only = request->kind == KEY_REQUEST_LIST;
+    range.keys_only = request->kind == KEY_REQUEST_LIST && !request->with_values;
     range.count_only = request->kind == KEY_REQUEST_COUNT;
     /* Without a leader, the member's own data is the best available. */
     range.serializable = asker->model->leader == 0;

@@ -32,6 +32,7 @@ struct key_request {
     enum key_request_kind kind;
     struct bytes key;
     struct bytes range_end; /* empty: one key */
+    bool with_values;       /* LIST */
     int64_t limit;
     int64_t revision;
     int64_t lease;

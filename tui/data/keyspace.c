@@ -1,5 +1,6 @@
 #include "tui/data/keyspace.h"
 
+#include "api/message.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -20,6 +21,7 @@ struct keyspace {
     uint64_t next_id;
     int64_t revision;
     char *filter;
+    bool in_values;       /* the filter is looked for there */
     struct buf range_end; /* range end of the last request */
 };
 
@@ -123,13 +125,29 @@ void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix)
     keyspace->visible_first = 0;
 }
 
-void keyspace_set_filter(struct keyspace *keyspace, const char *text)
+static void search(struct keyspace *keyspace, const char *text, bool in_values)
 {
+    keyspace->in_values = in_values;
     char *copy = mem_strdup(text);
     free(keyspace->filter);
     keyspace->filter = copy;
     start_search(keyspace);
     keyspace->is_dirty = true;
+}
+
+void keyspace_set_filter(struct keyspace *keyspace, const char *text)
+{
+    search(keyspace, text, false);
+}
+
+void keyspace_search_values(struct keyspace *keyspace, const char *text)
+{
+    search(keyspace, text, text[0] != 0);
+}
+
+bool keyspace_searches_values(const struct keyspace *keyspace)
+{
+    return keyspace->in_values;
 }
 
 const char *keyspace_filter(const struct keyspace *keyspace)
@@ -413,7 +431,9 @@ bool keyspace_next(struct keyspace *keyspace, struct key_request *request)
         node->list_id = request->id;
         request->kind = KEY_REQUEST_LIST;
         request->key = first_key(buf_bytes(&node->resume));
-        request->limit = node == keyspace->found ? KEYSPACE_SEARCH_FETCH : KEYSPACE_FETCH;
+        request->with_values = node == keyspace->found && keyspace->in_values;
+        request->limit =
+            node == keyspace->found && !request->with_values ? KEYSPACE_SEARCH_FETCH : KEYSPACE_FETCH;
     } else {
         node->count_id = request->id;
         node->count_is_old = false;
@@ -436,10 +456,10 @@ static struct key_node *find_request(struct key_node *node, uint64_t id)
     return NULL;
 }
 
-/* Finds the searched text in a key, after the root's path. If the text is all lower case, case is ignored. */
-static const uint8_t *find_match(const struct keyspace *keyspace, struct bytes key)
+/* Finds the searched text in a key or a value, from an offset on. If the text is all lower case, case is ignored. */
+static const uint8_t *find_match(const struct keyspace *keyspace, struct bytes key, size_t from)
 {
-    size_t size = strlen(keyspace->filter), from = keyspace->root->path_size;
+    size_t size = strlen(keyspace->filter);
     bool exact = false;
     for (size_t i = 0; i < size; i++) exact |= isupper((unsigned char)keyspace->filter[i]) != 0;
     for (size_t at = from; at + size <= key.size; at++) {
@@ -454,12 +474,16 @@ static const uint8_t *find_match(const struct keyspace *keyspace, struct bytes k
 
 /* The length of the part of the key that names a child of `directory`, and whether the child is a directory.
  * 0: a search skips this key. A leading '/' belongs to the name, so that "/a/b" is in "/a/". */
-static size_t child_size(const struct keyspace *keyspace, const struct key_node *directory, struct bytes key,
-                         bool *is_directory)
+static size_t child_size(const struct keyspace *keyspace, const struct key_node *directory,
+                         const Mvccpb__KeyValue *kv, bool *is_directory)
 {
+    struct bytes key = message_bytes(kv->key);
     size_t start = directory->path_size;
+    *is_directory = false;
+    if (directory == keyspace->found && keyspace->in_values)
+        return find_match(keyspace, message_bytes(kv->value), 0) != NULL ? key.size : 0;
     if (directory == keyspace->found) {
-        const uint8_t *match = find_match(keyspace, key);
+        const uint8_t *match = find_match(keyspace, key, keyspace->root->path_size);
         if (match == NULL) return 0;
         start = (size_t)(match - key.data) + strlen(keyspace->filter) - 1;
         /* If the text ends in '/', it names the directory itself. */
@@ -500,13 +524,15 @@ static void resume_behind(struct key_node *node, struct bytes key)
 
 /* Takes one listed key. *place is the position after the last confirmed child; children that were skipped no
  * longer exist. The listing continues at node->resume. */
-static void take_key(struct keyspace *keyspace, struct key_node *node, struct bytes key, size_t *place)
+static void take_key(struct keyspace *keyspace, struct key_node *node, const Mvccpb__KeyValue *kv,
+                     size_t *place)
 {
+    struct bytes key = message_bytes(kv->key);
     if (bytes_compare(key, buf_bytes(&node->resume)) < 0)
         return; /* inside the last child, or not requested */
     if (!bytes_starts_with(key, key_node_path(node))) return;
     bool is_directory;
-    struct bytes path = bytes_of(key.data, child_size(keyspace, node, key, &is_directory));
+    struct bytes path = bytes_of(key.data, child_size(keyspace, node, kv, &is_directory));
     if (path.size == 0) {
         resume_behind(node, key);
         return;
@@ -538,8 +564,7 @@ static void take_listing(struct keyspace *keyspace, struct key_node *node, const
         return;
     }
     size_t place = children_before(node, buf_bytes(&node->resume));
-    for (size_t i = 0; i < answer->kv_count; i++)
-        take_key(keyspace, node, bytes_of(answer->kvs[i]->key.data, answer->kvs[i]->key.len), &place);
+    for (size_t i = 0; i < answer->kv_count; i++) take_key(keyspace, node, answer->kvs[i], &place);
     if (!answer->more || answer->kv_count == 0) {
         node->is_complete = true;
         remove_children(keyspace, node, place, node->child_count);

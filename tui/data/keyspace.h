@@ -54,6 +54,9 @@ void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix);
 /* Shows the keys below the root that contain the text, as they are found, instead of the tree. "" returns to
  * the tree. */
 void keyspace_set_filter(struct keyspace *keyspace, const char *text);
+/* The same for the keys whose stored value contains the text. */
+void keyspace_search_values(struct keyspace *keyspace, const char *text);
+bool keyspace_searches_values(const struct keyspace *keyspace);
 const char *keyspace_filter(const struct keyspace *keyspace);
 /* The number of keys that the search has examined, and whether it continues. */
 size_t keyspace_searched(const struct keyspace *keyspace);

@@ -11,7 +11,7 @@ void prompt_start(struct prompt *prompt, const char *label, struct bytes initial
     buf_clear(&prompt->text);
     buf_append_bytes(&prompt->text, initial);
     prompt->cursor = initial.size;
-    prompt->is_hidden = prompt->is_suggested = prompt->is_field = false;
+    prompt->is_hidden = prompt->is_suggested = prompt->is_field = prompt->is_path = false;
     prompt->history = NULL;
     prompt->history_at = 0;
     prompt->complete = NULL;
@@ -65,7 +65,8 @@ bool prompt_insert(struct prompt *prompt, struct bytes text)
 {
     if (prompt->text.size + text.size > PROMPT_SIZE_MAX) return false;
     if (text.size == 0) return true;
-    if (prompt->is_suggested) erase(prompt, 0, prompt->text.size);
+    if (prompt->is_suggested && (!prompt->is_path || text.data[0] == '/' || text.data[0] == '"'))
+        erase(prompt, 0, prompt->text.size);
     prompt->is_suggested = false;
     buf_reserve(&prompt->text, text.size);
     uint8_t *at = prompt->text.data + prompt->cursor;
@@ -249,7 +250,8 @@ int prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
            canvas_text_width(canvas, bytes_of(prompt->text.data + from, prompt->cursor - from)) > room)
         from = behind(prompt, from);
     struct bytes ahead = bytes_of(prompt->text.data + from, prompt->cursor - from);
-    canvas_put(canvas, x, y, room + 1, prompt->is_suggested ? STYLE_SELECTED : STYLE_NORMAL,
+    canvas_put(canvas, x, y, room + 1,
+               prompt->is_suggested && !prompt->is_path ? STYLE_SELECTED : STYLE_NORMAL,
                bytes_of(prompt->text.data + from, prompt->text.size - from));
     canvas->cursor_x = x + canvas_text_width(canvas, ahead);
     return first;

@@ -22,6 +22,7 @@ struct prompt {
     struct buf text;
     size_t cursor;                  /* in bytes */
     bool is_suggested;              /* the text is a suggestion: typing replaces it, any other key keeps it */
+    bool is_path;                   /* the suggestion is only replaced by what begins with / or " */
     bool is_hidden;                 /* a password: nothing of it is shown */
     struct prompt_history *history; /* borrowed, or NULL */
     size_t history_at;              /* history->count: the line that is being written */

@@ -172,7 +172,11 @@ static void write_facts(struct keys_view *keys, const struct model *model)
     if (detail->state == KEY_DETAIL_THERE) {
         if (detail->now.lease != 0) add_fact(keys, "lease %" PRIx64, (uint64_t)detail->now.lease);
         add_fact(keys, "created rev %s", units_grouped(detail->now.create_revision).text);
-        if (keys->with_history) add_fact(keys, "history");
+        const struct size_row *size = key_sizes_find(keys_sizes(keys), buf_bytes(&detail->key), false);
+        if (keys->with_history)
+            add_fact(keys, "history");
+        else if (size != NULL) /* the number in the tree */
+            add_fact(keys, "%s with history", units_bytes((double)usage_size(&size->usage)).text);
     }
     keys->pane_header = 3; /* the key, the last line of facts, and a rule */
     for (size_t i = 0; i < keys->facts.size; i++) keys->pane_header += keys->facts.data[i] == '\n';
@@ -183,7 +187,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
 {
     struct keys_view *keys = keys_of(view);
     int rows = height > KEYS_HEADER ? height - KEYS_HEADER : 1;
-    bool both = width >= BOTH_PANES_WIDTH;
+    bool both = width >= BOTH_PANES_WIDTH && !(keys->focus_value && keys->with_history);
     keys->tree_width = both ? (width - 1) / 2 : keys->focus_value ? 0 : width;
     keys->value_x = both ? keys->tree_width + 2 : 1;
     keys->value_width = both ? width - keys->value_x : keys->focus_value ? width - 1 : 0;
@@ -365,6 +369,25 @@ static void run_open_prefix(struct view *view, struct app *app)
     buf_deinit(&text);
 }
 
+static void take_search(struct view *view, struct app *app, const char *const *answers)
+{
+    struct keys_view *keys = keys_of(view);
+    (void)app;
+    keyspace_search_values(keys->keyspace, answers[0]);
+    keys->rows.selected = keys->rows.top = 0;
+    keys->focus_value = false;
+}
+
+static void run_search(struct view *view, struct app *app)
+{
+    struct bytes last = bytes_from_string(keyspace_filter(keys_of(view)->keyspace));
+    app_prompt(app,
+               &(struct app_field){.label = "text in a value",
+                                   .hint = "This reads all values below the open prefix.",
+                                   .text = last},
+               1, take_search);
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
@@ -440,7 +463,9 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     if (binding->run == run_reveal)
         return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
-    bool needs_key = binding->run == run_history || binding->run == keys_edit;
+    bool needs_key = binding->run == run_history || binding->run == keys_revert || binding->run == keys_edit;
+    if (binding->run == run_history && keys->with_history)
+        return NULL; /* q closes it, and b needs the room */
     if (needs_key && (node == NULL || node->is_directory)) return NULL;
     bool needs_row = binding->run == keys_delete || binding->run == keys_rename ||
                      binding->run == keys_duplicate || binding->run == run_copy || binding->run == run_mark;
@@ -473,6 +498,18 @@ static const struct binding bindings[] = {
      .help = "copy the key or the prefix to another name",
      .flags = BINDING_CHANGES,
      .run = keys_duplicate},
+    {{'b'},
+     "b",
+     "revert",
+     "restore an earlier value of the key; shows the difference and asks",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     keys_revert},
+    {{'='},
+     "=",
+     "search values",
+     "find the keys whose value contains a text (grep)",
+     BINDING_BOTTOM | BINDING_ANYWHERE,
+     run_search},
     {{'w'},
      "w",
      "watch",

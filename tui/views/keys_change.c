@@ -71,7 +71,11 @@ void keys_add(struct view *view, struct app *app)
     struct buf prefix = {0};
     if (node->path_size > 0) value_format_line(key_node_path(node), &prefix);
     const struct app_field fields[] = {
-        {.label = "new key", .text = buf_bytes(&prefix), .takes = WORD_KEY, .check = field_check_bytes},
+        {.label = "new key",
+         .text = buf_bytes(&prefix),
+         .style = FIELD_PATH,
+         .takes = WORD_KEY,
+         .check = field_check_bytes},
         {.label = "value", .hint = FIELD_QUOTES, .may_be_empty = true, .check = field_check_bytes}};
     app_prompt(app, fields, 2, add);
     buf_deinit(&prefix);
@@ -139,11 +143,58 @@ void keys_edit(struct view *view, struct app *app)
                    &(struct app_field){.label = "value",
                                        .hint = "With $EDITOR set, e opens that.",
                                        .text = buf_bytes(&line),
-                                       .edits_text = true,
+                                       .style = FIELD_TEXT,
                                        .may_be_empty = true,
                                        .check = check_value},
                    1, take_value);
     buf_deinit(&line);
+}
+
+/* ---- Reverting ---- */
+
+/* Revisions are shown with commas. Returns 0 for what is no number. */
+static int64_t revision_of(struct bytes text)
+{
+    int64_t revision = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == ',') continue;
+        if (text.data[i] < '0' || text.data[i] > '9' || revision >= INT64_MAX / 10) return 0;
+        revision = revision * 10 + (text.data[i] - '0');
+    }
+    return revision;
+}
+
+static const char *check_revision(struct bytes answer)
+{
+    return revision_of(answer) > 0 ? NULL : "type one of the revisions in the history";
+}
+
+static void revert(struct view *view, struct app *app, const char *const *answers)
+{
+    struct arena *arena = arena_new();
+    app_command(app, arena_printf(arena, "revert --overwrite --rev=%" PRId64 " -- %s",
+                                  revision_of(bytes_from_string(answers[0])),
+                                  field_quoted(arena, buf_bytes(&keys_of(view)->change_key))));
+    arena_free(arena);
+}
+
+void keys_revert(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    struct key_detail *detail = &keys->detail;
+    if (detail->state != KEY_DETAIL_THERE) {
+        app_message(app, MODEL_NOTE, "select a key to revert it; X lists the deleted ones");
+        return;
+    }
+    struct unit_text before = units_grouped(detail->history_count > 0 ? detail->history[0].mod_revision
+                                                                      : detail->now.mod_revision - 1);
+    key_detail_want_history(detail, keys->with_history = true);
+    prepare(keys, buf_bytes(&detail->key), false);
+    app_prompt(app,
+               &(struct app_field){.label = "restore the value of revision",
+                                   .text = bytes_from_string(before.text),
+                                   .check = check_revision},
+               1, revert);
 }
 
 /* ---- Renaming and duplicating ---- */
@@ -180,8 +231,11 @@ static void ask_for_name(struct keys_view *keys, struct app *app, const char *la
     value_format_line(key_node_path(node), &name);
     prepare(keys, key_node_path(node), node->is_directory);
     app_prompt(app,
-               &(struct app_field){
-                   .label = label, .text = buf_bytes(&name), .takes = WORD_KEY, .check = field_check_bytes},
+               &(struct app_field){.label = label,
+                                   .text = buf_bytes(&name),
+                                   .style = FIELD_PATH,
+                                   .takes = WORD_KEY,
+                                   .check = field_check_bytes},
                1, done);
     buf_deinit(&name);
 }

@@ -24,7 +24,7 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
     int64_t revision = keyspace_revision(keys->keyspace);
     if (revision < model->revision) revision = model->revision;
     if (filter[0] != 0)
-        buf_printf(&text, "/%s (in %s keys%s)", filter,
+        buf_printf(&text, "%c%s (in %s keys%s)", keyspace_searches_values(keys->keyspace) ? '=' : '/', filter,
                    units_grouped((int64_t)keyspace_searched(keys->keyspace)).text,
                    keyspace_is_searching(keys->keyspace) ? " so far" : "");
     else if (revision > 0 &&
@@ -112,9 +112,10 @@ static void draw_tree(const struct keys_view *keys, const struct model *model, s
         view_draw_cursor(canvas, 0, y, keys->focus_value ? 1 : keys->tree_width);
     }
     if (count > 0) return;
-    const char *why = keyspace_filter(keys->keyspace)[0] != 0        ? "no key contains this; Esc shows all"
-                      : keyspace_root(keys->keyspace)->path_size > 0 ? "no key begins so; Esc shows all"
-                                                                     : "there are no keys yet";
+    const char *why = "there are no keys yet";
+    if (keyspace_root(keys->keyspace)->path_size > 0) why = "no key begins so; Esc shows all";
+    if (keyspace_filter(keys->keyspace)[0] != 0) why = "no name has this; = searches values";
+    if (keyspace_searches_values(keys->keyspace)) why = "no value has this; Esc shows all";
     canvas_left(canvas, 2, KEYS_HEADER, keys->tree_width - 2, STYLE_DIM, why);
 }
 

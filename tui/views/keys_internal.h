@@ -53,6 +53,7 @@ struct key_sizes *keys_sizes(const struct keys_view *keys);
 /* For the bindings. */
 void keys_add(struct view *view, struct app *app);
 void keys_edit(struct view *view, struct app *app);
+void keys_revert(struct view *view, struct app *app);
 void keys_delete(struct view *view, struct app *app);
 void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);

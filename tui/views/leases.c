@@ -351,46 +351,62 @@ static void attach_existing(struct view *view, struct app *app)
     free(line);
 }
 
-static void ask_about_existing(struct view *view, struct app *app, const struct app_outcome *outcome)
-{
-    if (outcome->comparisons_failed && app_may_ask(app, view))
-        app_ask(app, attach_existing, "%.200s exists and keeps its value. Delete it when this lease ends?",
-                buf_string(&leases_of(view)->key));
-}
-
-static void attach(struct view *view, struct app *app, const char *const *answers)
+static void attach_new(struct view *view, struct app *app, const char *const *answers)
 {
     struct leases *leases = leases_of(view);
     struct arena *arena = arena_new();
-    const char *key = field_quoted(arena, field_bytes(arena, answers[0]));
+    const char *key = buf_string(&leases->key);
     const char *text =
         arena_printf(arena, "create(%s) = \"0\"\n\nput --lease=%" PRIx64 " -- %s %s\n\n\n", key,
-                     (uint64_t)leases->asked_about, key, field_quoted(arena, field_bytes(arena, answers[1])));
-    buf_clear(&leases->key);
-    buf_append_string(&leases->key, key);
-    app_run(app,
-            &(struct app_job){.line = "txn",
-                              .title = arena_printf(arena, "add %s", answers[0]),
-                              .input = bytes_from_string(text),
-                              .is_for_programs = true,
-                              .done = arena_printf(arena, "added %s, which ends with this lease", answers[0]),
-                              .conflict = "the key exists already",
-                              .then = ask_about_existing});
+                     (uint64_t)leases->asked_about, key, field_quoted(arena, field_bytes(arena, answers[0])));
+    app_run(app, &(struct app_job){.line = "txn",
+                                   .title = arena_printf(arena, "add %s", key),
+                                   .input = bytes_from_string(text),
+                                   .is_for_programs = true,
+                                   .done = arena_printf(arena, "added %s, which ends with this lease", key),
+                                   .conflict = "the key was created meanwhile"});
+    arena_free(arena);
+}
+
+static void go_on_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    static const struct app_field value = {.label = "value",
+                                           .hint = FIELD_QUOTES,
+                                           .may_be_empty = true,
+                                           .check = field_check_bytes};
+    if (outcome->status != 0) return;
+    if (!app_may_ask(app, view))
+        app_message(app, MODEL_NOTE, "no key was attached");
+    else if (outcome->comparisons_failed)
+        app_ask(app, attach_existing, "%.200s exists and keeps its value. Delete it when this lease ends?",
+                buf_string(&leases_of(view)->key));
+    else
+        app_prompt(app, &value, 1, attach_new);
+}
+
+/* A transaction without operations tells whether the key is new. */
+static void look_for_key(struct view *view, struct app *app, const char *const *answers)
+{
+    struct arena *arena = arena_new();
+    const char *key = field_quoted(arena, field_bytes(arena, answers[0]));
+    buf_clear(&leases_of(view)->key);
+    buf_append_string(&leases_of(view)->key, key);
+    app_run(app, &(struct app_job){.line = "txn",
+                                   .input = bytes_from_string(
+                                       arena_printf(arena, "create(%s) = \"0\"\n\n\n\n", key)),
+                                   .is_for_programs = true,
+                                   .then = go_on_attaching});
     arena_free(arena);
 }
 
 static void run_attach(struct view *view, struct app *app)
 {
-    static const struct app_field fields[] = {{.label = "key",
-                                               .hint = "It will end with this lease.",
-                                               .takes = WORD_KEY,
-                                               .check = field_check_bytes},
-                                              {.label = "value",
-                                               .hint = "A key that exists keeps its value.",
-                                               .may_be_empty = true,
-                                               .check = field_check_bytes}};
+    static const struct app_field key = {.label = "key",
+                                         .hint = "New or not, it will end with this lease.",
+                                         .takes = WORD_KEY,
+                                         .check = field_check_bytes};
     leases_of(view)->asked_about = selected_id(leases_of(view));
-    if (leases_of(view)->asked_about != 0) app_prompt(app, fields, 2, attach);
+    if (leases_of(view)->asked_about != 0) app_prompt(app, &key, 1, look_for_key);
 }
 
 static void run_copy(struct view *view, struct app *app)
