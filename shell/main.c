@@ -5,6 +5,7 @@
 #include "shell/base/shell.h"
 #include "shell/repl/repl.h"
 
+#include <fcntl.h>
 #include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,8 +39,12 @@ static bool confirm(void *context, const char *question)
 {
     struct shell *shell = context;
     struct buf line = {0};
+    if (shell->interrupted) return false;
     tcflush(STDIN_FILENO, TCIFLUSH); /* what was typed ahead is no answer */
-    shell_print_error(shell, "%s [y/N] ", question);
+    /* The error stream may go elsewhere. */
+    int terminal = open("/dev/tty", O_WRONLY | O_CLOEXEC);
+    dprintf(terminal >= 0 ? terminal : STDERR_FILENO, "%s [y/N] ", question);
+    if (terminal >= 0) close(terminal);
     bool yes = shell_read_line(shell, &line) && advice_is_listed("y\n yes\n", buf_bytes(&line), true);
     buf_deinit(&line);
     return yes;
@@ -51,8 +56,7 @@ static int run_command(struct shell *shell, const struct words *words)
     struct invocation line;
     unsigned properties = command_parse(words, shell->arena, &line) ? invocation_traits(&line).properties : 0;
     shell->streams.context = shell;
-    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO) && isatty(STDERR_FILENO))
-        shell->streams.confirm = confirm;
+    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO)) shell->streams.confirm = confirm;
     if (repl_terminal_is_capable()) shell->streams.edit_transaction = repl_edit_one_transaction;
     if ((properties & COMMAND_HANDLES_SIGNALS) == 0) return shell_run(shell, words);
     signaled_shell = shell;

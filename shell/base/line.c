@@ -81,6 +81,17 @@ static bool unescape(struct bytes text, struct buf *word)
     return good;
 }
 
+static bool has_dollar(struct bytes text)
+{
+    return text.size > 0 &&
+           (memchr(text.data, '$', text.size) != NULL || memchr(text.data, '`', text.size) != NULL);
+}
+
+bool line_escapes_dollars(struct bytes typed, struct bytes word)
+{
+    return has_dollar(word) && !has_dollar(typed);
+}
+
 static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
 {
     uint8_t quote = reader->text.data[reader->at++];
@@ -98,7 +109,11 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
         buf_append_bytes(word, inside);
         return LINE_COMPLETE;
     }
-    if (unescape(inside, word)) return LINE_COMPLETE;
+    size_t before = word->size;
+    if (unescape(inside, word)) {
+        if (before == 0 && line_escapes_dollars(inside, buf_bytes(word))) reader->mark.quote = '\'';
+        return LINE_COMPLETE;
+    }
     return mistake_at(reader, start - 1,
                       "there is an unknown escape inside \"...\": write \\\\ for a backslash, or use '...'");
 }

@@ -97,6 +97,8 @@ bool line_parse_comparison(struct bytes text, size_t *at, struct arena *arena, s
 struct line_statement *line_add_item(struct line_part *part, struct arena *arena, size_t at);
 void line_add_word(struct line_statement *statement, struct arena *arena, struct bytes word,
                    struct line_mark mark);
+/* Whether all $ and ` in a word come from escapes in its typed text, as in "\x24". Such a word counts as one in '...'. */
+bool line_escapes_dollars(struct bytes typed, struct bytes word);
 /* The size of the name of a variable at the start of the text; 0 if there is none. */
 size_t line_name_size(struct bytes text);
 

@@ -10,6 +10,8 @@ static const struct flag txn_flags[] = {
     READABLE_FLAG,
     DRY_RUN_FLAG,
     {"interactive", 'i', FLAG_BOOL, "false", "ask for the three parts; on a terminal, in an editor", NULL},
+    {"edit", 0, FLAG_BOOL, "false",
+     "only in the editor; the shell opens it with the transaction that follows", NULL},
     {0},
 };
 
@@ -135,7 +137,7 @@ static void explain_comparison(void *context, size_t index, const struct record 
     if (compare->range_end.len > 0 || record_satisfies(record, compare)) return;
     struct words words = txn_comparison_words(compare, failure->shell->arena);
     struct buf text = {0}, visible = {0};
-    txn_text_item(&text, LINE_IF, &words, NULL, TXN_FOR_EDITOR);
+    txn_text_item(&text, LINE_IF, &words, NULL);
     buf_append_string(&text,
                       record != NULL ? " did not hold: it was " : " did not hold: there was no such key");
     if (record != NULL) txn_text_compared(&text, compare->target, record, &failure->shell->style.values);
@@ -180,7 +182,9 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     struct transaction transaction = {.shell = shell};
     bool prompts = flag_bool(&line->flags, "interactive"),
          is_one_shot = shell->streams.manner == SHELL_ONE_SHOT;
-    bool edits = shell->streams.edit_transaction != NULL && (prompts || !is_one_shot);
+    bool needs_editor = flag_bool(&line->flags, "edit");
+    bool edits = shell->streams.edit_transaction != NULL && (prompts || needs_editor || !is_one_shot);
+    if (needs_editor && !edits) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--edit needs a terminal");
     if (edits) status = shell->streams.edit_transaction(shell->streams.context, line, &shell->input);
     if (status == SHELL_OK) status = read_transaction(&transaction, prompts && !edits);
     if (status != SHELL_OK) return status;

@@ -29,7 +29,7 @@ static bool fits_single_quotes(struct bytes word, struct bytes double_quoted)
     return !has(word, '\'') && double_quoted.size == word.size + escapes + 2;
 }
 
-static void write_quoted(struct buf *out, struct bytes word, bool is_literal, enum txn_reader reader)
+static void write_quoted(struct buf *out, struct bytes word, bool is_literal)
 {
     struct buf quoted = {0};
     text_go_quote(&quoted, word);
@@ -37,23 +37,29 @@ static void write_quoted(struct buf *out, struct bytes word, bool is_literal, en
     if ((has_dollar ? is_literal : has(word, '"')) && fits_single_quotes(word, buf_bytes(&quoted))) {
         buf_printf(out, "'%.*s'", (int)word.size, (const char *)word.data);
     } else {
-        /* In the shell, a word with any single quotes has no variables. */
-        if (has_dollar && is_literal && reader == TXN_FOR_SHELL) buf_append_string(out, "''");
-        buf_append_bytes(out, buf_bytes(&quoted));
+        for (size_t i = 0; i < quoted.size; i++) {
+            bool is_special = is_literal && (quoted.data[i] == '$' || quoted.data[i] == '`');
+            buf_printf(out, is_special ? "\\x%02x" : "%c", quoted.data[i]);
+        }
     }
     buf_deinit(&quoted);
 }
 
-void txn_text_word(struct buf *out, struct bytes word, enum txn_reader reader)
+void txn_text_quoted(struct buf *out, struct bytes word)
+{
+    write_quoted(out, word, true);
+}
+
+void txn_text_word(struct buf *out, struct bytes word)
 {
     if (is_bare(word))
         buf_append_bytes(out, word);
     else
-        write_quoted(out, word, true, reader);
+        write_quoted(out, word, true);
 }
 
 void txn_text_item(struct buf *out, enum line_part_name part, const struct words *words,
-                   const struct line_mark *marks, enum txn_reader reader)
+                   const struct line_mark *marks)
 {
     static const char *const before[] = {
         [LINE_TARGET] = "", [LINE_KEY] = "(", [LINE_OPERATOR] = ") ", [LINE_VALUE] = " "};
@@ -64,7 +70,7 @@ void txn_text_item(struct buf *out, enum line_part_name part, const struct words
                              ? i == LINE_KEY || i == LINE_VALUE
                              : !is_bare(words->items[i]) || (marks != NULL && marks[i].quote != 0);
         if (is_quoted)
-            write_quoted(out, words->items[i], marks == NULL || marks[i].quote == '\'', reader);
+            write_quoted(out, words->items[i], marks == NULL || marks[i].quote == '\'');
         else
             buf_append_bytes(out, words->items[i]);
     }
@@ -76,7 +82,7 @@ void txn_text_statement(struct buf *out, const struct line_part *parts)
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         if (parts[part].count > 0 || part == LINE_THEN) buf_append_string(out, first[part]);
         for (size_t i = 0; i < parts[part].count; i++) {
-            txn_text_item(out, part, &parts[part].items[i].words, parts[part].items[i].marks, TXN_FOR_SHELL);
+            txn_text_item(out, part, &parts[part].items[i].words, parts[part].items[i].marks);
             buf_append_string(out, i + 1 < parts[part].count ? further[part] : " ");
         }
     }
@@ -90,7 +96,7 @@ void txn_text_value(struct buf *out, const struct record *record, const struct v
         struct bytes shown = record->value;
         if (shown.size > VALUE_SHOWN_MAX) shown.size = VALUE_SHOWN_MAX;
         while (shown.size < record->value.size && (shown.data[shown.size] & 0xc0) == 0x80) shown.size++;
-        write_quoted(out, shown, false, TXN_FOR_EDITOR);
+        write_quoted(out, shown, false);
         if (shown.size < record->value.size) buf_append_string(out, "...");
     } else {
         buf_printf(out, "%zu byte%s (", record->value.size, record->value.size == 1 ? "" : "s");

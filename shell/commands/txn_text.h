@@ -7,17 +7,13 @@
 #include "shell/transfer/record.h"
 #include "value/value.h"
 
-/* Who reads the words back. */
-enum txn_reader {
-    TXN_FOR_EDITOR, /* a line in etcd's form */
-    TXN_FOR_SHELL,  /* txn if ... end */
-};
-
 /* Quotes the word if it needs that. Variables in it are not replaced when it is read. */
-void txn_text_word(struct buf *out, struct bytes word, enum txn_reader reader);
+void txn_text_word(struct buf *out, struct bytes word);
+/* The same, but always in quotes. */
+void txn_text_quoted(struct buf *out, struct bytes word);
 /* Writes a comparison or an operation. With `marks`, variables stay what they were when the words were typed. */
 void txn_text_item(struct buf *out, enum line_part_name part, const struct words *words,
-                   const struct line_mark *marks, enum txn_reader reader);
+                   const struct line_mark *marks);
 /* Writes the comparisons and operations as `txn if ... then ... else ... end`, without the word txn. */
 void txn_text_statement(struct buf *out, const struct line_part *parts);
 

@@ -119,7 +119,10 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
                      script.open == 't' ? "the transaction has no `end`" : "the text is not complete");
     }
     bool is_secret = may_have_password(text, &script, outcome == LINE_COMPLETE);
-    if (script.is_unfinished_transaction && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
+    bool is_for_editor =
+        script.is_unfinished_transaction || (outcome == LINE_MISTAKE && script.count == 1 &&
+                                             repl_wants_editor(&script.statements[0].line, arena));
+    if (is_for_editor && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
     repl->has_missed_cluster = false;
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)

@@ -213,7 +213,7 @@ static char **complete(const char *text, int start, int end)
 static void complete_item(enum line_part_name part, size_t start)
 {
     struct txn_completion *completion =
-        txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start), TXN_FOR_SHELL);
+        txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start));
     struct arena *arena = arena_new();
     for (Etcdserverpb__RangeRequest request; txn_completion_wants(completion, &request);) {
         const Etcdserverpb__RangeResponse *response = NULL;

@@ -264,13 +264,15 @@ static const struct {
     {"\x18", REPL_KEY_FINISH},   {"\x0c", REPL_KEY_CLEAR_SCREEN},
 };
 
-/* A Tab is text if the rest of its line has come with it. */
+/* The bytes at the start of the queue that readline must not take for keys: text that has come in one piece, with the
+ * Tabs within it, and any that is not ASCII, which in the C locale would be keys with Meta. */
 static size_t typed_text_size(void)
 {
     size_t size = text_size(), line = 0;
     while (line < size && !is_break(input.queue.data[line])) line++;
-    if (line < size && line > 0) return line;
-    return printable_size() > LONG_TEXT ? printable_size() : 0;
+    if (line < size) return line;
+    while (line > 0 && input.queue.data[line - 1] == '\t') line--;
+    return line > 1 || input.queue.data[0] >= 0x80 ? line : 0;
 }
 
 enum repl_key repl_input_key(struct buf *pasted)

@@ -70,7 +70,7 @@ struct repl {
     struct buf *statement; /* while one is typed: its earlier lines; else NULL */
     /* For the editor of transactions: */
     struct buf pasted;             /* the lines that came with the word txn */
-    const struct line_part *parts; /* of `txn -i if ... end`, or NULL */
+    const struct line_part *parts; /* of `txn --edit if ... end`, or NULL */
     bool has_edited;               /* and has put its transaction into the history */
 
     struct blocking_inbox *inbox; /* for the background watches; created with the first one */
@@ -126,6 +126,8 @@ enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed
 /* Prints the script's mistake. `name` is that of its file; NULL: it comes from the terminal. */
 int repl_refuse(struct repl *repl, const struct script *script, const char *name);
 int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted);
+/* Whether it is `txn --edit`. */
+bool repl_wants_editor(const struct line_statement *statement, struct arena *arena);
 /* Parses and runs a line as if it had been typed. */
 int repl_obey(struct repl *repl, struct bytes text);
 int repl_source(struct repl *repl, const struct repl_file *file);

@@ -76,20 +76,46 @@ static void flush(struct buf *out)
     buf_deinit(out);
 }
 
-void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer)
+/* Writes the rows, and begins the region below them. */
+static void leave_rows(struct repl_region *region, struct buf *out, const struct txn_row *rows, size_t count)
+{
+    write_rows(region, out, rows, count);
+    /* A program may expect its next text directly after a newline. */
+    move_to_row(region, out, count - 1);
+    buf_append_byte(out, '\n');
+    region->count = region->cursor_row = region->cursor_column = 0;
+}
+
+static void print_rows_above(struct repl_region *region, struct buf *out, const struct txn_layout *layout)
+{
+    if (region->top > 0 && layout->version != region->printed)
+        leave_rows(region, out, layout->rows, region->top);
+    region->printed = layout->version;
+}
+
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer,
+                      bool prints_all)
 {
     size_t body = layout->count - footer, height = repl_rows(), row = layout->cursor_row;
-    if (layout->count > height && footer > height / 2) footer = height / 2;
-    size_t count = body + footer <= height ? body : height - footer;
+    bool is_cut = layout->count > height && height > 2;
+    if (layout->count > height && footer > (height - 1) / 2) footer = (height - 1) / 2;
+    size_t count = body + footer + is_cut <= height ? body : height - footer - is_cut;
     size_t margin = count > 4 ? 2 : 0; /* rows above and below the cursor that stay visible */
     if (row < region->top + margin) region->top = row > margin ? row - margin : 0;
     if (row + margin >= region->top + count) region->top = row + margin + 1 - count;
     if (region->top + count > body) region->top = body - count;
-    struct txn_row *rows = mem_zalloc(count + footer, sizeof(*rows));
+    struct buf out = {0};
+    if (prints_all) print_rows_above(region, &out, layout);
+    struct txn_row *rows = mem_zalloc(count + footer + 1, sizeof(*rows)), *mark = &rows[count + footer];
     for (size_t i = 0; i < count + footer; i++)
         rows[i] = layout->rows[i < count ? region->top + i : body + i - count];
-    struct buf out = {0};
-    write_rows(region, &out, rows, count + footer);
+    is_cut = is_cut && count < body;
+    coloured_printf(&mark->text, COLOUR_NAME, "%zu rows above, %zu below", region->top,
+                    body - count - region->top);
+    if (mark->text.text.size > layout->columns)
+        mark->text.text.size = mark->text.colours.size = layout->columns;
+    write_rows(region, &out, rows, count + footer + is_cut);
+    coloured_deinit(&mark->text);
     free(rows);
     if (out.size > 0 || region->cursor_row != row - region->top ||
         region->cursor_column != layout->cursor_column) {
@@ -103,8 +129,7 @@ void repl_region_draw(struct repl_region *region, const struct txn_layout *layou
 void repl_region_leave(struct repl_region *region, const struct txn_layout *layout)
 {
     struct buf out = {0};
-    write_rows(region, &out, layout->rows, layout->count);
-    move_to_row(region, &out, layout->count);
+    leave_rows(region, &out, layout->rows, layout->count);
     flush(&out);
     repl_region_forget(region);
 }

@@ -12,13 +12,16 @@ struct repl_region {
     struct arena *arena;
     struct repl_region_row *rows;
     size_t count;
-    size_t top; /* the row of the layout that is the first one here */
+    size_t top;       /* the row of the layout that is the first one here */
+    uint64_t printed; /* the version of the layout that went into the scrollback */
     size_t cursor_row, cursor_column;
     size_t columns; /* of the terminal at that time */
 };
 
-/* Shows as many rows around the cursor as the terminal has. The `footer` last rows of the layout get up to half of them. */
-void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer);
+/* Shows as many rows around the cursor as the terminal has, and says how many that leaves out. The `footer` last rows of
+ * the layout get up to half of them. With `prints_all`, the rows above are printed once, into the terminal's scrollback. */
+void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer,
+                      bool prints_all);
 /* Shows all rows, and leaves the cursor below them. The region is then empty. */
 void repl_region_leave(struct repl_region *region, const struct txn_layout *layout);
 /* For when something else has written to the terminal: the next rows are drawn below that. */

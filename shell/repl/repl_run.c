@@ -367,12 +367,11 @@ static struct bearing bearing_of(const struct line_statement *statement, struct 
     return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&line.words, 0) : NULL};
 }
 
-/* A typed `txn -i if ... end` opens the editor with that transaction. */
-static bool wants_editor(const struct run *run, const struct line_statement *statement, struct arena *arena)
+bool repl_wants_editor(const struct line_statement *statement, struct arena *arena)
 {
     struct invocation line;
-    return statement->parts != NULL && run->name == NULL && run->script->is_one_line &&
-           command_parse(&statement->words, arena, &line) && flag_bool(&line.flags, "interactive");
+    return command_parse(&statement->words, arena, &line) && line.command == &command_txn &&
+           flag_bool(&line.flags, "edit");
 }
 
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
@@ -388,7 +387,9 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
         status = read_transaction(repl, statement->input_file, arena, input);
         statement->input_file = NULL;
     }
-    repl->parts = wants_editor(run, statement, arena) ? statement->parts : NULL;
+    repl->parts = run->name == NULL && statement->parts != NULL && repl_wants_editor(statement, arena)
+                      ? statement->parts
+                      : NULL;
     struct buf given = {0};
     buf_append_bytes(&given, answers);
     if (repl->parts == NULL) buf_append_bytes(&given, buf_bytes(input));

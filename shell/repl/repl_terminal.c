@@ -66,6 +66,34 @@ static void on_child_end(int number)
     errno = before;
 }
 
+static const int fatal_signals[] = {SIGTERM, SIGQUIT, SIGHUP};
+enum { FATAL_SIGNALS = sizeof(fatal_signals) / sizeof(fatal_signals[0]) };
+static struct sigaction fatal_before[FATAL_SIGNALS];
+static struct termios terminal_before;
+
+/* Leaves the terminal as it was found, and ends the process with the same signal. */
+static void on_fatal_signal(int number)
+{
+    static const char no_marked_pastes[] = "\x1b[?2004l";
+    if (RL_ISSTATE(RL_STATE_TERMPREPPED)) {
+        ssize_t written = write(STDOUT_FILENO, no_marked_pastes, sizeof(no_marked_pastes) - 1);
+        (void)written;
+        tcsetattr(STDIN_FILENO, TCSANOW, &terminal_before);
+    }
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+static void guard_terminal(void)
+{
+    bool is_known = tcgetattr(STDIN_FILENO, &terminal_before) == 0;
+    for (size_t i = 0; i < FATAL_SIGNALS; i++) {
+        sigaction(fatal_signals[i], NULL, &fatal_before[i]);
+        if (is_known && fatal_before[i].sa_handler == SIG_DFL)
+            sigaction(fatal_signals[i], &(struct sigaction){.sa_handler = on_fatal_signal}, NULL);
+    }
+}
+
 bool repl_was_interrupted(void)
 {
     return interrupted != 0;
@@ -361,6 +389,7 @@ bool repl_terminal_open(struct repl *repl)
     sigaction(SIGPIPE, &broken, &pipe_before);
     sigaction(SIGCHLD, &child, &child_before);
     if (!repl->has_terminal) return true;
+    guard_terminal();
     rl_readline_name = "etcdctl";
     rl_catch_signals = 0;
     rl_startup_hook = insert_prefill;
@@ -375,6 +404,8 @@ void repl_terminal_close(struct repl *repl)
 {
     save_history(repl);
     repl_input_close();
+    for (size_t i = 0; repl->has_terminal && i < FATAL_SIGNALS; i++)
+        sigaction(fatal_signals[i], &fatal_before[i], NULL);
     sigaction(SIGINT, &interrupt_before, NULL);
     sigaction(SIGPIPE, &pipe_before, NULL);
     sigaction(SIGCHLD, &child_before, NULL);

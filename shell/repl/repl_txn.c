@@ -3,6 +3,7 @@
  * keystroke. */
 #include "shell/repl/repl_internal.h"
 
+#include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
 #include "shell/repl/repl_input.h"
@@ -133,6 +134,13 @@ static void add_help(const struct form *form, struct txn_layout *layout, struct 
     add_row(layout, text);
 }
 
+/* Whether the next Enter sends, or answers the question. */
+static bool is_last_stop(const struct form *form)
+{
+    const struct txn_editor *editor = &form->editor;
+    return form->asks ? txn_editor_is_at_end(editor) : editor->at.part == LINE_ELSE && editor->line.size == 0;
+}
+
 /* Unless it `stays`, the rows are left on the terminal as they are, without the help. */
 static void draw(struct form *form, bool stays)
 {
@@ -142,7 +150,7 @@ static void draw(struct form *form, bool stays)
     size_t body = layout.count;
     if (stays) {
         add_help(form, &layout, &text);
-        repl_region_draw(&form->region, &layout, layout.count - body);
+        repl_region_draw(&form->region, &layout, layout.count - body, is_last_stop(form));
     } else {
         repl_region_leave(&form->region, &layout);
     }
@@ -364,7 +372,6 @@ static void converse(struct form *form)
         }
     }
     take_line(form);
-    draw(form, false);
 }
 
 static void edit_in_place(struct form *form)
@@ -386,6 +393,8 @@ static void edit_in_place(struct form *form)
     rl_callback_sigcleanup();
     rl_callback_handler_remove();
     rl_redisplay_function = rl_redisplay;
+    /* Only now, so that none of readline's codes stands between the last newline and the result. */
+    draw(form, false);
     history_set_history_state(history);
     free(history);
 }
@@ -458,30 +467,28 @@ static void write_option(struct buf *out, const struct flag_value *value)
     if (value->flag->type != FLAG_STRINGS) flag_value_text(&word, value);
     for (size_t i = 0; i < value->list_size; i++) buf_printf(&word, "%s%s", i > 0 ? "," : "", value->list[i]);
     buf_append_byte(out, ' ');
-    txn_text_word(out, buf_bytes(&word), TXN_FOR_SHELL);
+    txn_text_word(out, buf_bytes(&word));
     buf_deinit(&word);
 }
 
-/* A transaction that was not sent may be half written, so its entry opens the editor again. */
+/* The entry opens the editor again if the transaction was not sent, and so may be half written, or if it was that of a
+ * one-shot command, whose cluster may not be that of the shell that recalls it. */
 static void remember(struct form *form, const struct invocation *line)
 {
-    struct txn_draft *draft = &form->editor.draft;
-    struct txn_place wrong;
-    if (txn_draft_is_empty(draft) || txn_draft_find_mistake(draft, &wrong)) return;
-    struct buf entry = {0};
-    buf_append_string(&entry, form->outcome == FORM_SENT ? "txn" : "txn -i");
+    if (txn_draft_is_empty(&form->editor.draft)) return;
+    struct buf options = {0}, entry = {0};
     for (size_t i = 0; i < line->flags.count; i++) {
         const struct flag_value *value = &line->flags.values[i];
-        /* The options of a one-shot command name its cluster, which is not that of a shell that recalls it. */
-        if (value->changed && value != flag_find(&line->flags, "interactive") &&
-            (form->asks || !value->inherited))
-            write_option(&entry, value);
+        if (value->changed && (form->asks || !value->inherited) &&
+            !advice_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
+            write_option(&options, value);
     }
-    buf_append_byte(&entry, ' ');
-    txn_draft_write_statement(draft, &entry);
+    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT || !form->asks, buf_string(&options),
+                           &entry);
     repl_remember(form->repl, buf_string(&entry));
     form->repl->has_edited = true;
     if (form->repl->shell->journal != NULL) journal_name(form->repl->shell->journal, buf_string(&entry));
+    buf_deinit(&options);
     buf_deinit(&entry);
 }
 

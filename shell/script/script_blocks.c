@@ -47,6 +47,7 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
             return script_refuse(parser, SHELL_BAD_INPUT, at, "this quote is not closed on its line");
         if (!txn_split_words(bytes_of(line.data, size), parser->scratch, &word) || word.count != 1)
             return script_refuse(parser, SHELL_BAD_INPUT, at, "there is an unknown escape inside \"...\"");
+        if (line_escapes_dollars(bytes_of(line.data, size), word.items[0])) quote = '\'';
         line_add_word(item, parser->arena, word.items[0], (struct line_mark){at, quote});
         line = txn_trim(bytes_of(line.data + size, line.size - size));
     }

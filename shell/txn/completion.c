@@ -1,7 +1,6 @@
 #include "shell/txn/completion.h"
 
 #include "api/message.h"
-#include "base/text.h"
 #include "shell/base/completions.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
@@ -12,7 +11,6 @@ enum { VALUE_INSERTED_MAX = 4096 };
 struct txn_completion {
     struct arena *arena;
     enum line_part_name part;
-    enum txn_reader reader;
     struct bytes before;
     size_t start; /* of the word that is completed */
     enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_VALUE } wants;
@@ -154,14 +152,12 @@ static void look_at_operation(struct txn_completion *completion)
     }
 }
 
-struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before,
-                                          enum txn_reader reader)
+struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before)
 {
     struct arena *arena = arena_new();
     struct txn_completion *completion = arena_zalloc(arena, sizeof(*completion));
     completion->arena = arena;
     completion->part = part;
-    completion->reader = reader;
     completion->before = bytes_of(arena_string(arena, before), before.size);
     (part == LINE_IF ? look_at_comparison : look_at_operation)(completion);
     return completion;
@@ -210,12 +206,7 @@ static const char *write_value(const struct txn_completion *completion, struct b
     if (record == NULL) return "there is no such key";
     if (record->value.size > VALUE_INSERTED_MAX) return "the value is too long to be inserted";
     if (value_holds_secret(record->key, record->value)) return "the value is a Secret";
-    size_t start = out->size;
-    txn_text_word(out, record->value, completion->reader);
-    if (completion->part == LINE_IF && !is_quote(buf_bytes(out), start)) {
-        out->size = start;
-        text_go_quote(out, record->value);
-    }
+    (completion->part == LINE_IF ? txn_text_quoted : txn_text_word)(out, record->value);
     return NULL;
 }
 
@@ -231,11 +222,7 @@ static const char *write_key(const struct txn_completion *completion, struct buf
         buf_append_bytes(out, from(completion->before, completion->start));
         return NULL;
     }
-    txn_text_word(out, found->common, completion->reader);
-    if (is_quote(completion->before, completion->start) && !is_quote(buf_bytes(out), start)) {
-        out->size = start;
-        text_go_quote(out, found->common);
-    }
+    (is_quote(completion->before, completion->start) ? txn_text_quoted : txn_text_word)(out, found->common);
     /* A second Tab closes the key of a comparison, for those who type the rest themselves. */
     if (is_whole && (completion->part != LINE_IF || !has_grown))
         buf_append_string(out, completion->part == LINE_IF ? ") = " : " ");

@@ -3,7 +3,7 @@
  * It completes targets, operators, operations, options and keys. Where a value begins, it inserts the key's present
  * one. There is no I/O here:
  *
- *     completion = txn_completion_new(part, before, reader);
+ *     completion = txn_completion_new(part, before);
  *     while (txn_completion_wants(completion, &request)) txn_completion_take(completion, response or NULL);
  *     txn_completion_finish(completion, &completed, &choices);
  */
@@ -15,8 +15,7 @@
 struct txn_completion;
 
 /* `before` is the line up to the cursor, and is copied. */
-struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before,
-                                          enum txn_reader reader)
+struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */
 void txn_completion_free(struct txn_completion *completion);

@@ -66,10 +66,17 @@ static bool begins_with_keyword(struct bytes text)
     return advice_is_listed("txn if then else end", text, true);
 }
 
-static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
+static struct bytes packed_request(const struct txn_line *line)
 {
-    struct bytes text = txn_trim(line->text);
-    if (text.size == 0) return;
+    struct buf packed = {0};
+    message_pack(&packed, line->compare != NULL ? &line->compare->base : &line->operation->base);
+    struct bytes copy = arena_copy(line->arena, buf_bytes(&packed));
+    buf_deinit(&packed);
+    return copy;
+}
+
+static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
+{
     struct script script;
     struct words words;
     if (script_parse_item(line->text, part, draft->variables, line->arena, &script, &words)) {
@@ -79,14 +86,28 @@ static void parse(const struct txn_draft *draft, struct txn_line *line, enum lin
             line->mistake.text = "this is no request";
         if (script.warning_count > 0) line->warning = script.warnings[0].text;
         buf_deinit(&exact);
-    } else if (draft->accepts_etcd && make_request(line, part, text)) {
-        line->warning = script.mistake.text;
-    } else if (begins_with_keyword(text)) {
-        line->mistake.text =
-            "here an empty line ends each part; txn if ... end fits only into an empty editor";
+    } else if (begins_with_keyword(txn_trim(line->text))) {
+        line->mistake.text = "here an empty line ends each part; txn if ... end fits only into an empty "
+                             "editor, and without options";
     } else {
         line->mistake = script.mistake;
     }
+}
+
+static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
+{
+    if (txn_trim(line->text).size == 0) return;
+    struct txn_line etcds = *line;
+    parse_as_shell(draft, line, part);
+    if (!draft->accepts_etcd || line->was_refused || !make_request(&etcds, part, txn_trim(line->text)))
+        return;
+    if (line->mistake.text != NULL)
+        etcds.warning = line->mistake.text;
+    else if (!bytes_equal(packed_request(line), packed_request(&etcds)))
+        etcds.warning = "as in etcd, each space without quotes round it ends a word";
+    else
+        return;
+    *line = etcds;
 }
 
 /* ---- The lists ---- */
@@ -111,7 +132,9 @@ struct txn_line *txn_draft_line(const struct txn_draft *draft, struct txn_place 
 void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes text)
 {
     struct txn_line *line = &draft->lines[place.part][place.line], old = *line;
-    *line = (struct txn_line){.arena = arena_new(), .serial = ++draft->last_serial};
+    *line = (struct txn_line){.arena = arena_new(),
+                              .serial = ++draft->last_serial,
+                              .was_refused = old.was_refused && text.size > 0};
     line->text = bytes_of(arena_string(line->arena, text), text.size);
     parse(draft, line, place.part);
     /* What is known of the key stays while its value is typed. */
@@ -136,6 +159,15 @@ bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct by
     draft->counts[place.part]++;
     txn_draft_set(draft, place, text);
     return true;
+}
+
+bool txn_draft_would_accept(const struct txn_draft *draft, enum line_part_name part, struct bytes text)
+{
+    struct txn_line line = {.arena = arena_new(), .text = text};
+    parse(draft, &line, part);
+    bool accepts = line.words.count > 0;
+    line_deinit(&line);
+    return accepts;
 }
 
 void txn_draft_remove(struct txn_draft *draft, struct txn_place place)
@@ -205,8 +237,7 @@ void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts)
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         for (size_t i = 0; i < parts[part].count; i++) {
             buf_clear(&text);
-            txn_text_item(&text, part, &parts[part].items[i].words, parts[part].items[i].marks,
-                          TXN_FOR_EDITOR);
+            txn_text_item(&text, part, &parts[part].items[i].words, parts[part].items[i].marks);
             /* Without one of its lines, the transaction would be another. */
             if (!txn_draft_insert(draft, (struct txn_place){part, SIZE_MAX}, buf_bytes(&text)))
                 draft->lines[part][TXN_LINES_MAX - 1].mistake.text =

@@ -26,6 +26,7 @@ struct txn_line {
     uint64_t serial;              /* changes with the text */
     struct script_remark mistake; /* `text` is NULL if there is none; `at` is an offset in the line */
     const char *warning;          /* or NULL */
+    bool was_refused;             /* so it is being fixed, and etcd's leniency no longer applies */
     bool clashes;                 /* the mistake is that a line above changes the same key */
     /* Unless the line is blank or has a mistake of its own: */
     struct words words;
@@ -42,7 +43,7 @@ struct txn_place {
 
 /* Zero-initialised is empty. */
 struct txn_draft {
-    /* A line that etcd's etcdctl sends is accepted, and what the shell would refuse in it is only a warning. */
+    /* A line that etcd's etcdctl sends means what it does there, and what the shell makes of it is only a warning. */
     bool accepts_etcd;
     const struct variables *variables; /* or NULL */
     struct txn_line *lines[LINE_PARTS];
@@ -57,6 +58,7 @@ struct txn_line *txn_draft_line(const struct txn_draft *draft, struct txn_place 
 /* Inserts a line before that place, or at the end of its part. Returns false if the part is full. */
 bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct bytes text);
 void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes text);
+bool txn_draft_would_accept(const struct txn_draft *draft, enum line_part_name part, struct bytes text);
 void txn_draft_remove(struct txn_draft *draft, struct txn_place place);
 /* Finds the lines that clash. Call it before looking at mistakes. */
 void txn_draft_check(struct txn_draft *draft);

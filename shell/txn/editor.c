@@ -48,7 +48,7 @@ static void replace_variables(struct txn_editor *editor, const struct txn_line *
         memchr(line->text.data, '$', line->text.size) == NULL)
         return;
     struct buf text = {0};
-    txn_text_item(&text, editor->at.part, &line->words, NULL, TXN_FOR_EDITOR);
+    txn_text_item(&text, editor->at.part, &line->words, NULL);
     txn_draft_set(&editor->draft, editor->at, buf_bytes(&text));
     buf_deinit(&text);
 }
@@ -78,91 +78,161 @@ static void clear_draft(struct txn_editor *editor)
     arrive(editor, (struct txn_place){LINE_IF, 0});
 }
 
-void txn_editor_clear(struct txn_editor *editor)
-{
-    clear_draft(editor);
-    editor->reached = LINE_IF;
-}
-
 void txn_editor_deinit(struct txn_editor *editor)
 {
-    txn_editor_clear(editor);
+    clear_draft(editor);
     buf_deinit(&editor->line);
+    buf_deinit(&editor->refused);
     buf_deinit(&editor->notice);
     arena_free(editor->arena);
 }
 
 /* ---- The history ---- */
 
-/* NULL unless the text is one transaction in the shell's form. */
-static const struct line_part *parts_of(struct bytes text, struct arena *arena)
+/* Whether the words only start the editor, as "$ etcdctl txn -i" does. Other options would be lost. */
+static bool is_plain_command(const struct words *words)
 {
+    bool has_txn = false;
+    for (size_t i = 0; i < words->count; i++) {
+        if (!advice_is_listed("$ etcdctl txn -i --interactive --edit", words->items[i], false)) return false;
+        has_txn = has_txn || bytes_equal(words->items[i], BYTES_LITERAL("txn"));
+    }
+    return has_txn;
+}
+
+/* An entry of the history. It has one of the two, or neither if it is only the command. */
+struct entry {
+    const struct line_part *parts;
+    struct bytes lines; /* as they were typed */
+};
+
+/* Returns NULL, or why the text is none. */
+static const char *read_entry(struct bytes text, struct arena *arena, struct entry *entry)
+{
+    static const struct bytes unfinished = BYTES_LITERAL("txn --edit\n");
+    *entry = (struct entry){0};
+    if (bytes_starts_with(text, unfinished)) {
+        entry->lines = bytes_of(text.data + unfinished.size, text.size - unfinished.size);
+        return NULL;
+    }
     struct line *line = arena_alloc(arena, sizeof(*line));
     struct buf reason = {0};
-    bool is_one = line_parse(text, arena, line, &reason) == LINE_COMPLETE && line->count == 1;
+    enum line_outcome outcome = line_parse(text, arena, line, &reason);
+    const char *mistake = arena_string(arena, buf_bytes(&reason));
     buf_deinit(&reason);
-    return is_one ? line->statements[0].parts : NULL;
+    if (outcome != LINE_COMPLETE) return outcome == LINE_OPEN ? "the transaction has no `end`" : mistake;
+    const struct line_statement *statement = &line->statements[0];
+    if (line->count != 1 || !is_plain_command(&statement->words) || statement->input_file != NULL ||
+        statement->output_file != NULL || statement->program != NULL)
+        return "the editor takes txn if ... then ... else ... end, without options or further commands";
+    entry->parts = statement->parts;
+    return NULL;
 }
 
-void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts)
-{
-    clear_draft(editor);
-    txn_draft_add_parts(&editor->draft, parts);
-    for (struct txn_place place = {LINE_IF, 0}; place.part < LINE_PARTS; place = below(editor))
-        txn_editor_go(editor, place);
-    txn_editor_go(editor, (struct txn_place){LINE_IF, 0});
-}
-
-bool txn_editor_load(struct txn_editor *editor, struct bytes text)
+static bool is_transaction(struct bytes text)
 {
     struct arena *arena = arena_new();
-    const struct line_part *parts = parts_of(text, arena);
-    if (parts != NULL) txn_editor_set_parts(editor, parts);
+    struct entry entry;
+    bool is = read_entry(text, arena, &entry) == NULL && (entry.parts != NULL || entry.lines.size > 0);
     arena_free(arena);
-    return parts != NULL;
+    return is;
 }
 
 void txn_editor_add_history(struct txn_editor *editor, struct bytes text)
 {
     const struct words *history = &editor->history;
     if (history->count > 0 && bytes_equal(history->items[history->count - 1], text)) return;
-    struct arena *arena = arena_new();
     if (editor->arena == NULL) editor->arena = arena_new();
-    if (parts_of(text, arena) != NULL) words_add(&editor->history, editor->arena, text);
-    editor->recalled = 0;
-    arena_free(arena);
+    if (is_transaction(text)) words_add(&editor->history, editor->arena, text);
 }
 
-/* Returns false if the draft has a mistake, and so cannot be written as a statement. */
-static bool keep_draft(struct txn_editor *editor)
+void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
+                            struct buf *out)
 {
+    struct txn_draft *draft = &editor->draft;
     struct txn_place wrong;
-    txn_draft_check(&editor->draft);
-    if (txn_draft_find_mistake(&editor->draft, &wrong)) return false;
-    struct buf text = {0};
-    buf_append_string(&text, "txn ");
-    txn_draft_write_statement(&editor->draft, &text);
-    txn_editor_add_history(editor, buf_bytes(&text));
+    txn_draft_check(draft);
+    bool has_mistake = txn_draft_find_mistake(draft, &wrong);
+    buf_printf(out, "txn%s%s%c", opens_editor || has_mistake ? " --edit" : "", options,
+               has_mistake ? '\n' : ' ');
+    if (!has_mistake) {
+        txn_draft_write_statement(draft, out);
+        return;
+    }
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        for (size_t i = 0; i < draft->counts[part]; i++) {
+            if (txn_trim(draft->lines[part][i].text).size == 0) continue;
+            buf_append_bytes(out, draft->lines[part][i].text);
+            buf_append_byte(out, '\n');
+        }
+        buf_append_byte(out, '\n');
+    }
+    while (out->data[out->size - 1] == '\n') out->size--;
+}
+
+void txn_editor_keep(struct txn_editor *editor)
+{
+    if (editor->recalled > 0 || txn_draft_is_empty(&editor->draft)) return;
+    struct buf entry = {0};
+    txn_editor_write_entry(editor, false, "", &entry);
+    txn_editor_add_history(editor, buf_bytes(&entry));
     editor->recalled = 1;
-    buf_deinit(&text);
-    return true;
+    buf_deinit(&entry);
+}
+
+void txn_editor_clear(struct txn_editor *editor)
+{
+    txn_editor_keep(editor);
+    clear_draft(editor);
+}
+
+void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts)
+{
+    txn_editor_clear(editor);
+    txn_draft_add_parts(&editor->draft, parts);
+    for (struct txn_place place = {LINE_IF, 0}; place.part < LINE_PARTS; place = below(editor))
+        txn_editor_go(editor, place);
+    txn_editor_go(editor, (struct txn_place){LINE_IF, 0});
+}
+
+static void paste_lines(struct txn_editor *editor, struct bytes text);
+
+bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason)
+{
+    struct arena *arena = arena_new();
+    struct entry entry;
+    const char *mistake = read_entry(text, arena, &entry);
+    if (mistake != NULL) buf_append_string(reason, mistake);
+    if (entry.parts != NULL) txn_editor_set_parts(editor, entry.parts);
+    if (entry.lines.size > 0) {
+        txn_editor_clear(editor);
+        paste_lines(editor, entry.lines);
+        txn_editor_go(editor, (struct txn_place){LINE_IF, 0});
+    }
+    arena_free(arena);
+    return mistake == NULL;
+}
+
+/* For text that is known to be a transaction. */
+static void load(struct txn_editor *editor, struct bytes text)
+{
+    struct buf ignored = {0};
+    (void)txn_editor_load(editor, text, &ignored);
+    buf_deinit(&ignored);
 }
 
 void txn_editor_recall(struct txn_editor *editor, int step)
 {
     drop_completion(editor);
     if (editor->recalled == 0 && step > 0) return;
-    if (editor->recalled == 0 && !txn_draft_is_empty(&editor->draft) && !keep_draft(editor)) {
-        buf_append_string(&editor->notice, "first fix or clear the lines with a mistake");
-        return;
-    }
+    txn_editor_keep(editor);
     size_t back = step < 0 ? editor->recalled + 1 : editor->recalled - 1;
     if (back > editor->history.count) {
         buf_append_string(&editor->notice, "there is no earlier transaction");
     } else if (back == 0) {
         clear_draft(editor);
     } else {
-        (void)txn_editor_load(editor, editor->history.items[editor->history.count - back]);
+        load(editor, editor->history.items[editor->history.count - back]);
         editor->recalled = back;
     }
 }
@@ -189,19 +259,13 @@ void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor
     editor->recalled = 0;
 }
 
-/* Whether the line is the command, as in "$ etcdctl txn -i". */
 static bool is_command(struct bytes line)
 {
     struct arena *arena = arena_new();
     struct words words;
-    bool has_txn = false, has_more = !txn_split_words(line, arena, &words);
-    for (size_t i = 0; i < words.count; i++) {
-        has_txn = has_txn || bytes_equal(words.items[i], BYTES_LITERAL("txn"));
-        has_more = has_more || (word_string(&words, i)[0] != '-' &&
-                                !advice_is_listed("$ etcdctl txn", words.items[i], false));
-    }
+    bool is = txn_split_words(line, arena, &words) && is_plain_command(&words);
     arena_free(arena);
-    return has_txn && !has_more;
+    return is;
 }
 
 /* Takes a line that was copied along with a transaction, or that is a whole one. Returns false for others. */
@@ -212,13 +276,39 @@ static bool take_copied_line(struct txn_editor *editor)
     struct bytes text = txn_trim(line->text);
     const size_t *counts = editor->draft.counts;
     bool is_alone = counts[LINE_IF] + counts[LINE_THEN] + counts[LINE_ELSE] == 1;
-    if (is_alone && txn_editor_load(editor, text)) return true;
+    bool is_whole = is_alone && is_transaction(text);
     enum line_part_name part = LINE_IF;
     while (part < LINE_PARTS && !txn_is_prompt(text, part)) part++;
-    if (part == LINE_PARTS && !(is_alone && is_command(text))) return false;
+    if (part == LINE_PARTS && !is_whole && !(is_alone && is_command(text))) return false;
+    struct buf copy = {0};
+    buf_append_bytes(&copy, text);
     txn_draft_remove(&editor->draft, editor->at);
     arrive(editor, (struct txn_place){part == LINE_PARTS ? LINE_IF : part, SIZE_MAX});
+    if (is_whole) load(editor, buf_bytes(&copy));
+    buf_deinit(&copy);
     return true;
+}
+
+static void refuse(struct txn_editor *editor)
+{
+    drop_completion(editor);
+    editor->is_typing = false;
+    editor->is_refused = line_here(editor)->was_refused = true;
+    buf_clear(&editor->refused);
+    buf_append_bytes(&editor->refused, buf_bytes(&editor->line));
+}
+
+/* Somebody who has not noticed the refusal types the next line behind the refused one. It becomes a line again. */
+static void part_glued_lines(struct txn_editor *editor)
+{
+    struct bytes line = buf_bytes(&editor->line), refused = buf_bytes(&editor->refused);
+    if (!editor->is_refused || line.size <= refused.size || !bytes_starts_with(line, refused)) return;
+    struct bytes next = bytes_of(line.data + refused.size, line.size - refused.size);
+    if (!txn_draft_would_accept(&editor->draft, editor->at.part, next) ||
+        !txn_draft_insert(&editor->draft, below(editor), next))
+        return;
+    txn_draft_set(&editor->draft, editor->at, refused);
+    arrive(editor, below(editor));
 }
 
 bool txn_editor_finish(struct txn_editor *editor)
@@ -228,7 +318,7 @@ bool txn_editor_finish(struct txn_editor *editor)
     txn_draft_check(&editor->draft);
     if (!txn_draft_find_mistake(&editor->draft, &wrong)) return true;
     arrive(editor, wrong);
-    editor->is_refused = true;
+    refuse(editor);
     buf_append_string(&editor->notice, "not sent: this line has a mistake");
     return false;
 }
@@ -236,12 +326,11 @@ bool txn_editor_finish(struct txn_editor *editor)
 void txn_editor_enter(struct txn_editor *editor, bool more_follows)
 {
     if (txn_editor_is_at_end(editor) || take_copied_line(editor)) return;
+    part_glued_lines(editor);
     const struct txn_line *line = line_here(editor);
     if (!more_follows) txn_draft_check(&editor->draft);
     if (line != NULL && line->mistake.text != NULL && !more_follows) {
-        drop_completion(editor);
-        editor->is_typing = false;
-        editor->is_refused = true;
+        refuse(editor);
         return;
     }
     /* A line of spaces at the end of a part is its empty line. */
@@ -287,10 +376,8 @@ static bool break_line(struct txn_editor *editor)
     return !is_last;
 }
 
-void txn_editor_paste(struct txn_editor *editor, struct bytes text)
+static void paste_lines(struct txn_editor *editor, struct bytes text)
 {
-    if (txn_editor_is_at_end(editor) || (txn_draft_is_empty(&editor->draft) && txn_editor_load(editor, text)))
-        return;
     struct buf line = {0}, after = {0};
     buf_append_bytes(&line, buf_bytes(&editor->line));
     if (editor->cursor < line.size)
@@ -317,6 +404,15 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
     buf_deinit(&after);
 }
 
+void txn_editor_paste(struct txn_editor *editor, struct bytes text)
+{
+    if (txn_editor_is_at_end(editor)) return;
+    if (txn_draft_is_empty(&editor->draft) && is_transaction(text))
+        load(editor, text);
+    else
+        paste_lines(editor, text);
+}
+
 /* ---- Completing, and reading keys ---- */
 
 /* Inserts the result, unless it needs more keys. */
@@ -340,8 +436,7 @@ void txn_editor_complete(struct txn_editor *editor)
 {
     if (txn_editor_is_at_end(editor)) return;
     drop_completion(editor);
-    editor->completion =
-        txn_completion_new(editor->at.part, bytes_of(editor->line.data, editor->cursor), TXN_FOR_EDITOR);
+    editor->completion = txn_completion_new(editor->at.part, bytes_of(editor->line.data, editor->cursor));
     go_on_completing(editor);
 }
 

@@ -9,8 +9,12 @@
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
+#include "base/duration.h"
 #include "shell/txn/draft.h"
 #include "value/value.h"
+
+/* Input that follows Enter so soon was not typed after a look at the screen, so it confirms nothing. */
+#define TXN_PASTE_GAP (60 * MILLISECOND)
 
 struct txn_completion;
 
@@ -24,6 +28,7 @@ struct txn_editor {
     size_t cursor;               /* an offset in it */
     bool is_typing;              /* the line may not be finished, so its mistake is not shown */
     bool is_refused;             /* Enter was refused on this line */
+    struct buf refused;          /* its text at that time */
     struct buf notice;           /* the choices after Tab, or why something was not done */
 
     struct arena *arena;
@@ -36,7 +41,7 @@ struct txn_editor {
 };
 
 void txn_editor_deinit(struct txn_editor *editor);
-/* Begins an empty transaction. The history stays. */
+/* Begins an empty transaction. What has been written joins the history. */
 void txn_editor_clear(struct txn_editor *editor);
 /* Moves the cursor, also after the draft was changed directly. */
 void txn_editor_go(struct txn_editor *editor, struct txn_place place);
@@ -65,14 +70,19 @@ void txn_editor_complete(struct txn_editor *editor);
 /* Inserts lines at the cursor, which stays short of the end. They may be `txn if ... end`, or have etcd's prompts. */
 void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 
-/* ---- The history ---- */
+/* ---- The history. Its entries are commands of the shell. No draft is replaced without joining it ---- */
 
-/* Replaces the draft. */
-void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);
-/* The same from a text. Returns false, and does nothing, unless that is one `txn if ... end`. */
-bool txn_editor_load(struct txn_editor *editor, struct bytes text);
-/* Adds such a text to the history. Any other is ignored. */
+/* Writes `txn OPTIONS if ... end`, with --edit if it is to open the editor. A draft with a mistake always does, and its
+ * lines follow as they are. */
+void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
+                            struct buf *out);
+/* Any text that txn_editor_load does not take for a transaction is ignored. */
 void txn_editor_add_history(struct txn_editor *editor, struct bytes text);
+/* Adds the draft. */
+void txn_editor_keep(struct txn_editor *editor);
+/* Replaces the draft by an entry; `txn` alone changes nothing. Refuses options, which the editor would lose. */
+bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
+void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);
 
 /* ---- Reading keys, one request at a time ---- */
 

@@ -205,6 +205,7 @@ void txn_layout_add_draft(struct txn_layout *layout, struct txn_editor *editor)
 {
     const struct txn_draft *draft = &editor->draft;
     txn_draft_check(&editor->draft);
+    layout->version = draft->last_serial;
     enum line_part_name last = LINE_ELSE;
     while (last > editor->reached && draft->counts[last] == 0) last--;
     for (struct txn_place place = {LINE_IF, 0}; place.part <= last; place.part++) {

@@ -24,6 +24,7 @@ struct txn_layout {
     struct txn_row *rows;
     size_t count;
     size_t cursor_row, cursor_column;
+    uint64_t version; /* changes with the text of any line */
 };
 
 /* Frees the rows. The layout can be filled again. */

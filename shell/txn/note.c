@@ -100,23 +100,23 @@ static void note_comparisons(struct coloured *out, const struct txn_draft *draft
 
 static void note_deletions(struct coloured *out, const struct txn_draft *draft, enum line_part_name part)
 {
-    size_t lines = 0;
+    size_t lines = 0, ranges = 0;
     int64_t count = 0;
-    bool has_range = false, is_known = true;
+    bool is_known = true;
     for (size_t i = 0; i < draft->counts[part]; i++) {
         const struct txn_line *line = &draft->lines[part][i];
         if (!deletes(line)) continue;
         lines++;
         count += line->keys.count;
-        has_range = has_range || line->range_end.size > 0;
+        ranges += line->range_end.size > 0;
         is_known = is_known && line->keys.state == TXN_KEYS_KNOWN &&
                    (line->range_end.size == 0 || !line->keys.is_due);
     }
-    if (!has_range || (is_known && count == 0)) return;
+    if (is_known && count == 0) return;
     const char *when = part == LINE_ELSE ? " on failure" : draft->counts[LINE_IF] > 0 ? " on success" : "";
     if (is_known) /* ranges may overlap */
-        coloured_printf(out, COLOUR_DANGER, "It deletes %s%lld key%s%s. ", lines > 1 ? "up to " : "",
-                        (long long)count, plural(count), when);
+        coloured_printf(out, COLOUR_DANGER, "It deletes %s%lld key%s%s. ",
+                        lines > 1 && ranges > 0 ? "up to " : "", (long long)count, plural(count), when);
     else
         coloured_printf(out, COLOUR_DANGER, "It deletes keys that are not counted%s. ", when);
 }

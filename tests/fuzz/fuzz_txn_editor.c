@@ -13,7 +13,7 @@ enum { UP = 1, DOWN, OLDER, NEWER, LEFT, ERASE, PASTE, READ };
 
 /* The first byte chooses the width and the dialect. */
 static const char *const seeds[] = {
-    "Pval\t/a\t\b\t\b\t\b\nmod(b) > 0\n\nput /a {\"n\": 1}\ndel --pref\t/\t\b\n\nget 'end'\n\b\n",
+    "Pval\t/a\t\b\t\b\t\b\nmod(b) > 0\n\nput /a $x\nput /b {\"n\": 1}\ndel --pref\t/\t\b\n\nget 'end'\n\b\n",
     "Qver(\"a\") = \"0\" more\n\nput a 1 2\nput \"$x'\" `y`\n\n\1\1\5\6\2\3\4\n\n",
     "\x10\7txn if lease(k) != 1f then put -- -k \"\\x00\xc3\xa9\"; del a b else get k end\7\3\n\n",
     "R\7$ etcdctl txn -i\n\ncompares:\nvalue(\"u\") = \"\xe4\xb8\x96\"\n\nsuccess requests (get):\ndel "
@@ -60,10 +60,9 @@ static void check_history(struct txn_editor *editor)
     if (!txn_editor_finish(editor)) return;
     struct buf blocks = {0}, entry = {0}, again = {0};
     txn_draft_write_blocks(&editor->draft, &blocks);
-    buf_append_string(&entry, "txn ");
-    txn_draft_write_statement(&editor->draft, &entry);
-    struct txn_editor other = {.draft.accepts_etcd = true};
-    FUZZ_CHECK(txn_editor_load(&other, buf_bytes(&entry)) && txn_editor_finish(&other));
+    txn_editor_write_entry(editor, false, "", &entry);
+    struct txn_editor other = {.draft.accepts_etcd = true, .draft.variables = editor->draft.variables};
+    FUZZ_CHECK(txn_editor_load(&other, buf_bytes(&entry), &again) && txn_editor_finish(&other));
     txn_draft_write_blocks(&other.draft, &again);
     FUZZ_CHECK(bytes_equal(buf_bytes(&blocks), buf_bytes(&again)));
     txn_editor_deinit(&other);
@@ -114,12 +113,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum { COLUMNS_LEAST = 16, KEYS_MAX = 2000 };
     if (size == 0 || size > KEYS_MAX) return 0;
     setlocale(LC_CTYPE, "C.UTF-8");
-    struct txn_editor editor = {.draft.accepts_etcd = data[0] % 2 != 0};
+    struct variables variables = {0};
+    variables_set(&variables, "x", BYTES_LITERAL("it's $x"));
+    bool is_one_shot = data[0] % 2 != 0;
+    struct txn_editor editor = {
+        .draft = {.accepts_etcd = is_one_shot, .variables = is_one_shot ? NULL : &variables}};
     for (size_t at = 1; at < size;)
         at += press(&editor, bytes_of(data + at, size - at), bytes_of(data, size));
     check_rows(&editor, COLUMNS_LEAST + data[0] / 2);
     check_history(&editor);
     txn_editor_deinit(&editor);
+    variables_deinit(&variables);
 
     struct coloured text = {0};
     coloured_add(&text, COLOUR_PLAIN, bytes_of(data + 1, size - 1));

@@ -43,3 +43,13 @@ def test_a_broken_format_leads_back_to_the_editor(terminal, server, name, value)
     screen.send("y\n").expect(QUESTION)
     assert screen.send("y\n").ended() == 0
     assert server.client.get(b"doc").kvs[0].value == value.replace(b"1", b"2")
+
+
+def test_it_asks_on_the_terminal_and_keeps_the_text_after_an_interrupt(terminal, server, sandbox):
+    server.client.put(b"doc", b"old")
+    command = " ".join(map(str, server.ctl_command("edit", "doc")))
+    screen = terminal("/bin/sh", "-c", f"exec {command} 2>{sandbox.path('errors')}", EDITOR="echo mine >", TMPDIR=sandbox.folder)
+    screen.expect(QUESTION)
+    assert screen.send("\x03").ended() == 1
+    assert Path(re.search(r"kept in (\S+)", sandbox.path("errors").read_text())[1]).read_text() == "mine\n"
+    assert server.client.get(b"doc").kvs[0].value == b"old"

@@ -1,9 +1,11 @@
 """The editor of transactions in `etcdctl txn -i` and in the shell. test_txn_faces.py has its generator."""
 import signal
+import termios
 
 import pytest
 from harness.programs import ETCD35, OURS
 from harness.terminal import CLEAR, ENTER, TAB, UP, like, paste
+from harness.waiting import wait_for
 
 PROMPTS = ["compares:", r"success requests \(get, put, del\):", r"failure requests \(get, put, del\):"]
 
@@ -44,9 +46,61 @@ def test_the_keystrokes_of_etcd_send_the_same(one_shot, server, program, setting
     for prompt, part in zip(PROMPTS, ["".join(parts), "", ""] if at_once else parts, strict=True):
         editor.expect(rf"{prompt}\r\n")
         editor.send(part)
-    editor.expect(r"SUCCESS\r\n\r\nOK\r\n\r\nOK\r\n")
+    editor.expect(r"(?m)^SUCCESS\r\n\r\nOK\r\n\r\nOK\r\n")
     assert (editor.ended(), stored(server)) == (0, {"a": "1", "b": "x\ty"})
     assert (b"\x1b" in editor.raw) == (program == OURS and not settings)
+
+
+def test_text_that_a_program_types_stays_text(one_shot, server):
+    server.client.put(b"key1", b"old")
+    editor = one_shot(LC_ALL="C")
+    editor.wait("Ctrl-C cancels")
+    editor.send(ENTER, "put k café1", ENTER, "put key\tv", ENTER, 'put j {"a": 1}', ENTER).wait("! as in etcd")
+    assert editor.send(ENTER, ENTER).ended() == 0
+    assert stored(server) == {"k": "café1", "key": "v", "key1": "old", "j": '{"a":'}
+
+
+@pytest.mark.parametrize("refused, then", [("put /a ", "put /b 2"), ("put ", "del /b"), ("put /a ", "putt /b 2")])
+def test_the_next_line_is_not_glued_to_a_refused_one(one_shot, server, refused, then):
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    editor.send(ENTER, refused, ENTER).wait("^ ")
+    editor.send(then, ENTER).pump(0.1)
+    editor.send(ENTER, ENTER).wait("^ ", "Ctrl-C cancels")
+    assert stored(server) == {}
+
+
+def test_the_value_of_a_variable_is_not_searched_for_variables(shell, server):
+    server.client.put(b"cfg", b"it's $y")
+    shell.run("y=BAD; v=$(get cfg)")
+    shell.enter("txn").wait("Ctrl-C cancels")
+    shell.send(ENTER, "put copy $v", ENTER, "put cfg ", TAB, "\x18").wait("send?")
+    assert "SUCCESS" in shell.run("y")
+    assert stored(server) == {"cfg": "it's $y", "copy": "it's $y"}
+
+
+def test_all_lines_are_printed_before_the_question(shell, server):
+    server.client.put(b"/prod/db", b"1")
+    shell.enter("txn").wait("Ctrl-C cancels")
+    shell.send(paste("\ndel /prod/db\n" + "".join(f"put k{number} v\n" for number in range(60)))).wait(like(r"^\d+ rows above, 0 below"))
+    shell.send("\x18").wait("It deletes 1 key.", "send?")
+    assert b"del /prod/db" in shell.raw
+
+
+def test_a_draft_with_a_mistake_is_not_lost(shell):
+    shell.enter("txn").wait("Ctrl-C cancels")
+    shell.send("mod(a) = 0", ENTER, ENTER, "put a 1", ENTER, "pu", "\x03").wait("not sent")
+    for recall in [UP, ENTER], ["txn", ENTER, UP]:
+        shell.send("\x0c", *recall).wait(like(r"^compares:\nmod\(a\) = 0 .*\n\nsuccess.*\nput a 1 .*\npu$"), "Ctrl-C cancels")
+        shell.send("\x03").wait("not sent")
+
+
+def test_a_signal_leaves_the_terminal_as_it_was(one_shot):
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    editor.child.kill(signal.SIGTERM)
+    editor.expect(r"\x1b\[\?2004l")
+    wait_for("the terminal echoes", lambda: termios.tcgetattr(editor.child.child_fd)[3] & termios.ECHO)
 
 
 def test_what_follows_a_transaction_is_left_for_the_next_program(terminal, server):
@@ -101,12 +155,17 @@ def test_a_transaction_is_one_entry_of_the_history_of_both(one_shot, start_shell
     editor.wait("Ctrl-C cancels")
     assert editor.send("value(k) = 9\r\rdel k\r\r\r").ended() == 0
     shell = start_shell()
+    shell.send(UP).wait('> txn --edit if value("k") = "9" then del k end')
+    shell.send(ENTER, "\x18").wait("send?")
+    assert 'did not hold: it was "1"' in shell.run("y")
     shell.send(UP).wait('> txn if value("k") = "9" then del k end')
-    assert 'did not hold: it was "1"' in shell.run("")
+    assert "FAILURE" in shell.run("")
     shell.enter("txn --dry-run").wait("Up recalls")
     shell.send(UP, CLEAR, "value(k) = 1", "\x18").wait("The comparisons hold now", "send?")
     assert "would be" in shell.run("y")
     shell.send(UP).wait('> txn --dry-run=true if value("k") = "1" then del k end')
+    # The editor would lose that entry's option, so it passes over it.
+    shell.send(CLEAR, "\x0c", "txn", ENTER, UP).wait('value("k") = "9"', absent='= "1"')
     assert stored(server) == {"k": "1"}
 
 
@@ -119,7 +178,7 @@ def test_an_open_shell_does_not_overwrite_what_others_add_to_the_history(one_sho
     assert shell.send("\x04").ended() == 0
     shell = start_shell()
     shell.send(UP).wait("> get a")
-    shell.send(UP).wait("> txn then get b end")
+    shell.send(UP).wait("> txn --edit then get b end")
 
 
 def test_a_dropped_transaction_comes_back_in_the_editor(shell, server):
@@ -127,7 +186,7 @@ def test_a_dropped_transaction_comes_back_in_the_editor(shell, server):
     shell.enter("txn", "", "put a 1", "put a 2").wait("^ another line above changes this key already")
     shell.enter(f"{CLEAR}del --prefix /d/", "", "").wait("It deletes 37 keys.", "send?")
     assert "not sent" in shell.run("n")
-    shell.send("\x0c", UP, ENTER).wait("txn -i then put a 1; del --prefix /d/ end", "37 keys", "Ctrl-C cancels")
+    shell.send("\x0c", UP, ENTER).wait("txn --edit then put a 1; del --prefix /d/ end", "37 keys", "Ctrl-C cancels")
     assert len(stored(server)) == 37
     shell.send("\x18").wait("send?")
     shell.enter("y").wait("SUCCESS")

@@ -13,7 +13,7 @@ WIDTH, HEIGHT, NOTE_COLUMN = 120, 70, 50
 RECALL = "\x12"
 PROMPTS = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"]
 KEYS = ["/a/1", "/a/2", "/b", "/c d", "end", "/é"]
-VALUES = ["1", "x y", '{"n": 1}', "it's", "then", "$HOME", "é"]
+VALUES = ["1", "x y", '{"n": 1}', "it's", "then", "$HOME", "it's $HOME", "é"]
 STORED = {"/a/1": "1", "/a/2": "x y", "/b": "1", "end": "then"}
 
 
@@ -108,6 +108,7 @@ class Shell(Face):
         if self.terminal is None:
             self.start(OURS.etcdctl)
         self.terminal.wait(re.compile(r"> *\s*\Z"))
+        self.terminal.send("HOME=there", ENTER)
         self.terminal.send("\x0c", "txn", ENTER).wait("Ctrl-C cancels")
 
     def is_at_end(self):
@@ -137,6 +138,7 @@ class Top(Face):
         shown = self.shown()
         if not any(shown):
             return shown, True
+        self.terminal.pump(0.1)
         text = self.terminal.send(ENTER).wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))
         while not re.search("SUCCESS|FAILURE", text):
             text = self.terminal.send("y").wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))

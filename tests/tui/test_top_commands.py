@@ -146,6 +146,8 @@ def test_a_transaction_is_one_line_of_the_history(top, server):
     top.send("y").wait("SUCCESS")
     top.send("\x0e").wait("not complete")
     top.send(UP).wait("del --prefix /d/")
+    top.send("\x0e", "half(", "\x0e").wait(absent="half(")
+    top.send("\x12").wait("half(")
     top.send(ESCAPE, ":", UP).wait(':txn if version("k") = "0" then del --prefix /d/ end')
 
 

@@ -94,11 +94,12 @@ static bool enter_own(struct app *app, const char *line)
 
 static void open_form(struct app *app, const char *line)
 {
-    const char *mistake = view_transaction_load(app_view(app, &view_transaction), line);
-    if (mistake != NULL)
-        app_message(app, MODEL_WARNING, "%s", mistake);
-    else
+    struct buf reason = {0};
+    if (view_transaction_load(app_view(app, &view_transaction), line, &reason))
         app_open(app, &view_transaction);
+    else
+        app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
+    buf_deinit(&reason);
 }
 
 /* Whether a | stands alone and outside quotes. It would become an argument. */

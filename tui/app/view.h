@@ -195,8 +195,8 @@ void view_keys_show(struct view *view, struct bytes key);
  * room. */
 void view_transaction_clear(struct view *view);
 bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
-/* Takes a command line for txn, which may be `txn if ... end`. Returns NULL, or what is wrong with it. */
-const char *view_transaction_load(struct view *view, const char *line);
+/* Takes a command line for txn, which may be `txn if ... end`. */
+bool view_transaction_load(struct view *view, const char *line, struct buf *reason);
 
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);

@@ -1,5 +1,6 @@
 /* The editor of transactions (shell/txn/editor.h) as a form, with a button at its end. */
 #include "api/message.h"
+#include "net/loop.h"
 #include "shell/commands/txn_text.h"
 #include "shell/txn/layout.h"
 #include "shell/txn/note.h"
@@ -24,6 +25,7 @@ struct transaction {
     size_t button_row, top, height;
     struct prompt line; /* edits the one under the cursor */
     uint64_t sent;      /* the draft's last serial when it was sent */
+    int64_t entered;    /* when Enter was last pressed */
     bool is_ascii;
     Etcdserverpb__RangeRequest read;
     /* Keys whose values are being read to fill the form. */
@@ -58,7 +60,7 @@ void view_transaction_clear(struct view *view)
 static void add_line(struct transaction *transaction, enum line_part_name part, const struct words *words)
 {
     struct buf text = {0};
-    txn_text_item(&text, part, words, NULL, TXN_FOR_EDITOR);
+    txn_text_item(&text, part, words, NULL);
     /* The cursor may be on the empty line that gets this text. */
     txn_editor_go(&transaction->editor, transaction->editor.at);
     (void)txn_draft_insert(&transaction->editor.draft, (struct txn_place){part, SIZE_MAX}, buf_bytes(&text));
@@ -103,28 +105,10 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix)
     return true;
 }
 
-const char *view_transaction_load(struct view *view, const char *line)
+bool view_transaction_load(struct view *view, const char *line, struct buf *reason)
 {
-    struct transaction *transaction = transaction_of(view);
-    struct line *parsed = arena_alloc(transaction->arena, sizeof(*parsed));
-    struct buf reason = {0};
-    enum line_outcome outcome = line_parse(bytes_from_string(line), transaction->arena, parsed, &reason);
-    const char *mistake = outcome == LINE_MISTAKE ? arena_string(transaction->arena, buf_bytes(&reason))
-                          : outcome == LINE_OPEN  ? "the transaction is not complete: it ends with `end`"
-                                                  : NULL;
-    buf_deinit(&reason);
-    if (mistake != NULL) return mistake;
-    const struct line_statement *statement = &parsed->statements[0];
-    bool has_more = parsed->count != 1 || statement->input_file != NULL || statement->output_file != NULL ||
-                    statement->program != NULL;
-    for (size_t i = 1; i < statement->words.count; i++)
-        has_more |= strcmp(word_string(&statement->words, i), "-i") != 0 &&
-                    strcmp(word_string(&statement->words, i), "--interactive") != 0;
-    if (has_more) return "here txn takes nothing but if ... then ... else ... end; the shell takes more";
-    if (statement->parts == NULL) return NULL;
-    view_transaction_clear(view);
-    (void)txn_editor_load(&transaction->editor, bytes_from_string(line));
-    return NULL;
+    transaction_of(view)->fill_id++;
+    return txn_editor_load(editor_of(view), bytes_from_string(line), reason);
 }
 
 /* ---- Requests ---- */
@@ -185,10 +169,8 @@ static void run_send(struct view *view, struct app *app)
     if (!txn_editor_finish(editor)) return;
     struct buf blocks = {0}, statement = {0};
     txn_draft_write_blocks(&editor->draft, &blocks);
-    buf_append_string(&statement, "txn ");
-    txn_draft_write_statement(&editor->draft, &statement);
-    txn_editor_add_history(editor, buf_bytes(&statement));
-    editor->recalled = 1;
+    txn_editor_write_entry(editor, false, "", &statement);
+    txn_editor_keep(editor);
     app_remember_command(app, buf_string(&statement));
     app_run(app, &(struct app_job){
                      .line = "txn", .title = "transaction", .input = buf_bytes(&blocks), .then = on_sent});
@@ -199,8 +181,10 @@ static void run_send(struct view *view, struct app *app)
 static void run_enter(struct view *view, struct app *app)
 {
     struct txn_editor *editor = editor_of(view);
+    int64_t now = clock_monotonic(), before = transaction_of(view)->entered;
+    transaction_of(view)->entered = now;
     if (txn_editor_is_at_end(editor)) {
-        run_send(view, app);
+        if (now - before > TXN_PASTE_GAP) run_send(view, app);
         return;
     }
     txn_editor_enter(editor, false);
@@ -266,7 +250,12 @@ static const struct binding bindings[] = {
      "on to the next line; on an empty one, to the next part",
      BINDING_BOTTOM,
      run_enter},
-    {{INPUT_CONTROL('N')}, "^N", "new", "begin again with an empty one", BINDING_BOTTOM, run_clear},
+    {{INPUT_CONTROL('N')},
+     "^N",
+     "new",
+     "begin again with an empty one; ^R brings this one back",
+     BINDING_BOTTOM,
+     run_clear},
     {{INPUT_CONTROL('R')}, "^R", "earlier", "the transaction before this one", BINDING_BOTTOM, run_older},
     {{INPUT_ESCAPE},
      "Esc",
