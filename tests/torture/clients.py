@@ -118,7 +118,8 @@ class Client(threading.Thread):
     def run(self):
         try:
             while not self.ended.wait(self.rng.uniform(0, 2 * self.world.pause)):
-                self.act()
+                if any(voter.process for voter in self.world.voters()):
+                    self.act()
         except BaseException as error:
             self.error = error
 
