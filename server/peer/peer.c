@@ -149,15 +149,15 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
     return share_of(peers->batch, id);
 }
 
+bool peers_heal(const struct peers *peers)
+{
+    return peers->engine != NULL && metric_gauge_read(&engine_node_metrics(peers->engine)->is_healing) != 0;
+}
+
 bool peers_must_lie_low(const struct peers *peers)
 {
-    const struct peer *peer;
-    if (peers->engine == NULL || metric_gauge_read(&engine_node_metrics(peers->engine)->is_healing) == 0)
-        return false;
-    LIST_FOREACH (peer, &peers->list, link)
-        if (peer->writers[PEER_STREAM_MESSAGE].exchange != NULL) return false;
-    return peers->posted_at == 0 ||
-           loop_now(peers->config.loop) - peers->posted_at > peers->config.read_timeout;
+    return peers_heal(peers) &&
+           (peers->reached_at == 0 || loop_now(peers->config.loop) - peers->reached_at > PEER_REACHED);
 }
 
 void peer_receive(struct peer *peer, struct raft_message *message)
@@ -519,7 +519,7 @@ void peers_add_remote(struct peers *peers, uint64_t id, const struct cluster_url
 static void send_one(struct peers *peers, struct node_peer_message *message)
 {
     struct peer *peer = peers_find(peers, message->message.to);
-    if (peer == NULL) { /* removed, or not known yet */
+    if (peer == NULL || peers_must_lie_low(peers)) { /* the first: it was removed, or is not known yet */
         peer_message_free(message);
         return;
     }

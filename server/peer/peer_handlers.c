@@ -213,9 +213,9 @@ static void serve_message(struct http_exchange *exchange)
         (peers->cluster != NULL && cluster_is_removed(peers->cluster, message.from))) {
         refuse(exchange, 500, "error processing raft message");
     } else {
-        peers->posted_at = loop_now(peers->config.loop);
         if (peer != NULL) {
             metric_add(&peer->metrics->received_bytes, http_body(exchange).size);
+            peer_streams_doubt(peer);
             peer_receive(peer, &message);
         }
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
@@ -738,9 +738,17 @@ static const struct http_route routes[] = {
     {.path = "/downgrade/enabled", .handler = &downgrade_handler},
 };
 
+static bool note_request(struct http_exchange *exchange)
+{
+    struct peers *peers = peers_of(exchange);
+    peers->reached_at = loop_now(peers->config.loop);
+    return true;
+}
+
 void peer_handlers_router(struct http_router *router, struct peers *peers)
 {
     *router = (struct http_router){.routes = routes,
                                    .route_count = sizeof(routes) / sizeof(routes[0]),
-                                   .context = peers};
+                                   .context = peers,
+                                   .before = note_request};
 }

@@ -60,7 +60,9 @@ enum {
 #define PEER_RETRY         (100 * MILLISECOND) /* first pause before reconnecting */
 #define PEER_RETRY_LONGEST SECOND
 /* If a connection has been silent for this time when the member connects to us, we replace it. */
-#define PEER_SILENT          (250 * MILLISECOND)
+#define PEER_SILENT (250 * MILLISECOND)
+/* The others probe every member at least twice in this time. */
+#define PEER_REACHED         (15 * SECOND)
 #define PEER_ALIVE_INTERVAL  (5 * SECOND / 3)
 #define PEER_REPORT_INTERVAL (50 * MILLISECOND)
 
@@ -225,7 +227,7 @@ struct peers {
 
     struct loop_timer alive, conditions;
     _Atomic(struct peer_metrics_entry *) metrics;
-    int64_t posted_at; /* when another member last sent a message in a POST; 0: never */
+    int64_t reached_at; /* when a peer port last got a request; 0: never */
     bool closed;
     bool told_removed;
 };
@@ -233,8 +235,9 @@ struct peers {
 /* ---- peer.c ---- */
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
+bool peers_heal(const struct peers *peers); /* node_is_healing */
 /* Whether this process heals, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So it
- * hears nobody, and does not take the streams away from that one. */
+ * exchanges no messages, and does not take the streams away from that one. */
 bool peers_must_lie_low(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
@@ -269,6 +272,8 @@ void peer_streams_init(struct peer *peer);
 void peer_streams_start(struct peer *peer);
 /* The member has connected to us, so retry our own connections to it at once. */
 void peer_streams_hurry(struct peer *peer);
+/* The member has sent a message in a POST, so it has no stream to us. Replaces one that only we believe open. */
+void peer_streams_doubt(struct peer *peer);
 void peer_streams_stop(struct peer *peer);
 /* Queues the message. Returns false if the member has not opened this stream. */
 bool peer_writer_put(struct peer_writer *writer, struct node_peer_message *message);

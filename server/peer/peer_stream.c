@@ -24,8 +24,9 @@ static const char *const stream_paths[PEER_STREAMS] = {
 void peer_streams_judge(struct peer *peer)
 {
     if (!peer->rejects || peer->pulse.state != PEER_PULSE_NONE) return;
-    for (size_t i = 0; i < PEER_STREAMS; i++)
-        if (peer->readers[i].attached || peer->writers[i].exchange != NULL) return;
+    /* Only these two are busy enough to notice at once that they are broken. */
+    if (peer->readers[PEER_STREAM_MESSAGE].attached || peer->writers[PEER_STREAM_MESSAGE].exchange != NULL)
+        return;
     peer->rejects = false;
     peer_report_gone(peer);
 }
@@ -395,6 +396,14 @@ void peer_streams_hurry(struct peer *peer)
         }
         if (loop_timer_is_set(&reader->retry)) loop_timer_set(loop, &reader->retry, now);
     }
+}
+
+void peer_streams_doubt(struct peer *peer)
+{
+    struct peer_reader *reader = &peer->readers[PEER_STREAM_MESSAGE];
+    if (!reader->attached || loop_now(peer->peers->config.loop) - reader->heard_at <= PEER_SILENT) return;
+    reader->is_replaced = true;
+    reader_cut(reader, "the other member no longer writes to it");
 }
 
 void peer_streams_start(struct peer *peer)

@@ -57,7 +57,7 @@ static void fail(struct peer *peer, const char *why)
                             "this one's past"
                           : "failed to ask a member about this one's past",
                  LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
-    report(peer, gives_up ? &(const struct node_testimony){0} : NULL);
+    report(peer, gives_up ? &(const struct node_testimony){.is_unasked = true} : NULL);
 }
 
 int64_t peer_witness_origin(const struct http_header *headers, size_t count)
@@ -90,6 +90,8 @@ static void succeed(struct peer *peer, struct bytes body)
             testimony.has_started = cluster_member_is_published(&members[i]);
         if (!members[i].is_learner && testimony.voter_count < CLUSTER_MEMBERS_MAX)
             testimony.voters[testimony.voter_count++] = members[i].id;
+        /* It must be heard by all voters, and its log may name none of them. */
+        if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);
     }
     free(members);

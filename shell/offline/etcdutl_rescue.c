@@ -254,6 +254,9 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
         rescue_report_paragraph(out, "  ",
                                 "For a start, this folder must be \"member\" in the member's --data-dir.");
     if (source->fence != NULL) rescue_report_paragraph(out, "  ", "The reason: %s.", source->fence);
+    if (source->must_heal)
+        rescue_report_paragraph(out, "  ",
+                                "It has lost a part of its log, and votes only once it has caught up.");
 }
 
 /* A name that is free: beside the directory if that can be written, else in the working directory. */
@@ -300,6 +303,7 @@ static void say_replace_command(struct buf *out, const struct rescue_source *sou
 struct votes {
     size_t all; /* 0: unknown */
     size_t starting, broken;
+    size_t healing; /* of those that start */
 };
 
 static struct votes count_votes(const struct examination *examination)
@@ -321,6 +325,7 @@ static struct votes count_votes(const struct examination *examination)
                 continue;
             is_there = true;
             starts = starts || can_start(&examination->findings[i]);
+            votes.healing += can_start(&examination->findings[i]) && sources->items[i]->must_heal;
         }
         votes.starting += starts;
         votes.broken += is_there && !starts;
@@ -352,6 +357,24 @@ static bool needs_replacing(const struct examination *examination, size_t positi
     return source->is_directory && !source->is_removed && finding->better_copy == NULL && !can_start(finding);
 }
 
+/* Returns whether there is such a member. */
+static bool warn_of_other_histories(struct buf *out, const struct examination *examination)
+{
+    bool found = false;
+    for (size_t i = 0; i < examination->sources.count; i++) {
+        const struct rescue_source *source = examination->sources.items[i];
+        if (source->fence == NULL || !needs_replacing(examination, i)) continue;
+        found = true;
+        rescue_report_paragraph(out, "",
+                                "Keep %s: it may have writes that the others lack. This prints its keys:",
+                                source->path);
+        buf_append_string(out, "    etcdctl export --from ");
+        shell_word_append(out, source->path);
+        buf_append_byte(out, '\n');
+    }
+    return found;
+}
+
 /* Returns whether the members that can start are a quorum, so that nothing else is needed. */
 static bool advise_on_members(struct buf *out, const struct examination *examination)
 {
@@ -376,17 +399,21 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
         repairing +=
             can_start(&examination->findings[i]) && examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
-    bool has_quorum = votes.all == 0 ? starting > 0 : votes.starting > votes.all / 2;
+    /* Those that heal need a quorum without them, or every voter. */
+    size_t voting = votes.starting == votes.all ? votes.all : votes.starting - votes.healing;
+    bool has_quorum = votes.all == 0 ? starting > 0 : voting > votes.all / 2;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
     if (broken == 0 && starting > 0)
         rescue_report_paragraph(out, "", "Start the %s%s.", starting < directories ? "other " : "",
                                 starting > 1 ? "members" : "member");
     if (repairing > 0) advise_on_original(out, examination, votes.all != 1);
     if (broken == 0 || !may_live) return has_quorum;
-    rescue_report_paragraph(out, "", "%s That loses nothing. Run this against one of them:",
+    bool loses_nothing = !warn_of_other_histories(out, examination);
+    rescue_report_paragraph(out, "", "%s%s Run this against one of them:",
                             has_quorum
                                 ? "Start the members that can, and replace the others."
-                                : "If the cluster's other members still have a quorum, replace this one.");
+                                : "If the cluster's other members still have a quorum, replace this one.",
+                            loses_nothing ? " That loses nothing." : "");
     for (size_t i = 0; i < sources->count; i++)
         if (needs_replacing(examination, i)) say_replace_command(out, sources->items[i]);
     return has_quorum;

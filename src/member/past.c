@@ -104,11 +104,10 @@ static struct error *refusal(const struct member *member, const char *reason)
         ERROR_FENCED,
         "member %" PRIx64 " must take no part in cluster %" PRIx64 ": %s. If %s is not its own data "
         "directory, start it with that one. If it is a mere copy of a member that runs elsewhere, only stop "
-        "and delete the copy. Otherwise move %s away, and start it with --initial-cluster-state=existing and "
-        "all "
-        "members in --initial-cluster: it then gets the data from the others, even if they have no quorum. "
-        "If no "
-        "other member is left, start it with --force-new-cluster instead, or restore a backup",
+        "and delete the copy. Otherwise move %s away, and start it with --initial-cluster-state=existing "
+        "and all members in --initial-cluster: it gets the data from the others once they have a leader, "
+        "or all of them run. If members are gone for good and no quorum is left, \"etcdutl doctor\" on "
+        "the remaining data directories says how to go on",
         member->id, member->cluster_id, reason, member->directory.root, member->directory.root);
 }
 

@@ -120,7 +120,8 @@ static struct error *step(struct node *node, const struct raft_message *message)
               error_new(ERROR_FENCED,
                         "it has committed other entries than the leader %" PRIx64
                         ": one of the two has data that were emptied, rolled back or restored, and this "
-                        "data directory may hold the only copy of acknowledged writes",
+                        "data directory may hold the only copy of acknowledged writes, which \"etcdctl "
+                        "--from\" reads",
                         message->from));
     if (result == RAFT_OK || result == RAFT_PROPOSAL_DROPPED) return NULL;
     return error_new(ERROR_INVALID, "raft message refused: %s", raft_result_text(result));
@@ -140,14 +141,14 @@ struct error *node_message(struct node *node, const struct raft_message *message
     if (node_log_refuses(node, message)) return NULL;
     if (node->stand_in.is_in_step && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
-    if (node_needs_witness(node, message->from))
+    if (node_needs_witness(node, message->from)) {
         hold(node, message);
-    else if (node_healing_asks(node))
-        node_healing_hear(node, message);
-    else if (is_from_stranger(node, message))
-        meet_stranger(node, message);
-    else
-        return step(node, message);
+        return NULL;
+    }
+    if (node_healing_asks(node)) node_healing_hear(node, message);
+    if (node_healing_asks(node)) return NULL; /* but the request that has completed a proof is answered */
+    if (!is_from_stranger(node, message)) return step(node, message);
+    meet_stranger(node, message);
     return NULL;
 }
 

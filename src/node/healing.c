@@ -1,5 +1,5 @@
-/* A member that has lost a part of its log takes part again once the others have shown that they hold all that it may
- * have promised.
+/* A member that has lost a part of its log takes part again once it has all that the others still hold of
+ * what it may have promised.
  *
  *     sound ─▶ raises its fence ─▶ asks ─▶ catches up ─▶ lifts the fence ─▶ sound
  *
@@ -12,7 +12,7 @@
  *   the index of a later term as its floor. That also ends the leader's belief that it has the lost entries.
  * - Every other voter has asked for votes since the loss. Then none of them leads any more, and their requests show
  *   where all surviving logs end. The floor is the furthest. Members that heal send such requests, too, without
- *   counting the answers. So this works even if most members have lost something.
+ *   counting the answers. So this works even if most members have lost something; what only they had is gone.
  *
  * All of this is in the messages of etcd's raft library, so the others need not know of it. It assumes that no message
  * from before the loss arrives after it; connections do not outlast a process. tests/model/healing.pml is its model.
@@ -76,6 +76,7 @@ void node_healing_witness(struct node *node, uint64_t id, const struct node_test
 {
     struct node_healing_peer *peer = node_healing_asks(node) ? find_or_add_peer(node, id) : NULL;
     if (peer == NULL) return;
+    peer->is_unasked = testimony->is_unasked;
     peer->voters.count = 0;
     for (size_t i = 0; i < testimony->voter_count; i++) raft_ids_insert(&peer->voters, testimony->voters[i]);
 }
@@ -191,7 +192,7 @@ static void catch_up(struct node *node, uint64_t term, struct raft_position floo
     node->healing.stage = NODE_CATCHING_UP;
     node->healing.floor = floor;
     raft_set_floor(node->raft, term, floor);
-    log_info(node->logger, "the other members have all that this one has lost; catching up",
+    log_info(node->logger, "this member catches up with the furthest log that the others have",
              LOG_STRING("proof", proof), LOG_UINT("term", floor.term), LOG_UINT("index", floor.index));
 }
 
@@ -229,7 +230,7 @@ static bool all_have_campaigned(const struct node *node)
 static void hear_candidate(struct node *node, const struct raft_message *request)
 {
     struct node_healing_peer *peer = find_or_add_peer(node, request->from);
-    if (peer == NULL) return;
+    if (peer == NULL || peer->is_unasked) return;
     uint64_t term = request->term - (request->type == RAFT_PRE_VOTE); /* which asks for the next one */
     struct raft_position end = {request->log_term, request->index};
     if (peer->term < term) peer->term = term;

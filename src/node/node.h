@@ -366,6 +366,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
 /* What another member knows of this one's past. */
 struct node_testimony {
+    bool is_unasked;                      /* it cannot be reached at its address, and the rest is empty */
     bool has_started;                     /* it lists this member as published */
     int64_t origin;                       /* its own node_recovery.origin */
     uint64_t voters[CLUSTER_MEMBERS_MAX]; /* as it lists them */
@@ -379,7 +380,8 @@ bool node_needs_witness(const struct node *node, uint64_t id);
 void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
 
 /* Whether this member has found that it forgot what it had promised, and has not made up for that yet. Meanwhile, pass
- * in messages only if the others reach this very process at the member's address: a copy must not heal. */
+ * messages in and out only if the others reach this very process at the member's address: a copy must neither heal nor
+ * speak for the member. */
 bool node_is_healing(const struct node *node);
 
 /* A message to this member was not delivered. Entries are sent to it one message at a

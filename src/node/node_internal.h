@@ -158,6 +158,7 @@ struct node_fence {
 struct node_healing_peer {
     uint64_t id;
     struct raft_ids voters; /* as it lists them; empty: unknown */
+    bool is_unasked;        /* then the messages may be those of a copy */
     bool has_campaigned;    /* then the next two are from its latest request for a vote */
     uint64_t term;
     struct raft_position end;

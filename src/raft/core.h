@@ -57,6 +57,7 @@ struct raft {
     struct raft_log log;
     struct raft_history history;
     struct raft_position floor; /* raft_set_floor */
+    uint64_t anchor; /* with a floor: the entry that a leader has yet to send again (history.c); 0: none */
 
     enum raft_role role;
     uint64_t lead;
@@ -153,6 +154,8 @@ void raft_history_acknowledge(struct raft *raft, uint64_t index);
 /* Examines a peer's message before it is stepped. Unless the result is RAFT_OK, it must not be. */
 enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message);
 bool raft_history_is_below_floor(const struct raft *raft);
+/* The highest index after which a leader may go on without having sent the anchor. */
+uint64_t raft_history_trusted(const struct raft *raft);
 /* How much of a heartbeat's commit index may be believed. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit);
 

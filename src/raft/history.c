@@ -7,6 +7,14 @@
  * - An entry that the leader has committed equals the entry that this member has committed at that index.
  *
  * A message that breaks the first rule proves RAFT_LOG_LOST, one that breaks the second RAFT_LOG_DIVERGED.
+ *
+ * The anchor. A cluster that was founded or restored twice has the same ids and terms both times, so a log of the first
+ * looks like an old copy of the second. Only the data of their entries differ. So a member with a floor takes no new
+ * entry until the leader has sent one again that it has committed, or has replaced its log by a snapshot.
+ *
+ * The veto. A candidate that lacks a committed entry can win only with the vote of a member that has forgotten that
+ * entry without knowing. So whoever has it says so, and the candidate gives up. That is a race, but the election takes
+ * two round trips and two syncs longer. It needs `shortcuts` on both sides; etcd ignores it.
  */
 #include "raft/core.h"
 #include "raft/note.h"
@@ -29,9 +37,31 @@ void raft_history_init(struct raft *raft)
 void raft_history_acknowledge(struct raft *raft, uint64_t index)
 {
     struct raft_history *history = &raft->history;
+    raft->anchor = 0;
     if (history->term != raft->term) *history = (struct raft_history){.term = raft->term};
     if (history->acknowledged < index) history->acknowledged = index;
     if (history->matched < index) history->matched = index;
+}
+
+/* The last committed entry with data that clients or members have chosen; 0: none is in memory. */
+static uint64_t find_anchor(const struct raft *raft)
+{
+    bool found = false;
+    uint64_t index = raft->log.committed + 1;
+    while (!found && index > raft_log_first_index(&raft->log)) {
+        struct raft_entries one = {0};
+        index--;
+        found = raft_log_slice(&raft->log, index, index + 1, RAFT_NO_LIMIT, &one) == RAFT_OK &&
+                one.items[0].type == RAFT_ENTRY_NORMAL && blob_bytes(one.items[0].data).size > 0;
+        raft_entries_deinit(&one);
+    }
+    return found ? index : 0;
+}
+
+uint64_t raft_history_trusted(const struct raft *raft)
+{
+    /* An anchor that has left the memory cannot be compared any more. */
+    return raft->anchor >= raft_log_first_index(&raft->log) ? raft->anchor - 1 : RAFT_NO_LIMIT;
 }
 
 void raft_set_floor(struct raft *raft, uint64_t term, struct raft_position floor)
@@ -39,17 +69,23 @@ void raft_set_floor(struct raft *raft, uint64_t term, struct raft_position floor
     raft_become_follower(raft, term > raft->term ? term : raft->term, RAFT_NONE);
     if (raft->vote == RAFT_NONE && raft->term != 0) raft->vote = raft->id;
     raft->floor = floor;
+    raft->anchor = find_anchor(raft);
 }
 
 void raft_remove_floor(struct raft *raft)
 {
     raft->floor = (struct raft_position){0};
+    raft->anchor = 0;
+}
+
+static struct raft_position end_of_log(const struct raft *raft)
+{
+    return (struct raft_position){raft_log_last_term(&raft->log), raft_log_last_index(&raft->log)};
 }
 
 bool raft_history_is_below_floor(const struct raft *raft)
 {
-    struct raft_position end = {raft_log_last_term(&raft->log), raft_log_last_index(&raft->log)};
-    return raft_position_is_before(end, raft->floor);
+    return raft_position_is_before(end_of_log(raft), raft->floor);
 }
 
 /* An old copy of the log may be long enough, and still hold entries that the leader has replaced since. So it
@@ -143,8 +179,34 @@ static enum raft_result check_snapshot(const struct raft *raft, const struct raf
     return diverged(raft, message, snapshot->index);
 }
 
+static void veto(struct raft *raft, const struct raft_message *request)
+{
+    struct raft_position theirs = {request->log_term, request->index};
+    if (request->index >= raft->log.committed || !raft_position_is_before(theirs, end_of_log(raft))) return;
+    raft_send(raft, (struct raft_message){.to = request->from,
+                                          .type = RAFT_PRE_VOTE_RESP,
+                                          .term = raft->term,
+                                          .commit = raft->log.committed,
+                                          .reject = true});
+}
+
+/* Whatever its term: the election may have begun since. */
+static void hear_veto(struct raft *raft, const struct raft_message *response)
+{
+    bool campaigns = raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE;
+    if (!campaigns || response->commit <= raft_log_last_index(&raft->log) ||
+        !raft_members_is_voter(&raft->members, response->from))
+        return;
+    note_info(raft->logger, HEX " ends its campaign: " HEX " has committed up to entry " DEC, raft->id,
+              response->from, response->commit);
+    raft_become_follower(raft, raft->term, RAFT_NONE);
+}
+
 enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message)
 {
+    if (raft->config.shortcuts && (message->type == RAFT_PRE_VOTE || message->type == RAFT_VOTE))
+        veto(raft, message);
+    if (raft->config.shortcuts && message->type == RAFT_PRE_VOTE_RESP) hear_veto(raft, message);
     if (!raft_message_type_is_from_leader(message->type)) return RAFT_OK;
     enum raft_result result = message->type == RAFT_HEARTBEAT ? check_heartbeat(raft, message) : RAFT_OK;
     if (result != RAFT_OK || !raft->config.checks_history || message->term < raft->term) return result;

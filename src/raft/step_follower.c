@@ -26,7 +26,8 @@ static void reject_append(struct raft *raft, const struct raft_message *message)
      * point ("the protocol can be optimized to reduce the number of rejected AppendEntries RPCs", Raft paper,
      * 5.3). The leader does the same with the hint's term, so each round trip skips a whole term on both
      * sides. */
-    uint64_t last = raft_log_last_index(&raft->log);
+    uint64_t last = raft_log_last_index(&raft->log), trusted = raft_history_trusted(raft);
+    if (trusted < last) last = trusted;
     uint64_t hint_term;
     uint64_t hint = raft_log_find_conflict_by_term(&raft->log, message->index < last ? message->index : last,
                                                    message->log_term, &hint_term);
@@ -40,6 +41,10 @@ static void reject_append(struct raft *raft, const struct raft_message *message)
 
 static enum raft_result handle_append(struct raft *raft, const struct raft_message *message)
 {
+    if (message->index > raft_history_trusted(raft)) {
+        reject_append(raft, message);
+        return RAFT_OK;
+    }
     if (message->index < raft->log.committed) {
         /* The message is late, or the leader does not know how much this member has. Tell it which entries
          * are committed here. */

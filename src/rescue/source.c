@@ -439,6 +439,7 @@ static void judge_start(struct examination *examination)
     member->id = source->log.member_id;
     member->cluster_id = source->log.cluster_id;
     source->fence = keep_text(source, past_load_fence(member, history_last_term(&source->log.history)));
+    source->must_heal = member->recovery.is_fenced;
     find_members_in_log(source, &snapshot);
     raft_snapshot_deinit(&snapshot);
     add_log_part(examination);

@@ -35,6 +35,7 @@ struct rescue_source {
     size_t voters;                /* of its cluster; 0: unknown */
     uint64_t *voter_ids;
     const char *fence; /* why it must take no part in its cluster, or NULL */
+    bool must_heal;    /* it starts, but has lost a part of its log (node/healing.c) */
     bool is_removed;   /* from its cluster, which is such a reason */
     bool has_v2_keys;  /* a member refuses them, and a rescue leaves them out */
     /* Why a member would refuse its log or lose committed entries of it, or NULL. */

@@ -108,14 +108,47 @@ def test_an_emptied_founder_is_refused_as_by_etcd_and_heals_as_advised(cluster):
     assert victim.id() == victim_id
 
 
-def test_the_advice_works_without_a_quorum(sandbox):
-    cluster = sandbox.cluster(2).start()
+def test_the_advice_works_without_a_quorum_and_with_unequal_timeouts(sandbox):
+    cluster = sandbox.cluster(2, "--heartbeat-interval=20")
+    cluster[0].flags.append("--election-timeout=2000")
+    cluster[1].flags.append("--election-timeout=200")
+    cluster.start()
     put(cluster, b"newest")
     victim = cluster[1]
     victim.kill()
     shutil.rmtree(victim.data)
     start_anew(cluster, victim, check_refused(victim.spawn(), PUBLISHED))
     check_healed(cluster, victim)
+
+
+def test_two_emptied_members_heal_although_a_restart_has_taken_the_addresses(cluster):
+    put(cluster, b"newest")
+    _, *victims = cluster
+    for victim in victims:
+        victim.kill()
+    for victim in victims:
+        shutil.rmtree(victim.data)
+        victim.spawn("--initial-cluster-state=existing").wait_for_log(LOST)
+        victim.kill()
+    check_healed(cluster, *[victim.spawn() for victim in victims])
+
+
+def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(sandbox, cluster):
+    put(cluster, b"earlier")
+    cluster.stop()
+    for member in cluster:
+        member.data.rename(f"{member.data}.earlier")
+    leader = cluster.start().leader()
+    victim = cluster.others(leader)[0]
+    for _ in range(10):
+        put(cluster, b"newest")
+    victim.kill()
+    victim.data = victim.data.with_suffix(".earlier")
+    flag = check_refused(victim.spawn(), "it has committed other entries")
+    said = run(OURS.etcdutl, "doctor", victim.data, status=2).stdout
+    assert "loses nothing" not in said
+    assert "earlier" in run(OURS.etcdctl, *re.search(r"etcdctl (export .*)", said)[1].split()).stdout
+    check_healed(cluster, start_anew(cluster, victim, flag))
 
 
 @pytest.mark.parametrize("absent", ["returns", "is gone"])
@@ -143,11 +176,12 @@ def test_it_waits_for_a_member_that_may_have_newer_writes_and_says_so(sandbox, a
         return
     kill_all(cluster)
     doctor, flag = re.search(r'"etcdutl (\w+)".* with (--\S+)', warning["advice"]).groups()
-    assert f'"furthest":"{stale.data}"' in run(OURS.etcdutl, doctor, "-w", "json", stale.data, victim.data).stdout
+    said = " ".join(run(OURS.etcdutl, doctor, stale.data, victim.data, status=None).stdout.split())
+    assert f"start the member of {stale.data} once with {flag}" in said
     assert stale.start(flag).client.get(b"older").count == 1
 
 
-def test_a_copy_that_runs_elsewhere_leaves_the_member_alone(sandbox, cluster):
+def test_a_copy_that_runs_elsewhere_neither_disturbs_the_member_nor_speaks_for_it(sandbox, cluster):
     original, twin = cluster[2], sandbox.member("--heartbeat-interval=20", "--election-timeout=200", name="twin")
     twin.data = copy_of(original)
     cluster.move_leader(cluster[0])
@@ -156,7 +190,13 @@ def test_a_copy_that_runs_elsewhere_leaves_the_member_alone(sandbox, cluster):
     put(cluster, b"later")
     assert not twin.records(HEALED)
     assert not original.records(LOST)
-    twin.kill()
+    original.kill()
+    cluster[1].kill()
+    shutil.rmtree(cluster[1].data)
+    cluster[1].spawn("--initial-cluster-state=existing", "--heartbeat-interval=50", "--election-timeout=500").wait_for_log(STUCK)
+    assert not cluster[1].records(HEALED)
+    for member in twin, *cluster.running():
+        member.kill()
 
 
 @pytest.mark.parametrize(("reason", "heals"), [

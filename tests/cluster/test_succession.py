@@ -121,6 +121,19 @@ def test_without_the_offer_or_the_wish_followers_wait_for_the_election_timeout(s
     assert not any(member.records("forgetting leader") for member in followers)
 
 
+def test_a_stream_that_only_the_reader_believes_open_is_replaced_at_once(sandbox):
+    """Otherwise this follower would not notice the leader's death until its read timeout."""
+    cluster = sandbox.cluster(3, "--election-timeout=5000", "--raft-read-timeout=60s")
+    relays = behind_relays(sandbox, cluster)
+    leader = cluster.start().leader()
+    relay = relays[cluster.members.index(leader)]
+    relay.abandon_clients()
+    for member in cluster.followers():
+        member.wait_for_log("the other member no longer writes to it")
+    for member in cluster:
+        member.kill()
+
+
 def test_a_removed_leader_that_fails_to_hand_over_is_replaced(sandbox):
     """Of five, it chooses the one that has been connected for longest, which does not answer any more."""
     cluster = sandbox.cluster(5, "--strict-reconfig-check=false", "--election-timeout=5000").start()

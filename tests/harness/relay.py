@@ -55,13 +55,19 @@ class Relay:
                     time.sleep(pause)
                 sink.sendall(data)
         self.open.discard(source)
-        self.cut((source, sink))
+        self.cut(end for end in (source, sink) if end not in self.silent)
 
     @staticmethod
     def cut(ends):
         for end in ends:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
+
+    def abandon_clients(self):
+        """Ends the connections to the server, as a firewall's reset may. The clients are told nothing."""
+        servers = [end for end in list(self.open) if end.getsockname()[1] != self.port]
+        self.silent += [end for end in list(self.open) if end not in servers]
+        self.cut(servers)
 
     def lead_to(self, port):
         """Also ends the connections to the former port."""

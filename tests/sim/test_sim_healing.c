@@ -229,6 +229,55 @@ static void it_asks_again_if_its_floor_has_vanished(void **state)
     story_free(story);
 }
 
+static bool has_fallen(struct story *story, void *member)
+{
+    return story->fell[*(size_t *)member];
+}
+
+/* Both clusters have the same ids, and the same terms at the same indexes. */
+static void the_directory_of_an_earlier_cluster_does_not_heal(void **state)
+{
+    (void)state;
+    for (unsigned earlier_writes = 1; earlier_writes <= 9; earlier_writes += 4) {
+        struct story *earlier = begin(6, 3, NEVER), *story = begin(6, 3, NEVER);
+        size_t leader = story_leader(story), follower = (leader + 1) % 3;
+        fill_all(earlier, story_leader(earlier), 100, earlier_writes);
+        fill_all(story, leader, 0, 10);
+        roll_back(story, follower, copy_disk(earlier, follower));
+        story_until(story, has_fallen, &follower);
+        story_free(earlier);
+        story_free(story);
+    }
+}
+
+static bool all_have_leader(struct story *story, void *context)
+{
+    (void)context;
+    for (size_t i = 0; i < sim_cluster_members(story->cluster); i++)
+        if (story_status(story, i).leader == RAFT_NONE) return false;
+    return true;
+}
+
+/* Nobody can show the former leader that it has lost entries, and it is a majority with the member that was down. */
+static void a_member_with_newer_writes_vetoes_an_election(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct story *story = story_of(&(const struct sim_cluster_options){
+            .seed = seed, .members = 3, .write_time = 4 * MILLISECOND, .shortcuts = true});
+        size_t leader = story_leader(story), stale = (leader + 1) % 3;
+        fill_all(story, leader, 0, 1);
+        struct fs_sim *copy = copy_disk(story, leader);
+        sim_cluster_crash(story->cluster, stale, FS_SIM_KEEP_ALL);
+        fill_all(story, leader, 1, 5);
+        roll_back(story, leader, copy);
+        must(sim_cluster_start(story->cluster, stale));
+        story_until(story, all_have_leader, NULL);
+        all_have(story, 7);
+        story_free(story);
+    }
+}
+
 /* A machine that is resumed from a snapshot counts the ids of its writes from the same number again. */
 static void a_write_is_not_answered_by_a_forgotten_one_with_its_id(void **state)
 {
@@ -257,6 +306,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(it_waits_for_a_member_that_may_have_newer_writes),
         cmocka_unit_test(it_votes_for_no_log_that_lacks_what_it_has_lost),
         cmocka_unit_test(it_asks_again_if_its_floor_has_vanished),
+        cmocka_unit_test(the_directory_of_an_earlier_cluster_does_not_heal),
+        cmocka_unit_test(a_member_with_newer_writes_vetoes_an_election),
         cmocka_unit_test(a_write_is_not_answered_by_a_forgotten_one_with_its_id),
         cmocka_unit_test(any_followers_heal_and_no_write_is_lost),
     };
