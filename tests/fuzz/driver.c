@@ -1,14 +1,12 @@
 /* The main program of a fuzz target.
  *
  *     fuzz_NAME [-runs=N] [-seconds=N] [-seed=N] [-first=N] [FILES...]
- *     fuzz_NAME -guided FOLDER [LIBFUZZER'S ARGUMENTS...]
  *
  * Runs the files, the target's own seeds and its corpus as they are, then inputs made from them by mutation, until N runs
  * are done or the time is over. Input number i of a seed is the same on every machine, whatever came before
  * it: `-seed=S -first=i -runs=1` repeats it. When the target dies, its input is left in crash-NAME-SEED-RUN.
  *
- * The corpus is $srcdir/tests/fuzz/corpus/fuzz_NAME.txt, with an input in base64 on each line. -guided writes it and
- * the seeds into the folder, and leaves the rest to libFuzzer, if that is linked.
+ * The corpus is $srcdir/tests/fuzz/corpus/fuzz_NAME.txt, with an input in base64 on each line.
  */
 #include "base/memory.h"
 #include "base/rng.h"
@@ -44,16 +42,7 @@ static struct {
 /* Exists only if the program is built with a sanitizer. */
 void __sanitizer_set_death_callback(void (*callback)(void)) __attribute__((weak));
 
-int LLVMFuzzerRunDriver(int *argc, char ***argv, int (*target)(const uint8_t *data, size_t size))
-    __attribute__((weak));
-
 void (*fuzz_at_end)(void);
-
-static void end_target(void)
-{
-    if (fuzz_at_end != NULL) fuzz_at_end();
-    fuzz_at_end = NULL;
-}
 
 static void keep_input(void)
 {
@@ -303,23 +292,6 @@ static void corpus_deinit(struct corpus *corpus)
     free(corpus->inputs);
 }
 
-/* argv[1] is the folder. libFuzzer ends the program itself. */
-static int run_guided(struct corpus *corpus, int argc, char **argv)
-{
-    FUZZ_CHECK(LLVMFuzzerRunDriver != NULL);
-    for (size_t i = 0; i < corpus->count; i++) {
-        char *path = mem_printf("%s/given-%zu", argv[1], i);
-        FILE *file = fopen(path, "w");
-        FUZZ_CHECK(file != NULL);
-        if (corpus->inputs[i].size > 0) fwrite(corpus->inputs[i].data, 1, corpus->inputs[i].size, file);
-        FUZZ_CHECK(fclose(file) == 0);
-        free(path);
-    }
-    corpus_deinit(corpus);
-    FUZZ_CHECK(atexit(end_target) == 0);
-    return LLVMFuzzerRunDriver(&argc, &argv, LLVMFuzzerTestOneInput);
-}
-
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
@@ -333,10 +305,6 @@ int main(int argc, char **argv)
     }
     buf_deinit(&input);
     read_corpus(&corpus);
-    if (argc > 2 && strcmp(argv[1], "-guided") == 0) {
-        argv[1] = argv[0];
-        return run_guided(&corpus, argc - 1, argv + 1);
-    }
     for (int i = 1; i < argc; i++) {
         if (argv[i][0] == '-' ? !parse_option(&options, argv[i]) : !read_input(argv[i], &input)) {
             fprintf(stderr,
@@ -358,7 +326,7 @@ int main(int argc, char **argv)
         make_input(&corpus, options.seed, current.run, &current.input);
         run_current();
     }
-    end_target();
+    if (fuzz_at_end != NULL) fuzz_at_end();
     printf("%s: %zu given inputs and %" PRIu64 " mutated ones of seed %" PRIu64 ": ok\n", current.name,
            corpus.count, done, options.seed);
     corpus_deinit(&corpus);

@@ -1,7 +1,7 @@
 /* fuzz: the functions that a fuzz target provides to its driver.
  *
- * A target is one file fuzz_NAME.c with LLVMFuzzerTestOneInput(), which driver.c calls, or libFuzzer
- * (guided.sh). The function receives arbitrary bytes and must return. Any crash, failed assertion or
+ * A target is one file fuzz_NAME.c with LLVMFuzzerTestOneInput(), as libFuzzer has it, which
+ * driver.c calls. The function receives arbitrary bytes and must return. Any crash, failed assertion or
  * sanitizer report is a bug, and so is a failed FUZZ_CHECK. fuzz_seed() is optional. It provides valid inputs
  * to start from, as random bytes rarely get past the first checks.
  *

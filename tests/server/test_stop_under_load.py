@@ -107,3 +107,35 @@ def test_a_member_stops_cleanly_under_load_and_starts_again(sandbox):
     for load in sandbox.processes:
         load.kill()
     member.start()
+
+
+def hash_passwords(member, client, generator):
+    client.raw("/etcdserverpb.Auth/UserAdd", message({1: os.urandom(8).hex(), 2: "password"}))
+    time.sleep(0.1)
+
+
+def defragment(member, client, generator):
+    client.raw("/etcdserverpb.Maintenance/Defragment", b"")
+    time.sleep(0.5)
+
+
+def test_the_threads_for_peers_and_for_upkeep_work_beside_the_others(sandbox):
+    cluster = sandbox.cluster(3, "--snapshot-count=100", "--bcrypt-cost=4", f"--backup-dir={sandbox.path('backups')}", "--backup-interval=1s")
+    for member in cluster:
+        member.flags += [f"--audit-log-path={sandbox.path(member.name + '-audit')}/log", "--audit-log-events=changes,reads,refusals",
+                         '--audit-log-rotation-config-json={"maxsize":1,"compress":true}']
+    cluster.start()
+    stopping, actions = threading.Event(), [*ACTIONS, hash_passwords, defragment]
+    with ThreadPoolExecutor(len(actions)) as pool:
+        clients = [pool.submit(repeat, action, cluster[number % 3], stopping) for number, action in enumerate(actions)]
+        try:
+            for _ in range(12):
+                cluster.change(lambda client: client.put(b"k" * 100000), on=cluster[0])
+            wait_for("an audit log is rotated", lambda: list(sandbox.folder.glob("*-audit/*.gz")), 120)
+            wait_for("there is a backup", lambda: list(sandbox.path("backups").glob("*.db")), 120)
+            wait_for("enough writes for a snapshot", lambda: cluster[0].client.revision() > scale(300, in_soak=30000), 600)
+        finally:
+            stopping.set()
+    for client in clients:
+        client.result()
+    cluster.stop()

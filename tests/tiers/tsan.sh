@@ -1,18 +1,23 @@
 #!/bin/sh
-# tsan.sh FOLDER ROUNDS: builds there with ThreadSanitizer, and runs the tests that put the most threads to work.
-# Any report is a failure.
+# tsan.sh FOLDER [ROUNDS]: builds there with ThreadSanitizer, and runs the tests that put the most threads to work. With ROUNDS it
+# then runs more of them, that often. Any report is a failure.
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
 cd "$1"
 [ -f Makefile ] || "$source/configure" --quiet CFLAGS="-O1 -g" --enable-sanitizers=thread
-MAKEFLAGS='' make -s -j"$(nproc)" etcd etcdctl etcdutl tests/unit/test_preload tests/harness/slow_link tests/bench/bench_load \
-    tests/bolt/bolt_tool
+build() { MAKEFLAGS='' make -s -j"$(nproc)" "$@"; }
+run_tests() { (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q "$@"); }
 export TSAN_OPTIONS="suppressions=$source/tests/tiers/tsan.supp"
+build proto/.stamp
+build etcd
+run_tests server/test_stop_under_load.py
+[ $# -gt 1 ] || exit 0
+build etcdctl etcdutl tests/unit/test_preload tests/harness/slow_link tests/bench/bench_load tests/bolt/bolt_tool
 for _ in $(seq "$2"); do
     tests/unit/test_preload
-    (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q server/test_stop_under_load.py storage/test_page_cache.py \
+    run_tests server/test_stop_under_load.py storage/test_page_cache.py \
         security/test_logins.py security/test_users_in_clusters.py \
         cluster/test_failover.py cluster/test_serving.py cluster/test_rolling_restart.py cluster/test_long_apply.py \
-        cluster/test_renewals.py cluster/test_catch_up.py cluster/test_bad_snapshots.py cluster/test_membership.py)
+        cluster/test_renewals.py cluster/test_catch_up.py cluster/test_bad_snapshots.py cluster/test_membership.py
 done
