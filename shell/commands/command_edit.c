@@ -153,16 +153,20 @@ static bool is_changed(const struct edit *edit)
     return !bytes_equal(edit->after.value, old_value(edit));
 }
 
-/* Warns, and returns whether the user wants to go back to the editor. */
-static bool wants_to_fix(const struct edit *edit)
+/* Shows the changes and what they break, and asks. *is_broken: the value no longer parses. */
+static bool confirm(struct edit *edit, bool goes_back, bool *is_broken)
 {
     struct shell *shell = edit->shell;
+    struct plan plan = plan_of(shell);
+    plan_add(&plan, edit->after.key, edit->before, &edit->after);
+    if (shell->streams.confirm != NULL) plan_show(&plan, SIZE_MAX);
     const char *mistake =
         edit->format->check != NULL ? edit->format->check(edit->after.value, shell->arena) : NULL;
-    if (mistake == NULL) return false;
+    *is_broken = mistake != NULL;
+    if (mistake == NULL) return shell_confirm(shell, "Put the new value?");
     shell_print_error(shell, "Warning: this is no longer valid %s: %s\n", edit->format->name, mistake);
-    return shell->streams.confirm != NULL &&
-           shell_confirm(shell, "The %s is broken. Go back to the editor?", edit->format->name);
+    return shell_confirm(shell, "%sPut the broken %s?", goes_back ? "No goes back to the editor. " : "",
+                         edit->format->name);
 }
 
 static int put_back(struct edit *edit)
@@ -170,8 +174,6 @@ static int put_back(struct edit *edit)
     struct shell *shell = edit->shell;
     struct plan plan = plan_of(shell);
     const struct plan_change *change = plan_add(&plan, edit->after.key, edit->before, &edit->after);
-    if (shell->streams.confirm != NULL) plan_show(&plan, SIZE_MAX);
-    if (!shell_confirm(shell, "Put the new value?")) return SHELL_FAILED;
     struct error *error = plan_apply(&plan);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
     if (change->state == PLAN_CONFLICT)
@@ -181,15 +183,21 @@ static int put_back(struct edit *edit)
     return SHELL_OK;
 }
 
+/* A broken value goes back to the editor, until that leaves it as it is. */
 static int edit_file(struct edit *edit, bool has_value)
 {
-    for (bool edits = !has_value; edits || (is_changed(edit) && wants_to_fix(edit)); edits = false) {
-        struct error *error = run_editor(edit);
+    for (bool goes_back = true, is_broken = true; goes_back && is_broken && !edit->shell->interrupted;) {
+        struct bytes last = edit->after.value;
+        struct error *error = has_value ? NULL : run_editor(edit);
         if (error != NULL) return shell_fail_error(edit->shell, SHELL_FAILED, error);
+        if (!is_changed(edit)) {
+            shell_print(edit->shell, "not changed\n");
+            return SHELL_OK;
+        }
+        goes_back = !bytes_equal(last, edit->after.value);
+        if (confirm(edit, goes_back, &is_broken)) return put_back(edit);
     }
-    if (is_changed(edit)) return put_back(edit);
-    shell_print(edit->shell, "not changed\n");
-    return SHELL_OK;
+    return SHELL_FAILED;
 }
 
 static int run_edit(struct shell *shell, const struct invocation *line)

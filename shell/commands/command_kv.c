@@ -3,7 +3,9 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/base/at.h"
+#include "shell/base/completions.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -276,6 +278,28 @@ const struct command command_get = {
 
 /* ---- del ---- */
 
+/* A prefix is no folder: /tmp also takes /tmpl/a. */
+static void note_what_a_prefix_takes(struct shell *shell, struct bytes prefix)
+{
+    enum { SHOWN_MAX = 8 };
+    struct completions *found = arena_alloc(shell->arena, sizeof(*found));
+    completions_init(found, shell->arena, prefix);
+    for (Etcdserverpb__RangeRequest request;
+         found->count <= SHOWN_MAX && completions_want_keys(found, &request);) {
+        ProtobufCMessage *page = NULL;
+        client_error_free(shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &page));
+        completions_take_keys(found, (const Etcdserverpb__RangeResponse *)page);
+    }
+    struct buf names = {0};
+    for (size_t i = 0; i < found->count && i < SHOWN_MAX; i++) {
+        buf_append_string(&names, "  ");
+        visible_line(&names, found->words[i]);
+    }
+    if (found->count > 1)
+        shell_note(shell, "that is%s%s", buf_string(&names), found->count > SHOWN_MAX ? "  and more" : "");
+    buf_deinit(&names);
+}
+
 bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request,
                               const char *when)
 {
@@ -287,7 +311,10 @@ bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRan
                           : arena_printf(shell->arena, "%lld key%s", (long long)count, count == 1 ? "" : "s");
     struct bytes end = message_bytes(request->range_end);
     bool to_the_end = bytes_equal(end, KEY_OPEN_END);
-    if (!to_the_end && bytes_equal(end, key_prefix_end(message_bytes(request->key), shell->arena)))
+    bool is_prefix = !to_the_end && key_is_prefix_range(message_bytes(request->key), end);
+    if (is_prefix && request->key.data[request->key.len - 1] != '/')
+        note_what_a_prefix_takes(shell, message_bytes(request->key));
+    if (is_prefix)
         return shell_confirm(shell, "Delete %s beginning with %s%s?", all, shown_key(shell, request->key),
                              when);
     return shell_confirm(shell, "Delete %s from %s to %s%s?", all, shown_key(shell, request->key),

@@ -1,5 +1,7 @@
 /* txn: reads a transaction from standard input, as three blocks of lines. */
+#include "api/keys.h"
 #include "api/message.h"
+#include "base/shell_word.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
@@ -172,6 +174,31 @@ static void explain_failure(struct shell *shell, const Etcdserverpb__TxnRequest 
                                     &(struct failure){shell, request->compare}));
 }
 
+/* A one-shot command neither asks nor remembers. */
+static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *request,
+                          const Etcdserverpb__TxnResponse *response)
+{
+    Etcdserverpb__RequestOp *const *operations = response->succeeded ? request->success : request->failure;
+    size_t count = response->succeeded ? request->n_success : request->n_failure;
+    for (size_t i = 0; i < count && i < response->n_responses && response->header != NULL; i++) {
+        const Etcdserverpb__ResponseOp *answer = response->responses[i];
+        if (operations[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE ||
+            answer->response_case != ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE ||
+            answer->response_delete_range->deleted < 2)
+            continue;
+        const Etcdserverpb__DeleteRangeRequest *deletion = operations[i]->request_delete_range;
+        struct bytes prefix = message_bytes(deletion->key);
+        if (!key_is_prefix_range(prefix, message_bytes(deletion->range_end))) continue;
+        struct buf word = {0};
+        shell_word_append(&word, arena_string(shell->arena, prefix));
+        shell_print_error(
+            shell, "(%lld keys were deleted; etcdctl revert --rev=%lld --prefix -- %s brings them back)\n",
+            (long long)answer->response_delete_range->deleted, (long long)response->header->revision - 1,
+            buf_string(&word));
+        buf_deinit(&word);
+    }
+}
+
 static int run_txn(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
@@ -208,6 +235,8 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     if (shell->comparisons_failed && shell->dry_run == NULL &&
         (edits || shell->streams.manner == SHELL_CONVERSING))
         explain_failure(shell, &request, (const Etcdserverpb__TxnResponse *)response);
+    if (edits && is_one_shot && shell->dry_run == NULL)
+        tell_way_back(shell, &request, (const Etcdserverpb__TxnResponse *)response);
     return status;
 }
 

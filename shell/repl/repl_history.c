@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/moment.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/base/survey.h"
@@ -31,8 +32,12 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         completions.from = arena_copy(arena, buf_bytes(&from));
         error = repl_add_keys(repl, &completions, flag_int(&repl->shell->session_flags, "command-timeout"));
         for (size_t i = 0; i < completions.count; i++) {
-            repl_write_out(repl, completions.words[i]);
-            repl_write_out(repl, BYTES_LITERAL("\n"));
+            struct buf line = {0};
+            (repl->shell->streams.style.on_terminal ? visible_line : buf_append_bytes)(&line,
+                                                                                       completions.words[i]);
+            buf_append_byte(&line, '\n');
+            repl_write_out(repl, buf_bytes(&line));
+            buf_deinit(&line);
         }
         *count += completions.count;
         buf_clear(&from);

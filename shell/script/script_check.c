@@ -283,10 +283,25 @@ static bool check_range_end(struct check *check, size_t end)
                                likely, deletes ? "add --range" : "quote the word"));
 }
 
+/* get and del say this afterwards, if they find nothing. */
+static void warn_of_folder(const struct check *check)
+{
+    const struct invocation *line = &check->line;
+    if (!check->parser->context->is_typed || line->command->range_end == 0 || line->command == &command_get ||
+        line->command == &command_del || count_own_words(line) != line->command->range_end)
+        return;
+    struct bytes key = line->words.items[line->command->range_end - 1];
+    const struct flag_value *from_key = flag_find(&line->flags, "from-key");
+    if (key.size > 0 && key.data[key.size - 1] == '/' && !flag_bool(&line->flags, "prefix") &&
+        (from_key == NULL || !from_key->boolean))
+        warn(check, index_of(check, key), "this means one key; --prefix takes all that begin with it");
+}
+
 static bool check_slips(struct check *check)
 {
     const struct invocation *line = &check->line;
     struct arena *arena = check->parser->scratch;
+    warn_of_folder(check);
     size_t end = range_end_of(line), count = count_own_words(line);
     for (size_t i = 0; i < count && i < COMMAND_WORDS_MAX; i++) {
         struct bytes word = line->words.items[i];
@@ -366,6 +381,14 @@ static const char *check_number(const struct invocation *line, struct arena *are
     return NULL;
 }
 
+/* etcd's text does not say where a permission belongs. */
+static const char *check_own_rules(const struct invocation *line, struct arena *arena)
+{
+    const char *mistake = line->command->check(line);
+    if (mistake == NULL || line->command->takes[1] != WORD_PERMISSION) return mistake;
+    return arena_printf(arena, "%s (%s %s)", mistake, line->path, line->command->usage);
+}
+
 static bool check_words(struct check *check, struct buf *reason)
 {
     const struct invocation *line = &check->line;
@@ -386,7 +409,7 @@ static bool check_words(struct check *check, struct buf *reason)
         mistake =
             "a transaction is written txn if ... then ... else ... end, with nothing but options besides";
     if (mistake == NULL && line->command->check != NULL && !check->is_unsure)
-        mistake = line->command->check(line);
+        mistake = check_own_rules(line, parser->scratch);
     if (mistake == NULL && !is_alone && line->words.count < command_words_least(line->command) &&
         !has_own_flag(&line->flags))
         mistake = arena_printf(parser->scratch, "a word is missing: %s %s", line->path, line->command->usage);

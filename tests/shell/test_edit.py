@@ -39,8 +39,8 @@ def test_an_edited_value_is_kept_aside_if_the_key_has_changed(start_shell, serve
 def test_a_broken_format_leads_back_to_the_editor(terminal, server, name, value):
     server.client.put(b"doc", value)
     screen = terminal(OURS.etcdctl, f"--endpoints={server.address}", "edit", "doc", EDITOR="sed -i 's/1]/@/;t;s/@/2]/'")
-    screen.expect(rf"no longer valid {name}: line 1, column \d+(?s:.*)Go back to the editor\? \[y/N\] ")
-    screen.send("y\n").expect(QUESTION)
+    screen.expect(rf"no longer valid {name}: line 1, column \d+(?s:.*)No goes back to the editor. Put the broken {name}\? \[y/N\] ")
+    screen.send("\n").expect(QUESTION)
     assert screen.send("y\n").ended() == 0
     assert server.client.get(b"doc").kvs[0].value == value.replace(b"1", b"2")
 

@@ -21,3 +21,12 @@ def test_a_transaction_asks_before_it_deletes_a_range(shell, server):
     shell.expect(r'Delete 1 key beginning with "/d/" if the comparisons fail\? \[y/N\] ')
     assert shell.run("n") == "not done\n"
     assert server.client.everything().count == 1
+
+
+def test_a_prefix_and_a_folder_are_not_taken_for_each_other(shell, server):
+    server.client.fill([(b"/tmp/a", b""), (b"/tmp/b\nc", b""), (b"/tmpl/a", b"")])
+    assert "(that is  /tmp/  /tmpl/)" in shell.enter("del /tmp --prefix").expect(r"Delete 3 keys.*\[y/N\] ")
+    shell.run("n")
+    assert "this means one key; --prefix" in shell.run("watch /tmp/ &")
+    assert "this means one key" not in shell.run("watch /tmp/ --prefix &")
+    assert shell.run("ls /tmp/") == "/tmp/a\n/tmp/b\\nc\n"

@@ -1,4 +1,5 @@
 """The editor of transactions in `etcdctl txn -i` and in the shell. test_txn_faces.py has its generator."""
+import shlex
 import signal
 import termios
 
@@ -101,6 +102,15 @@ def test_a_signal_leaves_the_terminal_as_it_was(one_shot):
     editor.child.kill(signal.SIGTERM)
     editor.expect(r"\x1b\[\?2004l")
     wait_for("the terminal echoes", lambda: termios.tcgetattr(editor.child.child_fd)[3] & termios.ECHO)
+
+
+def test_it_tells_how_a_deleted_prefix_comes_back(one_shot, server):
+    server.client.fill([(b"/o d/1", b"1"), (b"/o d/2", b"2")])
+    editor = one_shot()
+    editor.wait("Ctrl-C cancels")
+    editor.send("\rdel --prefix '/o d/'\r\r\r").expect("2 keys were deleted; etcdctl (.*) brings them back")
+    server.ctl(*shlex.split(editor.match[1]))
+    assert stored(server) == {"/o d/1": "1", "/o d/2": "2"}
 
 
 def test_what_follows_a_transaction_is_left_for_the_next_program(terminal, server):
