@@ -65,12 +65,12 @@ def test_values_are_searched(top, server):
     top.send(ESCAPE).wait("▾ /orders/")
 
 
-def test_a_warning_stays_until_the_last_question(top, server):
+def test_json_that_is_broken_in_the_line_is_not_put_by_enter(top, server):
     server.client.put(b"k", b"{}")
     top.send("K").wait("version 1")
-    top.send("e", "}", ENTER).wait("no longer valid JSON")
-    top.until("the last question", lambda: "Put the new value?" in top.text() or not top.send("n"))
-    top.wait("no longer valid JSON")
+    top.send("e", "}", ENTER).wait("no longer valid JSON", "[y/N]")
+    top.send(ENTER).wait("not done")
+    assert stored(server) == {b"k": b"{}"}
 
 
 def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server):
@@ -78,7 +78,7 @@ def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server)
     top = etcdtop(EDITOR="sed -i -e 's/800,/800/;t' -e s/500/800,/")  # the second time, it fixes its mistake
     top.send("K").wait('"rps": 500')
     top.send("e").wait("no longer valid JSON", "[y/N]")
-    top.send("y").wait("Put the new value?", "500", "800")
+    top.send("n").wait("Put the new value?", "500", "800", absent="no longer valid")
     assert stored(server) == {b"limits": b'{"rps":500}'}
     top.send("y").wait("Z undoes it", '│   "rps": 800')
 

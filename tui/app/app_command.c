@@ -182,9 +182,7 @@ void app_command_answered(struct app *app, bool goes_on)
     app->run.is_declined = !goes_on;
     view_pager_set_asking(pager_of(app), false);
     return_page(app);
-    /* After a no, a warning stays on the page for the next question. */
-    if (!app->run.has_page && goes_on) clear_page(app);
-    if (!app->run.has_page) app->run.answered_at = view_pager_text(pager_of(app)).size;
+    if (!app->run.has_page) clear_page(app);
 }
 
 /* ---- Its end ---- */
@@ -250,9 +248,7 @@ void app_command_ended(struct app *app, struct app_outcome outcome)
     if (app->mode == MODE_QUESTION && app->question_is_command) app->mode = MODE_VIEW;
     if (app->mode == MODE_PROMPT && app->prompt_use == USE_SECRET) app->mode = MODE_VIEW;
     return_page(app);
-    struct bytes text = view_pager_text(pager_of(app));
-    outcome.output =
-        run->answered_at == 0 ? text : bytes_of(text.data + run->answered_at, text.size - run->answered_at);
+    outcome.output = view_pager_text(pager_of(app));
     if (!run->has_page && outcome.status == SHELL_OK) app->can_undo = outcome.can_undo;
     if (run->has_page)
         end_page(app, &outcome);

@@ -53,7 +53,6 @@ struct run {
     struct arena *arena;
     struct view *view;                                       /* that has started it */
     void (*judge)(struct bytes output, struct buf *verdict); /* interprets the output; or NULL */
-    size_t answered_at; /* the size of a job's output at the last answer */
     bool is_running, is_stopped, is_declined;
     bool has_page;     /* it is no job */
     bool borrows_page; /* for a question */
