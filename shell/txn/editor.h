@@ -9,12 +9,8 @@
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
-#include "base/duration.h"
 #include "shell/txn/draft.h"
 #include "value/value.h"
-
-/* Input that follows Enter so soon was not typed after a look at the screen, so it confirms nothing. */
-#define TXN_PASTE_GAP (60 * MILLISECOND)
 
 struct txn_completion;
 

@@ -138,7 +138,6 @@ class Top(Face):
         shown = self.shown()
         if not any(shown):
             return shown, True
-        self.terminal.pump(0.1)
         text = self.terminal.send(ENTER).wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))
         while not re.search("SUCCESS|FAILURE", text):
             text = self.terminal.send("y").wait(re.compile(r"SUCCESS|FAILURE|Delete \d"))

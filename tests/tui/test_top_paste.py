@@ -39,6 +39,13 @@ def test_a_pasted_transaction_fills_the_form_and_is_not_sent(top, server):
     assert server.client.get(b"k").kvs[0].value == b"new"
 
 
+def test_a_transaction_pasted_without_marks_is_not_sent_by_a_surplus_blank_line(top, server):
+    top.send(":txn -i", ENTER).wait("if all of these hold")
+    top.send("\rput k new\r\r\r\r").wait("Enter sends it", "new key")
+    assert server.client.get(b"k").count == 0
+    top.send(ENTER).wait("SUCCESS")
+
+
 def test_a_password_may_be_pasted(etcdtop, sandbox):
     top = etcdtop(on=sandbox.member("--bcrypt-cost=4").start().address)
     top.wait("HEALTHY")

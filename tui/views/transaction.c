@@ -1,6 +1,5 @@
 /* The editor of transactions (shell/txn/editor.h) as a form, with a button at its end. */
 #include "api/message.h"
-#include "net/loop.h"
 #include "shell/commands/txn_text.h"
 #include "shell/txn/layout.h"
 #include "shell/txn/note.h"
@@ -25,7 +24,8 @@ struct transaction {
     size_t button_row, top, height;
     struct prompt line; /* edits the one under the cursor */
     uint64_t sent;      /* the draft's last serial when it was sent */
-    int64_t entered;    /* when Enter was last pressed */
+    size_t
+        layouts; /* since the last Enter; more than the one before each key means that a frame has been drawn */
     bool is_ascii;
     Etcdserverpb__RangeRequest read;
     /* Keys whose values are being read to fill the form. */
@@ -181,10 +181,11 @@ static void run_send(struct view *view, struct app *app)
 static void run_enter(struct view *view, struct app *app)
 {
     struct txn_editor *editor = editor_of(view);
-    int64_t now = clock_monotonic(), before = transaction_of(view)->entered;
-    transaction_of(view)->entered = now;
+    bool was_shown = transaction_of(view)->layouts > 1;
+    transaction_of(view)->layouts = 0;
     if (txn_editor_is_at_end(editor)) {
-        if (now - before > TXN_PASTE_GAP) run_send(view, app);
+        /* A paste without marks may have a blank line too many. */
+        if (was_shown) run_send(view, app);
         return;
     }
     txn_editor_enter(editor, false);
@@ -275,6 +276,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     struct transaction *transaction = transaction_of(view);
     struct txn_layout *rows = &transaction->rows;
     (void)model;
+    transaction->layouts++;
     txn_layout_clear(rows);
     *rows = (struct txn_layout){.columns = width > 2 * MARGIN ? (size_t)width - 2 * MARGIN : 0,
                                 .indent = INDENT,
