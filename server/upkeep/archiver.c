@@ -227,6 +227,10 @@ void archiver_log_news(const struct logger *logger, const char *directory, enum 
     case KEEPER_PROVED:
         log_info(logger, "the archive passed a trial restore", LOG_STRING("backup-dir", directory));
         break;
+    case KEEPER_TRIAL_POSTPONED:
+        log_info(logger, "could not finish a trial restore of the archive; will try again",
+                 LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
     case KEEPER_TRIAL_FAILED:
         log_error(logger, "the archive failed a trial restore; making a new base",
                   LOG_STRING("backup-dir", directory), LOG_STRING("error", text));

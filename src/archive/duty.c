@@ -17,8 +17,6 @@
 #define PATIENCE         (5 * MARK_INTERVAL / 2)
 #define WITNESS_INTERVAL (2 * SECOND)
 
-enum { BLOCK_SIZE = 16 << 20 };
-
 struct duty {
     struct duty_config config;
     struct keeper *keeper;
@@ -184,10 +182,12 @@ static struct error *read_witness(const struct backend_reader *reader, void *job
 /* The cluster had the tail until the first entry of the backlog, which this member's own clock has timed. */
 static void note_tail(struct duty *duty)
 {
-    struct changes_mark first;
-    bool has_entries = backlog_peek(&duty->backlog, 1, &first).size > 0;
-    int64_t age = has_entries && duty->view.time > first.time ? duty->view.time - first.time : 0;
-    if (duty->view.is_current && duty->marked_at == duty->view.clock)
+    struct changes_mark mark;
+    struct changes_entry first;
+    struct bytes entries = backlog_peek(&duty->backlog, 1, &mark);
+    int64_t until = changes_next_entry(&entries, &first) ? first.earliest : duty->view.time,
+            age = duty->view.time - until;
+    if (duty->view.is_current && duty->marked_at == duty->view.clock && until != 0 && age >= 0)
         keeper_note_tail(duty->keeper, duty->writer, duty->view.clock - age);
 }
 
@@ -213,7 +213,7 @@ static struct error *write_backlog(struct duty *duty)
                              has_waited(duty, duty->marked_at, is_first ? MARK_INTERVAL : PATIENCE));
     for (; is_due; is_due = backlog_size(&duty->backlog) > 0) {
         struct changes_mark mark;
-        struct bytes entries = backlog_peek(&duty->backlog, BLOCK_SIZE, &mark);
+        struct bytes entries = backlog_peek(&duty->backlog, writer_block_size(duty->writer), &mark);
         mark.time = time_of_mark(duty, entries, mark.time);
         TRY(append(duty, entries, &mark));
         backlog_drop(&duty->backlog, entries, &mark);
@@ -243,7 +243,7 @@ static struct error *read_block(const struct backend_reader *reader, void *job)
     const struct duty_member *member = &catching->duty->config.member;
     struct changes_mark *mark = &catching->mark;
     buf_clear(&catching->entries);
-    while (catching->entries.size < BLOCK_SIZE &&
+    while (catching->entries.size < writer_block_size(catching->duty->writer) &&
            changes_compare(mark->position, catching->goal.position) < 0) {
         struct revision_period period = {0, mark->time, mark->time};
         if (mark->position.revision < catching->goal.position.revision) {

@@ -21,7 +21,7 @@
 #define SILENCE_MAX (30 * SECOND)
 #define PAUSE_MAX   (8 * SECOND)
 
-enum { BLOCK_SIZE = 4 << 20, REMEMBERED = 1000 };
+enum { REMEMBERED = 1000 };
 
 struct known_lease {
     int64_t id;
@@ -68,7 +68,10 @@ struct follow {
         uint32_t digest;
     } remembered[REMEMBERED];
     uint64_t auth_revision;
-    int64_t witness_at, retry_at, pause; /* monotonic */
+    /* Monotonic. */
+    int64_t witness_at, retry_at, pause;
+    int64_t returned_at;    /* from the last call */
+    int64_t restored_until; /* until then, the cluster counts as newly restored */
     bool has_new_users, has_begun, has_failed, has_told_base;
     struct error *failure; /* before it has begun */
     struct session session;
@@ -91,6 +94,8 @@ static void tell_news(void *follow, enum keeper_news news, const char *text)
     if (news == KEEPER_YIELDED) tell(follow, "space is short: %s", text);
     if (news == KEEPER_LOST_UNSHIPPED)
         tell(follow, "LOST before they were shipped, because space is short: %s", text);
+    if (news == KEEPER_TRIAL_POSTPONED)
+        tell(follow, "could not finish a trial restore, and will try again: %s", text);
     if (news == KEEPER_TRIAL_FAILED)
         tell(follow, "DAMAGED: a trial restore has failed, so a new base follows: %s", text);
 }
@@ -130,6 +135,12 @@ static struct error *leave_series(struct follow *follow, const char *why)
     tell(follow, "GAP: the archive ends at revision %" PRId64 " and begins anew, because %s",
          follow->writer->tail.position.revision, why);
     return error_new(ERROR_EXISTS, "%s", why);
+}
+
+static struct error *leave_history(struct follow *follow)
+{
+    follow->restored_until = follow->view.clock + retention_grace(&follow->config.retention);
+    return leave_series(follow, "the cluster has another history");
 }
 
 static bool remembers(const struct follow *follow, int64_t revision)
@@ -310,7 +321,7 @@ static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *
         if (events[i]->kv->lease != 0 && !is_repeated) TRY(know_lease(follow, events[i]->kv->lease, &lease));
         digest = add_row(&session->entries, events[i], (int64_t)i);
     }
-    if (!remember(follow, revision, digest)) return leave_series(follow, "the cluster has another history");
+    if (!remember(follow, revision, digest)) return leave_history(follow);
     if (is_repeated) {
         session->entries.size = size;
         return NULL;
@@ -338,7 +349,7 @@ static struct error *take_events(struct follow *follow, const Etcdserverpb__Watc
         for (end = first + 1; end < count && revisions[end] == revisions[first];) end++;
         TRY(take_revision(follow, response->events + first, end - first, times[first]));
     }
-    return session->entries.size >= BLOCK_SIZE ? flush(follow) : NULL;
+    return session->entries.size >= writer_block_size(follow->writer) ? flush(follow) : NULL;
 }
 
 /* The oldest revision from `low` to `high` that can be read; `high` if none can. */
@@ -374,12 +385,24 @@ static struct error *find_compaction(struct follow *follow)
 
 /* ---- bases ---- */
 
-/* A full backup that somebody puts beside the archive must fit. */
+/* Whether somebody puts snapshots beside the archive, packed or not. */
+static bool has_full_backups(const struct writer_config *place)
+{
+    char **names;
+    size_t count;
+    bool has_one = false;
+    error_free(fs_list(place->fs, place->directory, &names, &count));
+    for (size_t i = 0; i < count; i++)
+        has_one = has_one || strstr(names[i], ".db") != NULL || strstr(names[i], "snap") != NULL;
+    fs_names_free(names, count);
+    return has_one;
+}
+
 static struct error *ask_size(struct follow *follow)
 {
     TRY(follow->cluster.status(follow->cluster.context, &follow->view.database,
                                &follow->view.position.index));
-    follow->view.reserve = follow->has_begun ? backup_room(follow->view.database) : 0;
+    follow->view.reserve = has_full_backups(&follow->config.writer) ? backup_room(follow->view.database) : 0;
     return NULL;
 }
 
@@ -422,7 +445,7 @@ static struct error *end_base(struct follow *follow, struct error *error)
     follow->witness_at = 0;
     return remember(follow, session->base_at.position.revision, session->base_at.digest)
                ? NULL
-               : leave_series(follow, "the cluster has another history");
+               : leave_history(follow);
 }
 
 /* etcd 3.4 does not have the call. */
@@ -439,14 +462,17 @@ static void look_at_users(struct follow *follow)
     follow->auth_revision = revision;
 }
 
-static struct error *keep_series(struct follow *follow, bool may_make_base)
+/* Until the cluster has shown that it has the same history, the series may be what it was restored from. */
+static struct error *keep_series(struct follow *follow, bool is_confirmed)
 {
     struct session *session = &follow->session;
-    struct error *error = keeper_step(follow->keeper, follow->writer, &follow->view);
+    struct keeper_view view = follow->view;
+    view.is_in_doubt = !is_confirmed;
+    struct error *error = keeper_step(follow->keeper, follow->writer, &view);
     metric_set(&follow->config.health->has_failed, error != NULL || follow->has_failed);
     error_free(error);
     if (session->flushed_at != 0) keeper_note_tail(follow->keeper, follow->writer, session->flushed_at);
-    if (!may_make_base || session->base.file != NULL ||
+    if (!is_confirmed || session->base.file != NULL ||
         !keeper_is_base_due(follow->keeper, &follow->view, follow->has_new_users))
         return NULL;
     error = begin_base(follow);
@@ -463,7 +489,7 @@ static struct error *poll_rest(struct follow *follow)
     bool is_slow_poll = follow->view.clock >= session->slow_poll_at;
     TRY(find_compaction(follow));
     if (is_slow_poll) TRY(list_leases(follow));
-    if (session->entries.size > size) end_entry(session, session->poll.time, session->poll.time);
+    if (session->entries.size > size) end_entry(session, session->complete.time, session->poll.time);
     if (follow->view.clock >= follow->witness_at && session->base.file == NULL) {
         follow->witness_at = follow->view.clock + WITNESS_INTERVAL;
         error_free(follow->cluster.hash(follow->cluster.context, session->mark.position.revision,
@@ -558,13 +584,12 @@ static struct error *plan_check(struct follow *follow)
     struct changes_witness now = {0};
     int64_t last = tail->position.revision, first = last;
     session->next_revision = last + 1;
-    if (session->poll.revision < last) return leave_series(follow, "the cluster's revision has gone back");
+    if (session->poll.revision < last) return leave_history(follow);
     if (tail->witness.position.revision > 0)
         error_free(follow->cluster.hash(follow->cluster.context, tail->witness.position.revision, &now));
     bool is_comparable = now.position.revision > (int64_t)now.position.index &&
                          changes_compare(now.position, tail->witness.position) == 0;
-    if (is_comparable && now.hash != tail->witness.hash)
-        return leave_series(follow, "the cluster has another history");
+    if (is_comparable && now.hash != tail->witness.hash) return leave_history(follow);
     if (last == 1 || (!remembers(follow, last) && is_comparable && now.position.revision == last))
         return NULL;
     if (!remembers(follow, last))
@@ -583,6 +608,7 @@ static struct error *begin_session(struct follow *follow)
                                    follow->writer->series.id == follow->left_series))
         drop_writer(follow);
     follow->config.writer.cluster = session->poll.cluster;
+    follow->config.writer.has_other_history = follow->view.clock < follow->restored_until;
     struct error *error =
         follow->writer == NULL ? open_series(follow) : writer_look(follow->writer, follow->view.clock);
     if (error_is(error, ERROR_NOT_FOUND) && follow->writer != NULL) {
@@ -601,6 +627,7 @@ static struct error *begin_session(struct follow *follow)
         tell(follow, "following cluster %" PRIx64 " after revision %" PRId64 " into %s",
              session->poll.cluster, session->mark.position.revision, follow->writer->series.path);
     follow->told_series = follow->writer->series.id;
+
     session->is_open = true;
     follow->cluster.watch(follow->cluster.context, session->next_revision);
     return NULL;
@@ -627,6 +654,8 @@ static void end_session(struct follow *follow)
 static void conclude(struct follow *follow, struct error *error)
 {
     arena_reset(follow->arena);
+    read_clocks(follow);
+    follow->returned_at = follow->view.clock;
     if (error == NULL) return;
     end_session(follow);
     if (!error_is(error, ERROR_EXISTS)) {
@@ -647,6 +676,15 @@ static void conclude(struct follow *follow, struct error *error)
 
 /* ---- the interface ---- */
 
+/* Begins a call from the owner, and returns whether the session goes on. A pause of this process ends it. */
+static bool hear(struct follow *follow, bool is_from_stream)
+{
+    read_clocks(follow);
+    if (follow->view.clock - follow->returned_at > OUTAGE_MIN) end_session(follow);
+    if (is_from_stream) follow->session.heard_at = follow->view.clock;
+    return follow->session.is_open;
+}
+
 /* Between sessions, the series is only watched: files may go meanwhile. */
 static void look_meanwhile(struct follow *follow)
 {
@@ -656,8 +694,7 @@ static void look_meanwhile(struct follow *follow)
 
 struct error *follow_step(struct follow *follow)
 {
-    read_clocks(follow);
-    if (follow->session.is_open)
+    if (hear(follow, false))
         conclude(follow, poll_cluster(follow));
     else if (follow->view.clock >= follow->retry_at && follow->failure == NULL)
         conclude(follow, begin_session(follow));
@@ -667,22 +704,15 @@ struct error *follow_step(struct follow *follow)
     return failure;
 }
 
-static void hear(struct follow *follow)
-{
-    read_clocks(follow);
-    follow->session.heard_at = follow->view.clock;
-}
-
 void follow_take_events(struct follow *follow, const Etcdserverpb__WatchResponse *response)
 {
-    hear(follow);
-    conclude(follow, take_events(follow, response));
+    if (hear(follow, true)) conclude(follow, take_events(follow, response));
 }
 
 void follow_take_snapshot(struct follow *follow, struct bytes part)
 {
     struct session *session = &follow->session;
-    hear(follow);
+    if (!hear(follow, true)) return;
     if (session->base_at.time == 0) {
         session->base_at.time = follow->view.time;
         session->base_at.steady = ++follow->writer->steady;
@@ -692,13 +722,18 @@ void follow_take_snapshot(struct follow *follow, struct bytes part)
 
 void follow_end_snapshot(struct follow *follow, struct error *error)
 {
-    hear(follow);
-    conclude(follow, end_base(follow, error));
+    if (hear(follow, true))
+        conclude(follow, end_base(follow, error));
+    else
+        error_free(error);
 }
 
 void follow_end_watch(struct follow *follow, struct error *error)
 {
-    hear(follow);
+    if (!hear(follow, true)) {
+        error_free(error);
+        return;
+    }
     if (error_is(error, ERROR_NOT_FOUND)) {
         bool is_gap = follow->session.next_revision >= follow->session.mark.position.revision;
         error_free(error);

@@ -17,7 +17,7 @@
 #define TRIAL_DELAY_MAX (10 * MINUTE)
 
 /* A generation ends at this share of the age, or when its changes take this share of the size. */
-enum { GENERATIONS_PER_AGE = 2, GENERATIONS_PER_SIZE = 4, FILES_PER_SIZE = 16 };
+enum { GENERATIONS_PER_AGE = 2, GENERATIONS_PER_SIZE = 4, FILES_PER_SIZE = 16, FILE_SIZE_MIN = 4096 };
 
 /* Steady times name bases. The other times are readings of the monotonic clock. */
 struct keeper {
@@ -116,7 +116,7 @@ static void judge(struct keeper *keeper, const struct writer *writer)
     keeper->series.is_restorable = series != NULL && first < series->base_count;
     metric_set(&health->first_time, keeper->series.is_restorable ? series->bases[first].time : 0);
     metric_set(&health->is_writing, writer != NULL && writer->has_tail);
-    if (keeper->series.is_restorable &&
+    if (keeper->series.is_restorable && !writer->is_tail_torn &&
         writer->tail.position.revision >= metric_gauge_read(&health->last_revision))
         return;
     metric_set(&health->is_restorable, false);
@@ -127,6 +127,7 @@ static void judge(struct keeper *keeper, const struct writer *writer)
 void keeper_note_tail(struct keeper *keeper, const struct writer *writer, int64_t clock)
 {
     struct archive_health *health = keeper->config.health;
+    if (writer->is_tail_torn) return;
     if (!keeper->series.is_restorable) return;
     metric_set(&health->fresh_at, clock);
     metric_set(&health->last_time, writer->tail.time);
@@ -159,6 +160,8 @@ static void end_trial(struct keeper *keeper, const struct keeper_view *view)
         series->failed_base = series->tried_base;
         series->proved_base = 0;
         tell(keeper, KEEPER_TRIAL_FAILED, error->text);
+    } else {
+        tell(keeper, KEEPER_TRIAL_POSTPONED, error->text);
     }
     if (error == NULL || error_is(error, ERROR_CORRUPT))
         metric_set(&keeper->config.health->has_failed_trial, error != NULL);
@@ -168,7 +171,10 @@ static void end_trial(struct keeper *keeper, const struct keeper_view *view)
 static void begin_trial(struct keeper *keeper, struct writer *writer, const struct keeper_view *view)
 {
     struct keeper_series *series = &keeper->series;
-    if (series->trial_at == 0) series->trial_at = view->clock + trial_delay(keeper);
+    if (series->trial_at == 0) {
+        series_remove_parts(writer->config.fs, &writer->series);
+        series->trial_at = view->clock + trial_delay(keeper);
+    }
     if (series->trial != NULL || !series->is_restorable || view->clock < series->trial_at ||
         (newest_base(writer)->steady == series->proved_base &&
          view->clock - series->proved_at < TRIAL_INTERVAL))
@@ -203,7 +209,8 @@ static struct error *tidy(struct keeper *keeper, struct writer *writer, const st
     uint64_t spare = free > view->reserve ? free - view->reserve : 0, bytes = series->state.bytes;
     series->limit =
         bytes < policy->bytes_max && spare < policy->bytes_max - bytes ? bytes + spare : policy->bytes_max;
-    writer->file_size = series->limit / FILES_PER_SIZE;
+    writer->file_size =
+        series->limit / FILES_PER_SIZE > FILE_SIZE_MIN ? series->limit / FILES_PER_SIZE : FILE_SIZE_MIN;
     metric_set(&keeper->config.health->bytes, (int64_t)bytes);
     struct error *second = writer_look(writer, view->clock); /* its list still has the files that have gone */
     if (error == NULL) return second;

@@ -13,7 +13,13 @@
 #include "archive/health.h"
 #include "archive/retention.h"
 
-enum keeper_news { KEEPER_YIELDED, KEEPER_LOST_UNSHIPPED, KEEPER_PROVED, KEEPER_TRIAL_FAILED };
+enum keeper_news {
+    KEEPER_YIELDED,
+    KEEPER_LOST_UNSHIPPED,
+    KEEPER_PROVED,
+    KEEPER_TRIAL_FAILED,
+    KEEPER_TRIAL_POSTPONED
+};
 
 struct keeper_config {
     const struct writer_config *place; /* these two are borrowed */

@@ -107,15 +107,15 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
                       const struct changes_mark *end)
 {
     const struct archive_series *own = &survey->own;
-    int64_t grace = survey->policy != NULL && survey->policy->age < RETENTION_SECOND_TRY
-                        ? survey->policy->age
-                        : RETENTION_SECOND_TRY;
+    int64_t grace = survey->policy != NULL ? retention_grace(survey->policy) : RETENTION_SECOND_TRY;
     bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
     bool is_before =
         !series->is_from_api && own->change_count > 0 && is_succeeded(survey, series, end->steady);
     const struct changes_position last = {end->position.revision,
                                           series->is_from_api ? 0 : end->position.index};
-    bool leads_here = changes_may_lead(last, is_before ? own->changes[0].position : survey->position);
+    const struct series_link *link = series_link_to(own, series);
+    bool leads_here = !(link != NULL ? link->is_other_history : survey->place->has_other_history) &&
+                      changes_may_lead(last, is_before ? own->changes[0].position : survey->position);
     return series->base_count > 0 &&
            (end->position.revision > survey->position.revision || (is_young && !leads_here));
 }
@@ -269,8 +269,11 @@ bool retention_make_room(const struct retention_need *need, struct retention_los
     if (lack == 0) return true;
     struct survey survey = {.place = need->place, .policy = need->policy, .arena = arena_new()};
     error_free(make_survey(&survey, need->writer, need->position));
-    for (size_t i = 0; i < survey.count; i++)
-        if (survey.units[i].extent <= need->extent) expendable += room_of(&survey.units[i]);
+    for (const struct unit *unit = survey.units; unit < survey.units + survey.count; unit++) {
+        if (unit->next_base == NULL) series_remove_parts(need->place->fs, unit->series);
+        if (unit->extent <= need->extent) expendable += room_of(unit);
+    }
+    lack = lacking(need);
     bool is_enough = expendable >= lack;
     for (enum retention_extent extent = RETENTION_OLD; is_enough && extent <= need->extent; extent++) {
         for (size_t i = 0; i < survey.count && lack > 0; i++) {

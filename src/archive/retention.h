@@ -30,6 +30,11 @@ struct retention_policy {
     bool awaits_shipping;
 };
 
+static inline int64_t retention_grace(const struct retention_policy *policy)
+{
+    return policy->age < RETENTION_SECOND_TRY ? policy->age : RETENTION_SECOND_TRY;
+}
+
 struct retention_state {
     uint64_t bytes;                 /* of all series that count and are not spared */
     uint64_t base_bytes, new_bytes; /* of the writer's newest base, and of the changes since */

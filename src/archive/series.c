@@ -16,6 +16,7 @@
 #define OPEN        ".changes"
 #define FINISHED    ".changes.zst"
 #define LINK        "after-"
+#define OTHER       "-other"
 #define POSITION    "%012" PRId64 "-%012" PRIu64
 
 #define CONTENT_MAX (UINT64_C(2) * UINT32_MAX)
@@ -95,7 +96,9 @@ static bool parse_link(const char *at, struct series_link *link)
 {
     if (strncmp(at, LINK, strlen(LINK)) != 0) return false;
     at += strlen(LINK);
-    return take_number(&at, 16, UINT64_MAX, &link->id) && take_signed(&at, &link->steady) && *at == '\0';
+    if (!take_number(&at, 16, UINT64_MAX, &link->id) || !take_signed(&at, &link->steady)) return false;
+    link->is_other_history = strcmp(at - 1, OTHER) == 0;
+    return link->is_other_history || *at == '\0';
 }
 
 const char *series_file_path(const struct archive_series *series, const struct series_file *file,
@@ -115,7 +118,8 @@ const char *series_file_path(const struct archive_series *series, const struct s
 const char *series_link_path(const struct archive_series *series, const struct series_link *link,
                              struct arena *arena)
 {
-    return arena_printf(arena, "%s/" LINK "%08" PRIx64 "-%" PRId64, series->path, link->id, link->steady);
+    return arena_printf(arena, "%s/" LINK "%08" PRIx64 "-%" PRId64 "%s", series->path, link->id, link->steady,
+                        link->is_other_history ? OTHER : "");
 }
 
 /* ---- lists ---- */
@@ -240,6 +244,27 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
         sum += size;
     }
     return sum;
+}
+
+/* bolt adds to the name while it creates a file. Not every file system has locks. */
+void series_remove_parts(struct fs *fs, const struct archive_series *series)
+{
+    char **names;
+    size_t count;
+    error_free(fs_list(fs, series->path, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART, strlen(SERIES_PART)) != 0)
+            continue;
+        char *path = mem_printf("%s/%s", series->path, names[i]);
+        struct fs_file *file;
+        struct error *error = fs_open(fs, path, FS_WRITE, &file);
+        if (error == NULL) error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
+        if (file != NULL)
+            error_free(error_is(error, ERROR_LOCKED) ? fs_file_close(file) : fs_remove_large(fs, path, file));
+        error_free(error);
+        free(path);
+    }
+    fs_names_free(names, count);
 }
 
 bool series_is_leftover(const struct archive_series *series, size_t i)

@@ -9,7 +9,7 @@
  *           POSITION-TIME-STEADY.db                 a base: a snapshot file of that position
  *           POSITION-STEADY-WRITER.changes          an open file: what happened after that position (changes.h)
  *           POSITION-STEADY-WRITER-POSITION-STEADY.changes.zst      a finished one, with its end; compressed
- *           after-ID-STEADY                         when this series began, that one had come so far
+ *           after-ID-STEADY[-other]                 when this series began, that one had come so far
  *           NUMBER.part                             a file that is being made
  *
  * A *series* is one history of one cluster, without a gap: its first base and its changes give every state since.
@@ -56,6 +56,7 @@ struct series_link {
     const char *path;
     uint64_t id;
     int64_t steady;
+    bool is_other_history; /* as far as the writer knew */
 };
 
 struct archive_series {
@@ -88,6 +89,8 @@ const char *series_link_path(const struct archive_series *series, const struct s
 
 /* The bytes in these files. One that cannot be opened counts as empty. */
 uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count);
+/* Removes the temporary files that killed writers have left. */
+void series_remove_parts(struct fs *fs, const struct archive_series *series);
 /* Whether changes[i] is an open file that has been finished, as when an old copy has brought it back. */
 bool series_is_leftover(const struct archive_series *series, size_t i);
 /* The oldest base from which no file is missing up to the end, judged by names; base_count: none. */

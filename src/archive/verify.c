@@ -22,12 +22,12 @@ struct verification {
     const char *flaw;
 };
 
-/* Takes over the error. Returns false if there is one. */
+/* Takes over the error. Returns false if there is one. A file that retention has removed meanwhile is no problem. */
 static bool check(struct verification *verification, struct error *error)
 {
     struct archive_report *report = verification->report;
     if (error == NULL) return true;
-    bool is_new = true;
+    bool is_new = !error_is(error, ERROR_NOT_FOUND);
     for (size_t i = 0; i < report->problem_count; i++)
         is_new = is_new && strcmp(report->problems[i], error->text) != 0;
     if (is_new)

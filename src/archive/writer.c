@@ -149,6 +149,16 @@ static bool is_own(const struct writer *writer, const struct series_file *file)
     return writer->open != NULL && is_same_file(&writer->open->file, file);
 }
 
+/* Whether the series has gone on from the last mark of changes[i], so that nothing after that is needed. */
+static bool is_continued(const struct archive_series *series, size_t i, const struct changes_mark *end)
+{
+    while (++i < series->change_count)
+        if (changes_compare(series->changes[i].position, end->position) == 0 &&
+            series->changes[i].steady > end->steady)
+            return true;
+    return false;
+}
+
 static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_done)
 {
     struct fs *fs = writer->config.fs;
@@ -160,7 +170,8 @@ static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_don
                        series_compare(end.mark.position, end.mark.steady, twin->end, twin->end_steady) <= 0;
     bool is_abandoned =
         file->writer == writer->config.id || end.mark.steady + ORPHAN_AFTER < writer->tail.steady;
-    *is_done = is_leftover || (is_abandoned && !end.is_damaged && end.at.offset > 0);
+    *is_done = is_leftover || (is_abandoned && end.at.offset > 0 &&
+                               (!end.is_damaged || is_continued(&writer->series, i, &end.mark)));
     if (is_leftover) error_free(fs_remove(fs, file->path));
     if (is_leftover || !*is_done) return NULL;
     struct buf content = {0};
@@ -190,10 +201,15 @@ static bool is_in_place(struct writer *writer)
     return series_size_of(writer->config.fs, &file, 1) == writer->open->content.size;
 }
 
+size_t writer_block_size(const struct writer *writer)
+{
+    return writer->file_size < FILE_SIZE_MAX ? writer->file_size : FILE_SIZE_MAX;
+}
+
 static bool is_ripe(const struct writer *writer)
 {
     const struct writer_file *open = writer->open;
-    return open->content.size >= (writer->file_size < FILE_SIZE_MAX ? writer->file_size : FILE_SIZE_MAX) ||
+    return open->content.size >= writer_block_size(writer) ||
            writer->steady - open->file.steady >= FILE_AGE_MAX ||
            (writer->config.file_age > 0 && open->changed_at > 0 &&
             writer->steady - open->changed_at >= writer->config.file_age);
@@ -243,6 +259,7 @@ static struct error *find_tail(struct writer *writer)
     else if (series_compare(last->end, last->end_steady, end.mark.position, end.mark.steady) != 0)
         TRY(series_read_end(writer->config.fs, &writer->series, last, &end));
     writer->tail = end.mark;
+    writer->is_tail_torn = end.is_damaged;
     writer->has_tail = last->writer == writer->config.id;
     if (writer->steady < writer->tail.steady) writer->steady = writer->tail.steady;
     return NULL;
@@ -333,6 +350,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     writer->written += open->content.size - offset;
     writer->tail = open->end.mark = mark;
     writer->has_tail = true;
+    writer->is_tail_torn = false;
     return is_in_place(writer) ? NULL : writer_finish(writer);
 }
 
@@ -363,7 +381,7 @@ static struct error *add_link(struct writer *writer, struct archive_series *earl
     error_free(series_list_files(fs, writer->listing, earlier));
     error_free(series_find_end(fs, earlier, &end));
     if (end.steady == 0) return NULL;
-    const struct series_link link = {.id = earlier->id, .steady = end.steady};
+    const struct series_link link = {NULL, earlier->id, end.steady, writer->config.has_other_history};
     TRY(fs_open(fs, series_link_path(&writer->series, &link, writer->listing), FS_WRITE | FS_CREATE, &file));
     return fs_file_close(file);
 }
@@ -401,31 +419,11 @@ struct error *writer_create(const struct writer_config *config, uint32_t id, con
 
 /* ---- bases ---- */
 
-/* Removes those that killed writers have left. Not every file system has locks. */
-static void remove_parts(struct writer *writer)
-{
-    struct fs *fs = writer->config.fs;
-    char **names;
-    size_t count;
-    error_free(fs_list(fs, writer->series.path, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART) != 0) continue;
-        const char *path = arena_printf(writer->listing, "%s/%s", writer->series.path, names[i]);
-        struct fs_file *file;
-        struct error *error = fs_open(fs, path, FS_WRITE, &file);
-        if (error == NULL) error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
-        if (!error_is(error, ERROR_LOCKED)) error_free(fs_remove(fs, path));
-        if (file != NULL) error_free(fs_file_close(file));
-        error_free(error);
-    }
-    fs_names_free(names, count);
-}
-
 struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
 {
     /* So that it can go with its generation. */
     if (writer->series.base_count > 0) finish_or_leave(writer);
-    remove_parts(writer);
+    series_remove_parts(writer->config.fs, &writer->series);
     writer->part = arena_printf(writer->arena, "%s", writer_part_path(writer));
     TRY(fs_open(writer->config.fs, writer->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, file));
     error_free(fs_file_lock(*file, FS_LOCK_EXCLUSIVE));

@@ -18,7 +18,8 @@ struct writer_config {
     uint64_t cluster;
     uint64_t id; /* of the writer; no two that run at once may have the same */
     bool is_from_api;
-    int64_t file_age; /* a file is finished so long after its first change; 0: after ten minutes */
+    bool has_other_history; /* the cluster is known to have another than the series before a new one */
+    int64_t file_age;       /* a file is finished so long after its first change; 0: after ten minutes */
 };
 
 struct writer {
@@ -26,8 +27,9 @@ struct writer {
     struct archive_series series; /* with its files, as of the last writer_look */
     struct changes_mark tail;     /* how far the series reaches */
     bool has_tail;                /* this writer has written it; of several, the one with the lowest id */
-    int64_t steady;               /* the series' clock, as of the last writer_look */
-    uint64_t written;             /* bytes so far */
+    bool is_tail_torn; /* unreadable bytes follow it, as after a power failure, until the next block */
+    int64_t steady;    /* the series' clock, as of the last writer_look */
+    uint64_t written;  /* bytes so far */
     /* The owner may set these. */
     struct changes_witness witness; /* it goes into the marks once they have reached it */
     uint64_t file_size;             /* a file is finished at this size, or at 16 MiB */
@@ -55,6 +57,8 @@ struct error *writer_look(struct writer *writer, int64_t clock) __attribute__((w
  * mark->time. The mark's steady clock and witness are the writer's. */
 struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *mark)
     __attribute__((warn_unused_result));
+/* How many bytes of entries to append at once, so that a small volume can take them. */
+size_t writer_block_size(const struct writer *writer);
 /* Finishes its open file now. */
 struct error *writer_finish(struct writer *writer) __attribute__((warn_unused_result));
 /* Finishes one open file that nobody writes any more, if there is one. Call it after writer_look. */
@@ -62,9 +66,9 @@ struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_un
 
 /* ---- bases ---- */
 
-/* A new name for a temporary file. What is left under such a name goes with the next base. Valid until the next
- * writer_look. */
+/* A new name for a temporary file. Valid until the next writer_look. */
 const char *writer_part_path(struct writer *writer);
+
 /* Creates an empty file for a base. Write a snapshot file into it and sync it. Then pass the result of that to
  * writer_end_base, which closes the file, verifies it and gives it its name. Of `mark`, it takes the index, and a
  * time and a steady time by which all changes in the file had happened. It sets the revision and the digest. */

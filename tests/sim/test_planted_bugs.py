@@ -5,7 +5,8 @@ import pytest
 from harness.programs import SOURCE, built, run
 
 BUGS = [pytest.param(simulator, patch, id=patch.stem)
-        for simulator, folder in (("planted-simulator", "planted"), ("planted-auth-simulator", "planted_auth"))
+        for simulator, folder in (("planted-simulator", "planted"), ("planted-auth-simulator", "planted_auth"),
+                                  ("planted-archive-simulator", "planted_archive"))
         for patch in sorted((SOURCE / "tests/sim" / folder).glob("*.patch"))]
 
 

@@ -421,7 +421,7 @@ static void back_up(struct run *run)
     const struct snapshot_source source = archive_model_image(&world->model, &reader);
     archive_must(fs_space(world->fs, "/dir0", &room));
     archive_bytes = 0;
-    walk_archive(run, "/dir0", add_size);
+    if (!world->setup.follows) walk_archive(run, "/dir0", add_size); /* a client yields only beforehand */
     struct error *error =
         full_backup_make(&backup, &source, (world->now + world->writers[0].skew) / SECOND, &made, &loss);
     backend_read_end(&reader);
@@ -481,7 +481,7 @@ static void strike(struct run *run)
         run->stalls_until[writer->id - 1] = world->now + (int64_t)rng_below(&run->rng, 6 * SECOND);
     if (happens(run, STOPS, 15)) world->leader = writer->id - 1;
     if (happens(run, SPACE, 15)) change_litter(run);
-    if (happens(run, SPACE, 10) && !world->setup.follows) back_up(run);
+    if (happens(run, SPACE, 10)) back_up(run);
     if (happens(run, SPACE, 20)) world->model.value_size = 64 << rng_below(&run->rng, 7);
     if (happens(run, SPACE, 25)) world->fails_snapshots = !world->fails_snapshots;
     if (happens(run, RESTORES, 35)) replace_cluster(run, world->setup.follows || rng_chance(&run->rng, 3, 4));
@@ -535,22 +535,25 @@ static bool is_healthy(const struct run *run, int64_t since)
     return true;
 }
 
-/* The volume grows only if a base and a full backup would not fit beside what cannot go. */
+/* The volume may have just enough room for a base and a full backup, beside what cannot go. */
 static void calm_down(struct run *run)
 {
     struct archive_world *world = run->world;
     int64_t since = world->now;
     run->is_calm = true;
     run->fails_shipping = world->fails_snapshots = false;
-    world->model.value_size = 64;
+    world->model.value_size = 8;
+    world->model.compacts = world->model.compacts && rng_chance(&run->rng, 1, 2);
     archive_world_tell(world, "the faults end");
     if (world->capacity != 0) {
         change_litter(run);
+        archive_model_commit(&world->model);
         archive_bytes = 0;
         if ((run->faults & RESTORES) == 0) walk_archive(run, "/dir0", add_size);
         uint64_t needed =
             fs_sim_used(world->volume) - archive_bytes + 3 * backup_room(backend_size(world->model.backend));
-        if (needed > world->capacity) archive_world_set_capacity(world, needed);
+        if (needed > world->capacity || rng_chance(&run->rng, 1, 2))
+            archive_world_set_capacity(world, needed);
     }
     for (int i = 0; !is_healthy(run, since); i++) {
         if (i == CALM_STEPS_MAX) archive_fail("the archive does not become healthy");
@@ -577,6 +580,7 @@ static void run_seed(uint64_t seed, bool tells)
     setup.policy.awaits_shipping = (run->faults & SHIPPING) != 0;
     run->world = archive_world_new(seed, &setup);
     run->world->tells = tells;
+    run->world->model.compacts = rng_chance(&run->rng, 3, 4);
     archive_world_tell(run->world, "faults %u, %zu %s, retention %" PRId64 " s", run->faults, setup.writers,
                        setup.follows ? "client" : "members", setup.policy.age / SECOND);
     if ((run->faults & SPACE) != 0)

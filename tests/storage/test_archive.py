@@ -225,7 +225,8 @@ def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced
     for target, state in moments:
         assert restored_state(spare, source, target) == state
     for directory in directories:
-        report = verify(directory)
+        report = json.loads(run(OURS.etcdutl, "snapshot", "verify", directory, "--max-age=1h", "-w", "json").stdout)
+        assert not is_shared or report["trial"]["hashAgreesAtRevision"] > 0
         assert not is_shared or not any("gapAfterTime" in span for span in report["spans"])
 
 
