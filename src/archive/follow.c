@@ -21,7 +21,7 @@
 #define SILENCE_MAX (30 * SECOND)
 #define PAUSE_MAX   (8 * SECOND)
 
-enum { REMEMBERED = 1000 };
+enum { REMEMBERED = 1000, REPEATED_MIN = 100 };
 
 struct known_lease {
     int64_t id;
@@ -65,9 +65,9 @@ struct follow {
     /* The last revisions of the series. */
     struct remembered {
         int64_t revision;
-        uint32_t digest;
+        uint32_t digest, sum; /* of its last row, and of all; 0: unknown */
     } remembered[REMEMBERED];
-    uint64_t auth_revision;
+    uint64_t auth_revision, raft_index; /* as a session last saw them */
     /* Monotonic. */
     int64_t witness_at, retry_at, pause;
     int64_t returned_at;    /* from the last call */
@@ -127,10 +127,16 @@ static void drop_writer(struct follow *follow)
     memset(follow->remembered, 0, sizeof(follow->remembered));
 }
 
+static void note_restore(struct follow *follow)
+{
+    follow->restored_until = follow->view.clock + retention_grace(&follow->config.retention);
+}
+
 /* The error ends the session, and the next one begins a new series. */
 static struct error *leave_series(struct follow *follow, const char *why)
 {
     follow->left_series = follow->writer->series.id;
+    if (follow->view.position.index < follow->raft_index) note_restore(follow);
     metric_add(&follow->config.health->gaps, 1);
     tell(follow, "GAP: the archive ends at revision %" PRId64 " and begins anew, because %s",
          follow->writer->tail.position.revision, why);
@@ -139,7 +145,7 @@ static struct error *leave_series(struct follow *follow, const char *why)
 
 static struct error *leave_history(struct follow *follow)
 {
-    follow->restored_until = follow->view.clock + retention_grace(&follow->config.retention);
+    note_restore(follow);
     return leave_series(follow, "the cluster has another history");
 }
 
@@ -149,12 +155,23 @@ static bool remembers(const struct follow *follow, int64_t revision)
 }
 
 /* Returns false if the revision was seen with other keys. */
-static bool remember(struct follow *follow, int64_t revision, uint32_t digest)
+static bool remember(struct follow *follow, int64_t revision, uint32_t digest, uint32_t sum)
 {
     struct remembered *slot = &follow->remembered[revision % REMEMBERED];
-    if (slot->revision == revision) return !changes_digests_differ(slot->digest, digest);
-    if (digest != 0 && revision > slot->revision) *slot = (struct remembered){revision, digest};
+    if (slot->revision == revision) {
+        if (slot->sum == 0) slot->sum = sum;
+        return !changes_digests_differ(slot->digest, digest) && !changes_digests_differ(slot->sum, sum);
+    }
+    if (digest != 0 && revision > slot->revision) *slot = (struct remembered){revision, digest, sum};
     return true;
+}
+
+static uint32_t sum_of_rows(struct bytes operations)
+{
+    uint32_t sum = 0;
+    for (struct changes_operation operation; changes_next_operation(&operations, &operation);)
+        if (operation.bucket == BUCKET_KEY) sum += changes_digest(operation.key, operation.value);
+    return sum;
 }
 
 static bool remember_block(void *follow, struct bytes entries, const struct changes_mark *mark)
@@ -162,8 +179,8 @@ static bool remember_block(void *follow, struct bytes entries, const struct chan
     for (struct changes_entry entry; changes_next_entry(&entries, &entry);)
         if (entry.last_row_key.size > 0)
             remember(follow, entry.position.revision,
-                     changes_digest(entry.last_row_key, entry.last_row_value));
-    remember(follow, mark->position.revision, mark->digest);
+                     changes_digest(entry.last_row_key, entry.last_row_value), sum_of_rows(entry.operations));
+    remember(follow, mark->position.revision, mark->digest, 0);
     return true;
 }
 
@@ -180,7 +197,7 @@ static void remember_series(struct follow *follow)
                                         remember_block, follow));
     if (series->base_count > 0 && series->bases[series->base_count - 1].path != NULL)
         error_free(rows_read_file_mark(writer->config.fs, series->bases[series->base_count - 1].path, &base));
-    remember(follow, base.position.revision, base.digest);
+    remember(follow, base.position.revision, base.digest, 0);
 }
 
 /* ---- entries ---- */
@@ -321,7 +338,8 @@ static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *
         if (events[i]->kv->lease != 0 && !is_repeated) TRY(know_lease(follow, events[i]->kv->lease, &lease));
         digest = add_row(&session->entries, events[i], (int64_t)i);
     }
-    if (!remember(follow, revision, digest)) return leave_history(follow);
+    uint32_t sum = sum_of_rows(bytes_of(session->entries.data + size, session->entries.size - size));
+    if (!remember(follow, revision, digest, sum)) return leave_history(follow);
     if (is_repeated) {
         session->entries.size = size;
         return NULL;
@@ -380,6 +398,8 @@ static struct error *find_compaction(struct follow *follow)
                           &(const struct changes_operation){CHANGES_PUT, BUCKET_META, MVCC_META_SCHEDULED,
                                                             mvcc_row_key_bytes(&row)});
     session->compacted = oldest;
+    /* Hashes from before it cannot be compared any more. */
+    if (follow->witness_at > session->slow_poll_at) follow->witness_at = session->slow_poll_at;
     return NULL;
 }
 
@@ -443,7 +463,7 @@ static struct error *end_base(struct follow *follow, struct error *error)
     follow->has_begun = true;
     follow->has_new_users = follow->has_told_base = false;
     follow->witness_at = 0;
-    return remember(follow, session->base_at.position.revision, session->base_at.digest)
+    return remember(follow, session->base_at.position.revision, session->base_at.digest, 0)
                ? NULL
                : leave_history(follow);
 }
@@ -498,7 +518,9 @@ static struct error *poll_rest(struct follow *follow)
     if (!is_slow_poll) return NULL;
     session->slow_poll_at = follow->view.clock + SLOW_POLL_INTERVAL;
     if (session->base.file == NULL) look_at_users(follow);
-    return ask_size(follow);
+    TRY(ask_size(follow));
+    follow->raft_index = follow->view.position.index;
+    return NULL;
 }
 
 static struct error *poll_cluster(struct follow *follow)
@@ -595,7 +617,10 @@ static struct error *plan_check(struct follow *follow)
     if (!remembers(follow, last))
         return leave_series(follow, "nothing shows that the cluster has the same history");
     while (first > 2 && remembers(follow, first - 1)) first--;
+    int64_t wanted = first;
     TRY(find_oldest(follow, first - 1, last, &first));
+    if (!is_comparable && first >= wanted && first > 1 && last - first < REPEATED_MIN)
+        return leave_series(follow, "the cluster has compacted what would show that it has the same history");
     session->next_revision = first < last ? first + 1 : last;
     return NULL;
 }

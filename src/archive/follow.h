@@ -10,7 +10,7 @@
  *
  * A *session* lasts as long as one watch on one connection, since the cluster may have been restored whenever that
  * breaks. The next one continues the series only if the cluster repeats its last thousand revisions, as far as they are
- * not compacted, and its last hash. Otherwise it names the gap and begins a new series. After a failure it waits, twice
+ * not compacted, and its last hash; without that hash, at least a hundred. Otherwise it names the gap and begins a new series. After a failure it waits, twice
  * as long each time. keeper.h does the rest.
  */
 #ifndef ARCHIVE_FOLLOW_H

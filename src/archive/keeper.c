@@ -201,6 +201,7 @@ static struct error *tidy(struct keeper *keeper, struct writer *writer, const st
         return NULL;
     series->tidy_at = view->clock + least(policy->age / 10, TIDY_INTERVAL_MAX);
     series->tidied_bytes = writer->written;
+    if (writer->has_tail && policy->awaits_shipping) writer_finish_former(writer);
     bool may_remove =
         writer->has_tail && !view->is_in_doubt && series->is_restorable && series->trial == NULL;
     struct error *error =

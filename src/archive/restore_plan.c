@@ -4,6 +4,7 @@
 #include "archive/timeline.h"
 #include "base/duration.h"
 #include "base/moment.h"
+#include "member/backup.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -435,7 +436,10 @@ static struct error *choose_series(const struct stock *stock, struct archive_tar
                  point_text((struct archive_point){other->series->id, .position = other->at.position}).text,
                  other->at.position.revision);
     }
-    if (best != NULL) *plan = *best;
+    if (best == NULL) return NULL;
+    *plan = *best;
+    const char *fork = stock->forks[best->series - stock->series];
+    if (fork != NULL) NOTE(stock, plan, MOMENT, "%s", fork);
     return NULL;
 }
 
@@ -477,23 +481,56 @@ static struct error *find_kept(const struct stock *stock, const char *name, stru
     return error;
 }
 
-/* A full backup takes the place of the archive if it is both further and later. Its name has only seconds. */
+/* The writers of a member's series have the ids of its cluster's members. */
+static bool continues(const struct stock *stock, const struct series_file *backup,
+                      const struct restore_plan *plan)
+{
+    const struct archive_series *series = plan->series;
+    return series != NULL && !series->is_from_api && series->change_count > 0 &&
+           changes_may_lead(plan->at.position, backup->position) &&
+           backup_has_member(stock->fs, backup->path, series->changes[series->change_count - 1].writer);
+}
+
+/* A full backup takes the place of the archive if it is a later state of the same cluster. Its name has only seconds. */
 static void weigh_backups(const struct stock *stock, struct archive_target target, struct restore_plan *plan)
 {
     const struct series_file *last = &stock->backups[stock->backup_count - 1];
-    bool is_further =
-        last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time;
-    if (plan->base == NULL ||
-        (is_further && !target.leaves_out_backups && last->time > start_time(plan->series) + SECOND))
+    bool is_later =
+        last->time > plan->at.time + LAG_TOLERANCE ||
+        (last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time);
+    if (plan->base == NULL) {
         use_snapshot(last, plan);
+    } else if (is_later && !target.leaves_out_backups && continues(stock, last, plan)) {
+        const struct changes_mark end = plan->at;
+        use_snapshot(last, plan);
+        NOTE(stock, plan, MOMENT,
+             "this is a full backup, because the archive ends earlier, with revision %" PRId64 " at %s",
+             end.position.revision, moment_text(end.time).text);
+    }
     for (const struct series_file *backup = last + 1; backup-- > stock->backups;) {
         bool is_newer = backup->time > plan->at.time + LAG_TOLERANCE;
-        if (backup == plan->base || (!is_newer && backup->position.revision <= plan->at.position.revision))
+        bool is_stranger = plan->series == NULL && backup->position.revision != 0 &&
+                           !changes_may_lead(backup->position, plan->at.position);
+        if (backup == plan->base ||
+            (!is_newer && !is_stranger && backup->position.revision <= plan->at.position.revision))
             continue;
         NOTE(stock, plan, MOMENT, "the full backup %s %s revision %" PRId64, backup->path,
-             is_newer ? "is newer, with" : "reaches", backup->position.revision);
+             is_newer ? "is newer, or of another cluster; it has" : "may be of another history; it has",
+             backup->position.revision);
         break;
     }
+}
+
+static struct error *check_rival_backups(const struct stock *stock, const struct series_file *chosen)
+{
+    for (const struct series_file *other = stock->backups; other < stock->backups + stock->backup_count;
+         other++)
+        if (other->position.revision == chosen->position.revision &&
+            changes_digests_differ(other->digest, chosen->digest))
+            return error_new(ERROR_INVALID,
+                             "two histories have this revision; restore one of these as a file:\n  %s\n  %s",
+                             other->path, chosen->path);
+    return NULL;
 }
 
 /* ---- the whole ---- */
@@ -548,6 +585,7 @@ struct error *restore_plan_choose(const struct stock *stock, struct archive_targ
     if (has_point(target)) find_snapshot(stock->kept_files, stock->kept_count, target, plan);
     if (is_newest(target) && stock->backup_count > 0) weigh_backups(stock, target, plan);
     if (plan->base == NULL) return refuse_target(stock, target);
+    if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(stock, plan->base));
     if (is_newest(target)) note_others(stock, plan);
     return NULL;
 }

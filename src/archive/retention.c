@@ -158,12 +158,13 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
 
 /* ---- removing ---- */
 
-/* An open file among old ones is damaged, or has a finished twin. */
+/* An open file among the writer's old ones is damaged, or has a finished twin. In another series it waits to be
+ * finished. */
 static size_t count_unshipped(const struct survey *survey, const struct unit *unit)
 {
     size_t count = 0;
     for (size_t i = 0; survey->policy->awaits_shipping && i < unit->count; i++)
-        count += unit->files[i].kind != SERIES_OPEN &&
+        count += (unit->files[i].kind != SERIES_OPEN || !unit->is_own) &&
                  !shipping_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
     return count;
 }
@@ -259,6 +260,7 @@ static void give_up(struct survey *survey, const struct unit *unit, struct reten
     if (loss->from == 0 || unit->from < loss->from) loss->from = unit->from;
     if (unit->until > loss->until) loss->until = unit->until;
     loss->bytes += unit->bytes;
+    loss->span += unit->until > unit->from ? unit->until - unit->from : 0;
     loss->unshipped += count_unshipped(survey, unit);
     error_free(remove_unit(survey, unit));
 }
@@ -290,8 +292,7 @@ void retention_describe_loss(const struct retention_loss *loss, struct buf *out)
 {
     text_humanize_bytes(out, loss->bytes);
     buf_append_string(out, " were removed, and the archive's window shrank by ");
-    text_go_duration(out, loss->until > loss->from ? (loss->until - loss->from + SECOND / 2) / SECOND * SECOND
-                                                   : 0);
-    buf_printf(out, ": it lost the moments from %s to %s", moment_text(loss->from).text,
+    text_go_duration(out, (loss->span + SECOND / 2) / SECOND * SECOND);
+    buf_printf(out, ": it lost moments between %s and %s", moment_text(loss->from).text,
                moment_text(loss->until).text);
 }

@@ -62,8 +62,9 @@ struct retention_need {
 /* Begin with zeros. */
 struct retention_loss {
     uint64_t bytes;
-    int64_t from, until; /* the moments that were given up */
-    size_t unshipped;    /* files */
+    int64_t from, until,
+        span;         /* the first and the last moment that were given up, and how long all of them were */
+    size_t unshipped; /* files */
 };
 
 /* Removes as little as it takes, and nothing if that would not be enough. Returns whether there is room now. */

@@ -313,7 +313,8 @@ static struct error *decompress(struct bytes packed, struct buf *content)
     ZSTD_inBuffer in = {packed.data, packed.size, 0};
     size_t left = 1;
     if (stream == NULL) abort();
-    for (bool moves = true; moves && left != 0 && !ZSTD_isError(left) && content->size < CONTENT_MAX;) {
+    for (bool moves = true;
+         moves && left != 0 && !ZSTD_isError(left) && content->size <= SERIES_FINISHED_MAX;) {
         ZSTD_outBuffer out = {buf_reserve(content, ZSTD_DStreamOutSize()), ZSTD_DStreamOutSize(), 0};
         left = ZSTD_decompressStream(stream, &out, &in);
         content->size += out.pos;
@@ -321,7 +322,10 @@ static struct error *decompress(struct bytes packed, struct buf *content)
     }
     ZSTD_freeDStream(stream);
     if (left == 0) return NULL;
-    return error_new(ERROR_CORRUPT, "%s", ZSTD_isError(left) ? ZSTD_getErrorName(left) : "it is cut short");
+    return error_new(ERROR_CORRUPT, "%s",
+                     ZSTD_isError(left)                    ? ZSTD_getErrorName(left)
+                     : content->size > SERIES_FINISHED_MAX ? "it is too large"
+                                                           : "it is cut short");
 }
 
 /* The file is opened anew each time, because that makes a network file system look for changes. */

@@ -38,6 +38,9 @@
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})
 
+/* The content of a finished file, which a small file must not be able to exceed. */
+enum { SERIES_FINISHED_MAX = 255 << 20 };
+
 enum series_kind { SERIES_BASE, SERIES_OPEN, SERIES_FINISHED };
 
 struct series_file {
@@ -47,6 +50,7 @@ struct series_file {
     int64_t steady;
     int64_t time;    /* of a base: all changes in it had happened by then */
     uint64_t writer; /* of changes */
+    uint32_t digest; /* of a snapshot file outside a series (changes.h) */
     /* Of a finished file. An open one does not reach beyond `end`, and its `end_steady` is INT64_MAX. */
     struct changes_position end;
     int64_t end_steady;

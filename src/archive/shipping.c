@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "member/backup.h"
 #include "member/datadir.h"
+#include "member/snapshot_file.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,11 @@ struct queue {
     char **marks; /* sorted */
     bool *is_used;
     size_t mark_count;
-    const char **paths; /* that wait */
+    struct parcel {
+        const char *path;
+        const struct archive_series *series; /* these two for changes */
+        const struct series_file *file;
+    } * parcels; /* that wait */
     size_t count;
 };
 
@@ -50,8 +55,9 @@ static int compare_names(const void *name, const void *item)
     return strcmp(name, *(char *const *)item);
 }
 
-static void offer(struct queue *queue, const char *path)
+static void offer_parcel(struct queue *queue, struct parcel parcel)
 {
+    const char *path = parcel.path;
     const char *mark = mark_of(queue->round->directory, path, queue->arena);
     char **found = queue->mark_count == 0
                        ? NULL
@@ -61,8 +67,13 @@ static void offer(struct queue *queue, const char *path)
         return;
     }
     if ((queue->count & (queue->count - 1)) == 0)
-        queue->paths = mem_realloc(queue->paths, (2 * queue->count + 1) * sizeof(char *));
-    queue->paths[queue->count++] = path;
+        queue->parcels = mem_realloc(queue->parcels, (2 * queue->count + 1) * sizeof(parcel));
+    queue->parcels[queue->count++] = parcel;
+}
+
+static void offer(struct queue *queue, const char *path)
+{
+    offer_parcel(queue, (struct parcel){.path = path});
 }
 
 static void offer_series(struct queue *queue, const struct archive_series *series)
@@ -71,7 +82,8 @@ static void offer_series(struct queue *queue, const struct archive_series *serie
     for (size_t i = 0; i < series->base_count; i++)
         if (series->bases[i].path != NULL) offer(queue, series->bases[i].path);
     for (size_t i = 0; i < series->change_count; i++)
-        if (series->changes[i].kind == SERIES_FINISHED) offer(queue, series->changes[i].path);
+        if (series->changes[i].kind == SERIES_FINISHED)
+            offer_parcel(queue, (struct parcel){series->changes[i].path, series, &series->changes[i]});
 }
 
 static struct error *offer_backups(struct queue *queue)
@@ -114,17 +126,39 @@ static struct error *fill(struct queue *queue)
 
 /* ---- a round ---- */
 
+static bool accept_block(void *context, struct bytes entries, const struct changes_mark *mark)
+{
+    (void)context, (void)entries, (void)mark;
+    return true;
+}
+
+/* Somebody may still be copying it here, and half of it must not replace the whole at the other end. */
+static struct error *check_whole(struct fs *fs, const struct parcel *parcel)
+{
+    const char *extension = strrchr(strrchr(parcel->path, '/'), '.');
+    if (parcel->file != NULL)
+        return series_read_file(fs, parcel->series, parcel->file, &(struct changes_file){0}, accept_block,
+                                NULL);
+    if (extension == NULL) return NULL;
+    struct error *error = NULL;
+    if (strcmp(extension, BACKUP_DIGEST) != 0)
+        error = snapshot_file_verify(fs, parcel->path, false);
+    else if (series_size_of(fs, &(const struct series_file){.path = parcel->path}, 1) == 0)
+        error = error_new(ERROR_CORRUPT, "it is empty");
+    return error == NULL ? NULL : error_wrap(error, "%s", parcel->path);
+}
+
 /* A mark that a power failure takes costs only a second copy. A file that has gone meanwhile is no failure. */
 static struct error *ship(struct queue *queue, size_t i)
 {
     const struct shipping_round *round = queue->round;
-    const char *mark = mark_of(round->directory, queue->paths[i], queue->arena);
+    const char *mark = mark_of(round->directory, queue->parcels[i].path, queue->arena);
     char *name = arena_printf(queue->arena, "%s", mark);
     struct fs_file *file;
     bool exists = true;
     for (char *plus = name; (plus = strchr(plus, '+')) != NULL;) *plus = '/';
     struct error *error = round->ship(round->context, name, queue->count - i);
-    if (error != NULL) error_free(fs_exists(round->fs, queue->paths[i], &exists));
+    if (error != NULL) error_free(fs_exists(round->fs, queue->parcels[i].path, &exists));
     if (error != NULL && exists) return error_wrap(error, "%s", name);
     error_free(error);
     if (!exists) return NULL;
@@ -141,13 +175,24 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
     struct error *error = fs_file_lock(*lock, FS_LOCK_EXCLUSIVE); /* not every file system has locks */
     bool is_taken = error_is(error, ERROR_LOCKED);
     error_free(error);
+    error = NULL;
     if (is_taken) return NULL;
     TRY(fill(queue));
     for (size_t i = 0; i < queue->mark_count; i++)
         if (!queue->is_used[i] && strcmp(queue->marks[i], LOCK) != 0)
             error_free(fs_remove(fs, arena_printf(queue->arena, "%s/%s", queue->folder, queue->marks[i])));
-    for (size_t i = 0; i < queue->count; i++) TRY(ship(queue, i));
-    return NULL;
+    struct error *damage = NULL;
+    for (size_t i = 0; i < queue->count && error == NULL; i++) {
+        struct error *flaw = check_whole(fs, &queue->parcels[i]);
+        if (flaw == NULL) error = ship(queue, i);
+        if (damage == NULL && flaw != NULL && !error_is(flaw, ERROR_NOT_FOUND))
+            damage = error_wrap(flaw, "a file is incomplete or damaged, and is left out");
+        else
+            error_free(flaw);
+    }
+    if (error == NULL) return damage;
+    error_free(damage);
+    return error;
 }
 
 struct error *shipping_run(const struct shipping_round *round)
@@ -158,7 +203,7 @@ struct error *shipping_run(const struct shipping_round *round)
     struct error *error = run(&queue, &lock);
     if (lock != NULL) error_free(fs_file_close(lock));
     fs_names_free(queue.marks, queue.mark_count);
-    free(queue.paths);
+    free(queue.parcels);
     arena_free(queue.arena);
     return error;
 }

@@ -20,7 +20,8 @@ struct shipping_round {
 };
 
 /* Ships what waits: each series in the order of its log, bases first, and then full backups and named points. Stops
- * at the first error, so that what has arrived has no holes. Does nothing while another process is at it. */
+ * at the first error, so that what has arrived has no holes. A file that is not whole is left out, and is an
+ * error at the end. Does nothing while another process is at it. */
 struct error *shipping_run(const struct shipping_round *round) __attribute__((warn_unused_result));
 
 #endif

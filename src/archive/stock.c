@@ -1,5 +1,6 @@
 #include "archive/stock.h"
 
+#include "archive/fork.h"
 #include "archive/rows.h"
 #include "base/duration.h"
 #include "member/backup.h"
@@ -41,8 +42,10 @@ static struct error *add_series(struct stock *stock, const char *directory)
 static struct error *find_ends(struct stock *stock)
 {
     stock->ends = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*stock->ends));
+    stock->forks = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*stock->forks));
     for (size_t i = 0; i < stock->count; i++) {
-        const struct archive_series *series = &stock->series[i];
+        struct archive_series *series = &stock->series[i];
+        stock->forks[i] = fork_untangle(stock->fs, series, stock->arena);
         const struct series_file *base =
             series->base_count == 0 ? NULL : &series->bases[series->base_count - 1];
         TRY(series_find_end(stock->fs, series, &stock->ends[i]));
@@ -57,7 +60,7 @@ static struct series_file snapshot_of(const struct stock *stock, const char *pat
 {
     struct changes_mark mark = {0};
     error_free(rows_read_file_mark(stock->fs, path, &mark)); /* a restore names damage */
-    return (struct series_file){path, .position = mark.position, .time = time};
+    return (struct series_file){path, .position = mark.position, .time = time, .digest = mark.digest};
 }
 
 static struct error *add_backups(struct stock *stock, const char *directory)

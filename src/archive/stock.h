@@ -12,6 +12,7 @@ struct stock {
     struct arena *arena;
     struct archive_series *series; /* with their files; of each directory the oldest first */
     struct changes_mark *ends;     /* for each of them */
+    const char **forks;            /* the same: what fork_untangle has said, or NULL */
     size_t count;
     /* Snapshot files, with the positions that they hold; revision 0: it cannot be read. */
     struct series_file *backups; /* the full ones, by the times in their names */

@@ -17,6 +17,7 @@ enum {
     FILE_SIZE_MAX = 16 << 20, /* writer and readers hold a file in memory */
     OPEN_FILES_READ = 16,     /* an earlier release finished none; of the older ones, the names must do */
     LINKS_MAX = 8,
+    FORMER_FILES_MAX = 16, /* at a time */
 };
 
 struct writer_known {
@@ -111,6 +112,8 @@ static struct error *finish(struct writer *writer, const struct series_file *ope
 {
     struct series_file file = *open;
     struct buf packed = {0};
+    if (content.size > SERIES_FINISHED_MAX)
+        return error_new(ERROR_LIMIT, "a file of changes is too large to be compressed");
     file.kind = SERIES_FINISHED;
     file.end = end->position;
     file.end_steady = end->steady;
@@ -370,6 +373,36 @@ struct error *writer_open(const struct writer_config *config, const struct archi
                           int64_t clock, struct writer **writer)
 {
     return finish_opening(writer_new(config, series, clock), NULL, writer);
+}
+
+static void finish_series(const struct writer *writer, const struct archive_series *series,
+                          const struct series_link *link)
+{
+    struct writer *former = writer_new(&writer->config, series, writer->clock);
+    bool has_finished = true;
+    for (int round = 0; has_finished && round < FORMER_FILES_MAX; round++) {
+        struct error *error = writer_look(former, former->clock);
+        has_finished = false;
+        bool has_ended = error == NULL &&
+                         (former->tail.steady <= link->steady || series->cluster == writer->config.cluster);
+        former->tail.steady = INT64_MAX; /* so every open file is an orphan */
+        for (size_t i = former->series.change_count; has_ended && error == NULL && !has_finished && i-- > 0;)
+            if (former->series.changes[i].kind == SERIES_OPEN)
+                error = finish_orphan(former, i, &has_finished);
+        error_free(error);
+    }
+    writer_free(former);
+}
+
+void writer_finish_former(struct writer *writer)
+{
+    struct archive_series *all;
+    size_t count;
+    error_free(series_list(writer->config.fs, writer->config.directory, writer->listing, &all, &count));
+    for (size_t i = 0; i < count; i++) {
+        const struct series_link *link = series_link_to(&writer->series, &all[i]);
+        if (link != NULL) finish_series(writer, &all[i], link);
+    }
 }
 
 /* A series that cannot be read gets no link. */

@@ -64,6 +64,9 @@ struct error *writer_finish(struct writer *writer) __attribute__((warn_unused_re
 /* Finishes one open file that nobody writes any more, if there is one. Call it after writer_look. */
 struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_unused_result));
 
+/* Finishes some open files of the series that this one has succeeded, so that they can be shipped. */
+void writer_finish_former(struct writer *writer);
+
 /* ---- bases ---- */
 
 /* A new name for a temporary file. Valid until the next writer_look. */

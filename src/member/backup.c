@@ -137,6 +137,21 @@ static bool have_common_member(const struct buf *one, const struct buf *other)
     return false;
 }
 
+bool backup_has_member(struct fs *fs, const char *path, uint64_t id)
+{
+    char *directory = fs_parent(path);
+    struct backup_origin origin;
+    struct buf member = {0};
+    error_free(origin_of_file(&(const struct backup_place){fs, .directory = directory},
+                              strrchr(path, '/') + 1, &origin));
+    buf_printf(&member, "\n%llx\n", (unsigned long long)id);
+    bool has_it = have_common_member(&member, &origin.members);
+    buf_deinit(&member);
+    backup_origin_deinit(&origin);
+    free(directory);
+    return has_it;
+}
+
 /* In one log, each revision takes an entry. A restore starts the index again. */
 static bool is_former(const struct backup_origin *older, const struct backup_origin *newer)
 {

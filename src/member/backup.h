@@ -59,6 +59,8 @@ struct error *backup_make(const struct backup_place *place, const struct snapsho
 
 /* Removes backups that only `stays` has kept, oldest first, until so many bytes are free. Returns their number. */
 size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
+/* Whether the cluster of the snapshot at `path` has or had this member. */
+bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
 /* The size of the .part files. */
 uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory);
 

@@ -135,6 +135,20 @@ def test_nothing_expires_before_it_is_shipped_and_no_shell_reads_the_command(san
     assert keys_in(remote, "--rev=2") == ["early"]
 
 
+def test_a_former_series_is_shipped_to_its_end_and_half_a_file_is_not(sandbox):
+    (member, directory), remote = archiving(sandbox), sandbox.path("remote")
+    member.client.put(b"before the kill")
+    wait_until_archived(member)
+    member.kill()
+    restore(member, directory, "--rev=1")
+    half = directory / "etcd-20200101T000000Z.db"
+    half.write_bytes(member.db.read_bytes()[:5000])
+    member.start(f"--backup-ship-command=install -D %p '{remote}/%f'").wait_for_log("incomplete or damaged")
+    wait_for("the former series has left", lambda: list(remote.glob("archive/*/*-000000000002-*.zst")), pause=0.2)
+    assert keys_in(next(remote.glob("archive/*/*-000000000002-*.zst")).parent) == ["before", "the", "kill"]
+    assert not (remote / half.name).exists()
+
+
 @pytest.mark.quick
 @pytest.mark.parametrize("command, complaint", [("cp %p there && true", "no shell"), ("cp 'open", "not closed"), ("cp %x", "after %")])
 def test_a_malformed_ship_command_is_refused_at_the_start(sandbox, command, complaint):

@@ -213,6 +213,34 @@ static void a_time_that_a_clock_showed_twice_is_refused_with_both_points(void **
     archive_world_free(world);
 }
 
+static void of_two_copies_of_a_host_the_one_that_was_written_last_counts(void **unused)
+{
+    (void)unused;
+    for (int steps = 3; steps < 40; steps += 30) {
+        struct archive_world *worlds[2] = {world_of(10, 1, DAY, UINT64_MAX),
+                                           world_of(10, 1, DAY, UINT64_MAX)};
+        struct arena *arena = arena_new();
+        struct archive_result result;
+        struct buf content = {0};
+        for (int k = 0; k < 2; k++) archive_world_pass(worlds[k], 10, 2);
+        rng_init(&worlds[0]->model.rng, 99);
+        worlds[0]->writers[0].skew = HOUR;
+        for (int k = 0; k < 2; k++) {
+            archive_world_pass(worlds[k], k == 0 ? steps : 20, 2);
+            archive_writer_stop(&worlds[k]->writers[0], true);
+        }
+        const struct series_file *abandoned = only_series(worlds[1], arena).changes;
+        must(fs_read_file(worlds[1]->fs, abandoned->path, SIZE_MAX, &content));
+        archive_write_file(worlds[0]->fs, abandoned->path, buf_bytes(&content));
+        must(restore_newest(worlds[0], &result));
+        assert_true(model_is_same(&result.content, &worlds[0]->model.content));
+        assert_non_null(archive_find_note(&result.restored.notes, ARCHIVE_DOUBT_MOMENT));
+        buf_deinit(&content);
+        arena_free(arena);
+        for (int k = 0; k < 2; k++) archive_world_free(worlds[k]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -223,6 +251,7 @@ int main(void)
         cmocka_unit_test(damage_is_named_and_never_restored),
         cmocka_unit_test(a_base_that_fails_its_trial_is_replaced_and_the_older_one_stays_meanwhile),
         cmocka_unit_test(a_change_that_the_archive_never_saw_shows_in_the_hash),
+        cmocka_unit_test(of_two_copies_of_a_host_the_one_that_was_written_last_counts),
         cmocka_unit_test(a_time_that_a_clock_showed_twice_is_refused_with_both_points),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
