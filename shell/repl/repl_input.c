@@ -308,6 +308,11 @@ bool repl_input_follows(int milliseconds)
     return input.queue.size > 0 || poll(&ready, 1, milliseconds) == 1;
 }
 
+bool repl_input_text_follows(int milliseconds)
+{
+    return (input.queue.size > 0 || fill(milliseconds)) && text_size() > 0;
+}
+
 void repl_input_keep_to_lines(void)
 {
     input.keeps_to_lines = true;

@@ -46,6 +46,8 @@ enum repl_key {
 enum repl_key repl_input_key(struct buf *pasted);
 /* Whether more input comes within this time. */
 bool repl_input_follows(int milliseconds);
+/* The same for text or a line break, and not a key for editing. It reads ahead. */
+bool repl_input_text_follows(int milliseconds);
 /* From now on, nothing beyond the end of a line is read: it may be meant for the program that runs next. */
 void repl_input_keep_to_lines(void);
 

@@ -223,8 +223,9 @@ static void enter(struct form *form)
     }
     const struct txn_line *line = txn_draft_line(&editor->draft, editor->at);
     bool is_last = editor->at.part == LINE_ELSE && txn_trim(buf_bytes(&editor->line)).size == 0;
-    txn_editor_enter(editor, repl_input_follows(
-                                 line != NULL && line->mistake.text != NULL ? PASTE_GAP_MILLISECONDS : 0));
+    bool is_wrong = line != NULL && line->mistake.text != NULL;
+    txn_editor_enter(editor,
+                     is_wrong ? repl_input_text_follows(PASTE_GAP_MILLISECONDS) : repl_input_follows(0));
     if (txn_editor_is_at_end(editor)) {
         arrive_at_end(form);
     } else if (is_last && editor->is_refused) {

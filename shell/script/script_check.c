@@ -485,12 +485,23 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
     }
 }
 
+/* A script may join 'text' with what follows it, as sh does. In the editor, that is a paste in the wrong place. */
+static bool is_joined(const struct check *check, size_t index)
+{
+    struct bytes text = check->parser->script->text;
+    size_t at = check->statement->marks[index].at;
+    return check->parser->is_editor && text.data[at] == '\'' &&
+           txn_quoted_size(bytes_of(text.data + at, text.size - at)) != check->words.items[index].size + 2;
+}
+
 static bool check_comparison(struct check *check)
 {
     struct arena *arena = check->parser->scratch;
     for (size_t i = LINE_KEY; i <= LINE_VALUE; i += LINE_VALUE - LINE_KEY) {
         const char *slip = is_bare(check, i) ? slip_in_word(check->words.items[i], NULL, arena) : NULL;
         if (slip != NULL) return refuse(check, SHELL_BAD_INPUT, i, slip);
+        if (is_joined(check, i))
+            return refuse(check, SHELL_BAD_INPUT, i, "there is text after the closing quote");
     }
     if (check->words.items[LINE_KEY].size == 0)
         return refuse(check, SHELL_BAD_INPUT, LINE_KEY, "the key is empty");

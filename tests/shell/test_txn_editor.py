@@ -29,6 +29,7 @@ def test_lines_are_completed_judged_and_fixed_in_place(one_shot, server):
     editor.wait("compares:", absent="success")
     editor.send("val", TAB, "/app/m", TAB, TAB, TAB, ENTER).wait(like(r'^value\("/app/mode"\) = "blue" +✔ holds now$'))
     editor.send("mod(/app/mode) <= 1", ENTER).wait(like(r"^ {15}\^ there is no <="))
+    editor.send(CLEAR, "value(k) = 'a'b", ENTER).wait("^ there is text after the closing quote")
     editor.send(CLEAR, "version(/app/mode) = 0", ENTER, ENTER).wait("✘ is 1 now", "success requests")
     editor.send("put /app/mode green", ENTER, "del --pref", TAB, "/app/c", TAB, ENTER, ENTER)
     editor.wait(like(r'^put /app/mode green +was "blue"$'), like("^del --prefix /app/cache/ +2 keys$"), "It deletes 2 keys on success")
