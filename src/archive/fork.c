@@ -1,5 +1,6 @@
 #include "archive/fork.h"
 
+#include "archive/point.h"
 #include "archive/rows.h"
 #include "base/moment.h"
 
@@ -101,7 +102,13 @@ static void drop_branch(struct fs *fs, struct archive_series *series, const bool
     series->change_count = kept;
 }
 
-const char *fork_untangle(struct fs *fs, struct archive_series *series, struct arena *arena)
+static struct series_file *copy_of(const struct series_file *files, size_t count, struct arena *arena)
+{
+    return memcpy(arena_alloc(arena, (count + 1) * sizeof(*files)), files, count * sizeof(*files));
+}
+
+const char *fork_untangle(struct fs *fs, struct archive_series *series, struct archive_series *other,
+                          struct arena *arena)
 {
     const char *text = NULL;
     size_t files[2] = {0};
@@ -113,13 +120,20 @@ const char *fork_untangle(struct fs *fs, struct archive_series *series, struct a
             ends[k] = follow_branch(fs, series, files[k], is_in[k]);
         }
         int last = ends[1].time > ends[0].time;
-        text =
-            arena_printf(arena,
-                         "two copies of a host have continued this series, as after a rollback. Only the one "
-                         "that was written last "
-                         "counts. The other reaches revision %" PRId64 " at %s; for that one, move %s away",
-                         ends[!last].position.revision, moment_text(ends[!last].time).text,
-                         series->changes[files[last]].path);
+        *other = *series;
+        other->is_abandoned = true;
+        other->bases = copy_of(series->bases, series->base_count, arena);
+        other->changes = copy_of(series->changes, series->change_count, arena);
+        drop_branch(fs, other, is_in[last], is_in[!last]);
+        text = arena_printf(arena,
+                            "two copies of a host have continued this series, as after a rollback. The one "
+                            "that was written last "
+                            "ends at %s; the other at %s, with revision %" PRId64 " and --point %s",
+                            moment_text(ends[last].time).text, moment_text(ends[!last].time).text,
+                            ends[!last].position.revision,
+                            point_text((struct archive_point){series_point_id(other),
+                                                              .position = ends[!last].position})
+                                .text);
         drop_branch(fs, series, is_in[!last], is_in[last]);
     }
     return text;

@@ -8,8 +8,9 @@
 
 #include "archive/series.h"
 
-/* Of each two branches, keeps the files of the one that was written last, by the calendar. Returns a sentence about
- * that, or NULL if there is no fork. */
-const char *fork_untangle(struct fs *fs, struct archive_series *series, struct arena *arena);
+/* Keeps the branch that was written last, by the calendar, and makes *other a series of the one before it. Returns a
+ * sentence about that, or NULL if there is no fork. */
+const char *fork_untangle(struct fs *fs, struct archive_series *series, struct archive_series *other,
+                          struct arena *arena);
 
 #endif

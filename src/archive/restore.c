@@ -302,7 +302,7 @@ static void describe(const struct restore_plan *plan, struct archive_restored *r
 {
     const struct archive_series *series = plan->series;
     *restored = (struct archive_restored){
-        .point = {series != NULL ? series->id : 0, .position = plan->at.position},
+        .point = {series != NULL ? series_point_id(series) : 0, .position = plan->at.position},
         .revision = plan->at.position.revision,
         .time = plan->at.time,
         .index = series != NULL && !series->is_from_api ? plan->at.position.index : 0,

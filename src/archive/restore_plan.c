@@ -193,11 +193,12 @@ static void list_crossings(struct buf *text, const struct scan *scan, const stru
     for (size_t i = 0; i < timeline->count && i < TIMELINE_CROSSINGS_MAX; i++) {
         const struct timeline_crossing *crossing = &timeline->crossings[i];
         if (crossing == chosen) continue;
-        buf_printf(
-            text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
-            point_text((struct archive_point){scan->replay.series->id, .position = crossing->position}).text,
-            crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
-            moment_text(crossing->before).text);
+        buf_printf(text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
+                   point_text((struct archive_point){series_point_id(scan->replay.series),
+                                                     .position = crossing->position})
+                       .text,
+                   crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
+                   moment_text(crossing->before).text);
         if (crossing->after != 0) buf_printf(text, " and %s", moment_text(crossing->after).text);
     }
 }
@@ -281,8 +282,10 @@ static struct error *try_series(const struct stock *stock, const struct archive_
                                 struct archive_target target, struct restore_plan *plan)
 {
     *plan = (struct restore_plan){0};
+    if (series->is_abandoned && is_newest(target)) return NULL;
     if (has_point(target))
-        return series->id == target.point.series ? try_position(stock, series, target, plan) : NULL;
+        return series_point_id(series) == target.point.series ? try_position(stock, series, target, plan)
+                                                              : NULL;
     if (target.time == 0) return try_revision(stock, series, target, plan);
     struct scan scan = {{stock->fs, series, scan_entry, scan_mark, .context = &scan},
                         .timeline.time = target.time};
@@ -349,11 +352,13 @@ static struct error *refuse_rivals(const struct restore_plan *a, const struct re
         buf_printf(&text, "\n  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s, --point %s",
                    plan->series->path, plan->series->cluster, plan->at.position.revision,
                    moment_text(plan->at.time).text,
-                   point_text((struct archive_point){plan->series->id, .position = plan->at.position}).text);
-    struct error *error =
-        error_new(ERROR_INVALID,
-                  "two histories have this moment; name the folder of one instead of the directory:%s",
-                  buf_string(&text));
+                   point_text(
+                       (struct archive_point){series_point_id(plan->series), .position = plan->at.position})
+                       .text);
+    struct error *error = error_new(ERROR_INVALID,
+                                    "two histories have this moment; choose a point, or name the folder of "
+                                    "one instead of the directory:%s",
+                                    buf_string(&text));
     buf_deinit(&text);
     return error;
 }
@@ -388,7 +393,8 @@ static void note_others(const struct stock *stock, struct restore_plan *plan)
         bool may_be_later = !is_past && !is_beside &&
                             (end->time > plan->at.time + LAG_TOLERANCE ||
                              (plan->series != NULL && series_link_to(other, plan->series) != NULL));
-        if (other == plan->series || (end->position.revision <= plan->at.position.revision && !may_be_later))
+        if (other == plan->series || other->is_abandoned ||
+            (end->position.revision <= plan->at.position.revision && !may_be_later))
             continue;
         NOTE(stock, plan, MOMENT, "%s reaches revision %" PRId64 ", at %s", other->path,
              end->position.revision, moment_text(end->time).text);
@@ -433,7 +439,9 @@ static struct error *choose_series(const struct stock *stock, struct archive_tar
             NOTE(stock, best, CLOCK,
                  "clocks disagree: by that of %s, it is --point %s, with revision %" PRId64,
                  other->series->path,
-                 point_text((struct archive_point){other->series->id, .position = other->at.position}).text,
+                 point_text(
+                     (struct archive_point){series_point_id(other->series), .position = other->at.position})
+                     .text,
                  other->at.position.revision);
     }
     if (best == NULL) return NULL;

@@ -68,11 +68,18 @@ struct archive_series {
     int64_t created;
     uint64_t cluster, id;
     bool is_from_api;
-    /* Set by series_list_files; files are in the order of their positions. */
+    bool is_abandoned; /* it is a branch that fork.h has split off */
+                       /* Set by series_list_files; files are in the order of their positions. */
     struct series_file *bases, *changes;
     struct series_link *links;
     size_t base_count, change_count, link_count;
 };
+
+/* For points. Writers choose odd ids. */
+static inline uint64_t series_point_id(const struct archive_series *series)
+{
+    return series->id + series->is_abandoned;
+}
 
 /* ---- lists; results lie in `arena` ---- */
 

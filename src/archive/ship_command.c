@@ -13,7 +13,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 /* A request is one packet with a name. The answer is '+', or '-' and what went wrong. */
-enum { OUTPUT_KEPT = 600, ANSWER_MAX = 2048, LOOK_MILLISECONDS = 20 };
+enum { OUTPUT_KEPT = 600, ANSWER_MAX = 2048, LOOK_MILLISECONDS = 20, STATUS_NOT_STARTED = 127 };
 
 struct ship_command {
     int socket;
@@ -114,25 +114,23 @@ static struct error *check_name(const struct runner *runner, const char *name, s
     return error_new(ERROR_INVALID, "it is no regular file within %s", root);
 }
 
+/* The command does not outlive the process that watches its time limit. */
 static struct error *spawn(char *const *words, int output, pid_t *process)
 {
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t signals;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-    posix_spawnattr_init(&attributes);
-    sigfillset(&signals);
-    posix_spawnattr_setsigdefault(&attributes, &signals);
-    sigemptyset(&signals);
-    posix_spawnattr_setsigmask(&attributes, &signals);
-    posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
-    int failure = posix_spawnp(process, words[0], &actions, &attributes, words, environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&actions);
-    return failure == 0 ? NULL : error_system(failure, "start %s", words[0]);
+    sigset_t none;
+    *process = fork();
+    if (*process < 0) return error_system(errno, "start %s", words[0]);
+    setpgid(*process, *process);
+    if (*process > 0) return NULL;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(output, STDOUT_FILENO);
+    dup2(output, STDERR_FILENO);
+    for (int number = 1; number < NSIG; number++) signal(number, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    execvp(words[0], words);
+    perror("it cannot be started");
+    _exit(STATUS_NOT_STARTED);
 }
 
 static int64_t now(void)
@@ -277,6 +275,7 @@ struct error *ship_command_run(struct ship_command *command, const char *name)
     ssize_t size = send(command->socket, name, strlen(name), MSG_NOSIGNAL);
     while (size > 0 && (size = recv(command->socket, answer, sizeof(answer), 0)) < 0 && errno == EINTR)
         size = 1;
+    if (size <= 0) waitpid(command->process, NULL, WNOHANG);
     if (size <= 0)
         return error_new(ERROR_UNAVAILABLE, "the process etcd-ship has ended: restart this program");
     return answer[0] == '+' ? NULL : error_new(ERROR_OTHER, "%.*s", (int)size - 1, answer + 1);

@@ -39,13 +39,23 @@ static struct error *add_series(struct stock *stock, const char *directory)
     return NULL;
 }
 
+static void split_forks(struct stock *stock)
+{
+    size_t count = stock->count;
+    stock->series = grown(stock->arena, stock->series, count, count, sizeof(*stock->series));
+    stock->forks = arena_alloc(stock->arena, (2 * count + 1) * sizeof(*stock->forks));
+    for (size_t i = 0; i < count; i++) {
+        stock->forks[i] =
+            fork_untangle(stock->fs, &stock->series[i], &stock->series[stock->count], stock->arena);
+        if (stock->forks[i] != NULL) stock->forks[stock->count++] = stock->forks[i];
+    }
+}
+
 static struct error *find_ends(struct stock *stock)
 {
     stock->ends = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*stock->ends));
-    stock->forks = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*stock->forks));
     for (size_t i = 0; i < stock->count; i++) {
-        struct archive_series *series = &stock->series[i];
-        stock->forks[i] = fork_untangle(stock->fs, series, stock->arena);
+        const struct archive_series *series = &stock->series[i];
         const struct series_file *base =
             series->base_count == 0 ? NULL : &series->bases[series->base_count - 1];
         TRY(series_find_end(stock->fs, series, &stock->ends[i]));
@@ -119,6 +129,7 @@ struct error *stock_take(const struct archive_place *place, struct arena *arena,
                          "\"etcdctl backup follow\"",
                          place->count > 0 ? place->directories[0] : "");
     qsort(stock->backups, stock->backup_count, sizeof(*stock->backups), compare_times);
+    split_forks(stock);
     return find_ends(stock);
 }
 

@@ -235,6 +235,15 @@ static void of_two_copies_of_a_host_the_one_that_was_written_last_counts(void **
         must(restore_newest(worlds[0], &result));
         assert_true(model_is_same(&result.content, &worlds[0]->model.content));
         assert_non_null(archive_find_note(&result.restored.notes, ARCHIVE_DOUBT_MOMENT));
+        const struct archive_point other = {result.restored.point.series + 1, .position = abandoned->end};
+        must(archive_world_restore(worlds[0], directory, (struct archive_target){.point = other}, &result,
+                                   NULL));
+        assert_true(model_is_same(&result.content, &worlds[1]->model.content));
+        must_fail(archive_world_restore(worlds[0], directory,
+                                        (struct archive_target){
+                                            .revision = worlds[0]->model.states[26].content.revision},
+                                        &result, NULL),
+                  ERROR_INVALID, "two histories");
         buf_deinit(&content);
         arena_free(arena);
         for (int k = 0; k < 2; k++) archive_world_free(worlds[k]);
