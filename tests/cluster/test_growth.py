@@ -249,10 +249,9 @@ class Story:
 
     def empty(self, member):
         self.kill(member)
-        self.tell(f"start {member} on an empty directory")
+        self.tell(f"empty the directory of {member}")
         shutil.rmtree(member.data)
-        assert self.spawn(member).ended() == 1
-        self.remove(member)
+        self.revive(member)
 
     def lead(self, member):
         self.tell(f"move the leadership to {member}")
