@@ -21,8 +21,8 @@
 
 #define CONTENT_MAX (UINT64_C(2) * UINT32_MAX)
 
-/* The fastest ordinary level: the member's clients share the processor. */
-enum { COMPRESSION_LEVEL = 1 };
+/* A fast level: the member's clients share the processor. */
+enum { COMPRESSION_LEVEL = -1 };
 
 /* ---- names ---- */
 

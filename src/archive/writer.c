@@ -57,7 +57,9 @@ static void drop_file(struct writer *writer)
 {
     if (writer->open == NULL) return;
     if (writer->open->handle != NULL) error_free(fs_file_close(writer->open->handle));
-    buf_deinit(&writer->open->content);
+    writer->spare = writer->open->content;
+    if (writer->spare.size < FILE_SIZE_MAX / 2) buf_deinit(&writer->spare);
+    buf_clear(&writer->spare);
     free(writer->open);
     writer->open = NULL;
 }
@@ -66,6 +68,7 @@ void writer_free(struct writer *writer)
 {
     if (writer == NULL) return;
     drop_file(writer);
+    buf_deinit(&writer->spare);
     arena_free(writer->arena);
     arena_free(writer->listing);
     free(writer->known);
@@ -289,6 +292,8 @@ static struct error *open_file(struct writer *writer, int64_t steady)
     struct writer_file *open = writer->open = mem_zalloc(1, sizeof(*open));
     open->file =
         (struct series_file){NULL, SERIES_OPEN, writer->tail.position, steady, .writer = writer->config.id};
+    open->content = writer->spare;
+    writer->spare = (struct buf){0};
     changes_write_header(&open->content, writer->series.id, &writer->tail, &open->end.at);
     return fs_open(writer->config.fs, path_of(writer, &open->file), FS_WRITE | FS_CREATE | FS_EXCLUSIVE,
                    &open->handle);

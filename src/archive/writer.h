@@ -40,6 +40,8 @@ struct writer {
     size_t known_count;
     struct writer_file *open; /* NULL: the next block begins a new one */
     const char *part;         /* of the base that is being written */
+    struct buf
+        spare; /* the memory of the last file, if that was large: fresh pages cost more than compressing */
 };
 
 /* Both need writer_free after success. `series` is copied. `id` must be random, and `start` is the state
