@@ -315,6 +315,7 @@ const struct command etcdutl_snapshot_release = {
     .summary = "Removes a named point (not in etcd)",
     .flags = release_flags,
     .run = run_release,
+    .properties = COMMAND_WHOLE_NAME,
 };
 
 /* ---- verify ---- */
