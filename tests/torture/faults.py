@@ -409,7 +409,7 @@ def minority_rolled_back(world, rng):
     world.spread_write(survivors)
     for victim in victims:
         _resume(world, victim, is_emptied)
-    if is_emptied:  # a member that finds no cluster to join ends, as etcd does
+    if is_emptied:
         for victim in victims:
             world.wait(f"{victim} joins again", lambda victim=victim: victim.patient(TIMEOUT).status_())
     yield f"{victims}{', emptied' * is_emptied}"

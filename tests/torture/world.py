@@ -125,7 +125,8 @@ class World:
 
     def _note_exit(self, member, status):
         self.tell(f"{member} has ended with status {status}")
-        if Limit.MAY_EXIT not in limits_of(member.release):
+        found_no_cluster = status == 1 and not (member.data / "member/wal").exists()  # it asks each member once, as etcd does
+        if not found_no_cluster and Limit.MAY_EXIT not in limits_of(member.release):
             self.history.append(Exit(member.name, self.now(), status))
             raise GaveUp
 

@@ -592,7 +592,8 @@ def test_what_has_happened_since_an_orderly_stop_comes_first(sandbox, host):
 
 def test_a_member_that_is_started_again_and_again_is_told_by_its_run_before(sandbox, host):
     address = f"127.0.0.1:{sandbox.port()}"
-    host.write("/log", "\n".join([*ENDS["its disk was full"], record("info", "Running: "), ""]))
+    just_now = json.dumps({**json.loads(ENDS["its disk was full"][0]), "ts": stamp()})
+    host.write("/log", "\n".join([just_now, record("info", "Running: "), ""]))
     host.process(812, ["etcd", f"--listen-client-urls=http://{address}", "--log-outputs=/log"])
     assert first_finding(host, address)["text"].endswith("in its run before, its disk was full")
 

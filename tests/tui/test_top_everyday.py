@@ -62,7 +62,7 @@ def test_values_are_searched(top, server):
     top.send("K").wait("250 keys")
     top.send("/", "cust212", ENTER).wait("= searches values")
     top.send("=", ENTER).wait("│ /orders/212", "(in 250 keys)", absent="/orders/211")
-    top.send(ESCAPE).wait("▾ /orders/")
+    top.send(ESCAPE).wait(like(r"211 +22B.*\n▸ +212 "))
 
 
 def test_json_that_is_broken_in_the_line_is_not_put_by_enter(top, server):
