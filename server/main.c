@@ -1,7 +1,7 @@
 /* The main program: parses the configuration, opens the log and runs the server. */
-#include "base/secret.h"
 #include "base/arena.h"
 #include "base/memory.h"
+#include "base/secret.h"
 #include "base/standard_streams.h"
 #include "config.h"
 #include "server/forwarder/forwarder.h"
@@ -95,7 +95,8 @@ static struct error *open_log(const struct options *options, const struct logger
 static void log_arguments(const struct logger *logger, struct arena *memory, int argc, char **argv)
 {
     const char **words = arena_alloc(memory, (size_t)argc * sizeof(*words));
-    for (int i = 0; i < argc; i++) words[i] = secret_mask_word(memory, i > 0 && argv[i - 1][0] == '-' ? argv[i - 1] : "", argv[i]);
+    for (int i = 0; i < argc; i++)
+        words[i] = secret_mask_word(memory, i > 0 && argv[i - 1][0] == '-' ? argv[i - 1] : "", argv[i]);
     log_info(logger, "Running: ", LOG_STRINGS("args", words, (size_t)argc));
 }
 

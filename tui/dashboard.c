@@ -1,9 +1,9 @@
 #include "tui/dashboard.h"
 
-#include "base/visible.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/visible.h"
 #include "host/postmortem.h"
 #include "net/loop.h"
 #include "shell/commands/txn_grammar.h"

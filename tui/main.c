@@ -1,6 +1,6 @@
 /* etcdtop: a dashboard for etcd clusters. */
-#include "base/visible.h"
 #include "base/standard_streams.h"
+#include "base/visible.h"
 #include "tui/dashboard.h"
 #include "tui/lab/lab.h"
 #include "tui/replay.h"

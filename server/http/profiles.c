@@ -1,7 +1,7 @@
 #include "server/http/profiles.h"
 
-#include "base/secret.h"
 #include "base/memory.h"
+#include "base/secret.h"
 #include "config.h"
 #include "server/http/http_endpoints.h"
 #include "server/process/allocator.h"

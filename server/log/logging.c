@@ -1,10 +1,10 @@
 #include "server/log/logging.h"
 
-#include "base/visible.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "net/loop.h"
 #include "server/log/log_rotation.h"
 

@@ -2,9 +2,9 @@
  * fields. */
 #include "server/options/options_internal.h"
 
-#include "base/secret.h"
 #include "base/arena.h"
 #include "base/memory.h"
+#include "base/secret.h"
 #include "base/text.h"
 #include "cluster/url.h"
 
@@ -287,10 +287,11 @@ static struct error *take_variable(struct option_parser *parser, const struct op
         error = error_new(ERROR_INVALID, "invalid value \"%s\" for %s: %s", text, name, buf_string(&reason));
     buf_deinit(&reason);
     *option_given(parser, option) = (struct option_given){.text = text, .source = OPTION_FROM_ENVIRONMENT};
-    options_note(parsed, (struct options_note){.level = LOG_INFO,
-                                               .message = "recognized and used environment variable",
-                                               .keys = {"variable-name", "variable-value"},
-                                               .values = {name, secret_mask_word(parsed->memory, name, text)}});
+    options_note(parsed,
+                 (struct options_note){.level = LOG_INFO,
+                                       .message = "recognized and used environment variable",
+                                       .keys = {"variable-name", "variable-value"},
+                                       .values = {name, secret_mask_word(parsed->memory, name, text)}});
     return error;
 }
 
@@ -315,10 +316,11 @@ static struct error *parse_environment(struct option_parser *parser, char **envi
                                                        .keys = {"environment-variable"},
                                                        .values = {entry}});
         else if (option == NULL)
-            options_note(parsed, (struct options_note){.level = LOG_WARN,
-                                                       .message = "unrecognized environment variable",
-                                                       .keys = {"environment-variable"},
-                                                       .values = {secret_mask_word(parsed->memory, "", entry)}});
+            options_note(parsed,
+                         (struct options_note){.level = LOG_WARN,
+                                               .message = "unrecognized environment variable",
+                                               .keys = {"environment-variable"},
+                                               .values = {secret_mask_word(parsed->memory, "", entry)}});
         else
             TRY(take_variable(parser, option, name, equals + 1));
     }

@@ -61,7 +61,8 @@ static int read_environment(struct shell *shell, const struct invocation *line)
         return SHELL_FAILED;
     }
     for (size_t i = 0; i < report.unrecognized_count; i++) {
-        const struct log_field field = LOG_STRING("environment-variable", secret_mask_word(shell->arena, "", report.unrecognized[i]));
+        const struct log_field field =
+            LOG_STRING("environment-variable", secret_mask_word(shell->arena, "", report.unrecognized[i]));
         shell_log(shell, LOG_WARN, "unrecognized environment variable", &field, 1);
     }
     return SHELL_OK;

@@ -1,8 +1,8 @@
 #include "shell/base/progress.h"
 
-#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/visible.h"
 
 #include <signal.h>
 #include <time.h>

@@ -1,8 +1,8 @@
 #include "shell/base/shell.h"
 
-#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
 #include "source/source.h"
@@ -90,9 +90,11 @@ bool shell_refuses_group(struct shell *shell, const struct command_path *path, c
 /* The commands that etcdctl and etcdutl have in etcd, too. */
 static bool is_of_etcd(const char *path)
 {
-    static const char *const names[] = {"alarm", "auth", "check", "compaction", "completion", "defrag", "del", "downgrade", "elect", "endpoint", "get",
-                                        "hashkv", "lease", "lock", "make-mirror", "member", "migrate", "move-leader", "put", "role", "snapshot",
-                                        "txn", "user", "version", "watch"};
+    static const char *const names[] = {"alarm",    "auth",    "check",       "compaction", "completion",
+                                        "defrag",   "del",     "downgrade",   "elect",      "endpoint",
+                                        "get",      "hashkv",  "lease",       "lock",       "make-mirror",
+                                        "member",   "migrate", "move-leader", "put",        "role",
+                                        "snapshot", "txn",     "user",        "version",    "watch"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (bytes_equal(bytes_of(path, strcspn(path, " ")), bytes_from_string(names[i]))) return true;
     return false;

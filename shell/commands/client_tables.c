@@ -1,8 +1,8 @@
 #include "shell/commands/client_tables.h"
 
-#include "base/visible.h"
 #include "accounting/summary.h"
 #include "base/duration.h"
+#include "base/visible.h"
 #include "shell/base/survey.h"
 #include "triage/load_text.h"
 

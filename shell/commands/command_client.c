@@ -1,8 +1,8 @@
 /* client list, get, requests and kill, and slowlog: who uses the cluster. */
-#include "base/visible.h"
 #include "accounting/measure.h"
 #include "accounting/summary.h"
 #include "base/duration.h"
+#include "base/visible.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/survey.h"
 #include "shell/commands/client_tables.h"

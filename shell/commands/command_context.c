@@ -1,6 +1,6 @@
 /* context list, set, use and delete. */
-#include "base/visible.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/base/context.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -52,7 +52,7 @@ static void write_lines(const struct contexts *contexts, struct arena *arena, st
         for (size_t k = 0; k < CONTEXT_OPTIONS; k++)
             if (context->values[k] != NULL)
                 visible_line(out, bytes_from_string(arena_printf(arena, " --%s=%s", context_options[k],
-                                                                  context->values[k])));
+                                                                 context->values[k])));
         buf_append_byte(out, '\n');
     }
 }

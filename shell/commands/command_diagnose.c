@@ -1,8 +1,8 @@
 /* diagnose: names what is wrong with the cluster, by etcdtop's rules. bundle: collects everything needed to
  * judge that elsewhere in one archive. */
-#include "base/secret.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/secret.h"
 #include "host/member_log.h"
 #include "host/postmortem.h"
 #include "shell/base/archive.h"

@@ -1,7 +1,7 @@
 /* member list, add, remove, update and promote. */
-#include "base/visible.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"

@@ -1,9 +1,9 @@
 #include "shell/present/present_usage.h"
 
-#include "base/visible.h"
 #include "api/message.h"
 #include "api/usage.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/present/value_text.h"
 
 #include <inttypes.h>

@@ -1,10 +1,10 @@
 #include "shell/present/printer.h"
 
-#include "base/visible.h"
 #include "api/json.h"
 #include "api/message.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/present/present_value.h"
 
 #include <assert.h>

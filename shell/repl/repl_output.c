@@ -176,8 +176,8 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         }
         output->file = output->replacement.stream;
     } else {
-        output->file =
-            path == NULL ? popen(statement->program, "we") : replacement_open_growing(path, statement->appends);
+        output->file = path == NULL ? popen(statement->program, "we")
+                                    : replacement_open_growing(path, statement->appends);
     }
     output->path = path;
     output->is_program = path == NULL;

@@ -160,7 +160,8 @@ struct error *replacement_open(struct replacement *file, const char *path, unsig
 
 FILE *replacement_open_growing(const char *path, bool appends)
 {
-    int descriptor = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (appends ? O_APPEND : O_TRUNC), S_IRUSR | S_IWUSR);
+    int descriptor =
+        open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (appends ? O_APPEND : O_TRUNC), S_IRUSR | S_IWUSR);
     FILE *stream = descriptor < 0 ? NULL : fdopen(descriptor, appends ? "a" : "w");
     if (descriptor >= 0 && stream == NULL) close(descriptor);
     return stream;

@@ -1,7 +1,7 @@
 #include "host/member_log.h"
 
-#include "base/secret.h"
 #include "base/duration.h"
+#include "base/secret.h"
 #include "host/host_internal.h"
 
 #include <ctype.h>

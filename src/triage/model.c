@@ -1,11 +1,11 @@
 #include "triage/model.h"
 
-#include "base/visible.h"
 #include "api/errors.h"
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "client/endpoint.h"
 #include "triage/failure.h"
 #include "triage/listening.h"

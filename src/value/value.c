@@ -1,9 +1,9 @@
 /* Finds out what a value is. */
 #include "value/value_state.h"
 
-#include "base/text.h"
 #include "api/json_scan.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "value/keyring.h"
 #include "value/kubernetes.h"
 
@@ -172,7 +172,8 @@ static bool is_packed_secret(struct search *search, struct bytes base64)
 {
     struct value *inner = mem_zalloc(1, sizeof(*inner));
     struct buf bytes = {0};
-    bool is_secret = text_parse_base64(base64, &bytes) && (search->depth == NESTING_MAX || search->unpacked > VALUE_UNPACKED_MAX);
+    bool is_secret = text_parse_base64(base64, &bytes) &&
+                     (search->depth == NESTING_MAX || search->unpacked > VALUE_UNPACKED_MAX);
     inner->content = buf_bytes(&bytes);
     if (!is_secret && bytes.size > 0) {
         gunzip_layers(inner);
@@ -191,8 +192,11 @@ static bool has_packed_secret(void *context, struct bytes text)
 {
     for (size_t start = 0, end = 0; start < text.size; start = ++end) {
         if (start > 0 && text.data[start - 1] == '\\') end = ++start; /* the n of \n */
-        while (end < text.size && (isalnum(text.data[end]) || text.data[end] == '+' || text.data[end] == '/')) end++;
-        if (end - start >= BASE64_LEAST && is_packed_secret(context, bytes_of(text.data + start, end - start))) return true;
+        while (end < text.size && (isalnum(text.data[end]) || text.data[end] == '+' || text.data[end] == '/'))
+            end++;
+        if (end - start >= BASE64_LEAST &&
+            is_packed_secret(context, bytes_of(text.data + start, end - start)))
+            return true;
     }
     return false;
 }
@@ -201,9 +205,11 @@ static bool contains_secret(const struct value *value, struct search *search)
 {
     if (value->has_packed_secret) return true;
     if (value->form == VALUE_KUBERNETES)
-        return kubernetes_contains_secret(value->tree, &(const struct kubernetes_unpacker){has_packed_secret, search});
+        return kubernetes_contains_secret(value->tree,
+                                          &(const struct kubernetes_unpacker){has_packed_secret, search});
     bool may_pack = search->depth > 0 || kubernetes_names_a_version(value->content);
-    return kubernetes_may_be_secret(value->content) || (may_pack && has_packed_secret(search, value->content));
+    return kubernetes_may_be_secret(value->content) ||
+           (may_pack && has_packed_secret(search, value->content));
 }
 
 static void hide(struct value *value, struct bytes key, const struct value_options *options)

@@ -1,8 +1,8 @@
 #include "tui/screen/canvas.h"
 
-#include "base/visible.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 
 #include <assert.h>
 #include <stdlib.h>
