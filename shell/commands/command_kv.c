@@ -344,6 +344,8 @@ static int run_del(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     bool asks = shell->streams.confirm != NULL;
     if (asks && (status = shell_open(shell, line)) != SHELL_OK) return status;
+    if (warns && asks)
+        shell_note(shell, "two words are not two keys, but a range that ends before the second");
     if (!command_confirm_deletion(shell, &request, "")) return SHELL_FAILED;
     if (warns && !asks && shell->dry_run == NULL) {
         shell_print_error(

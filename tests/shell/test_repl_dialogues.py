@@ -27,6 +27,8 @@ def test_a_prefix_and_a_folder_are_not_taken_for_each_other(shell, server):
     server.client.fill([(b"/tmp/a", b""), (b"/tmp/b\nc", b""), (b"/tmpl/a", b"")])
     assert "(that is  /tmp/  /tmpl/)" in shell.enter("del /tmp --prefix").expect(r"Delete 3 keys.*\[y/N\] ")
     shell.run("n")
+    assert "not two keys" in shell.enter("del /tmp/a /tmpl/a").expect(r"Delete 2 keys.*\[y/N\] ")
+    shell.run("n")
     assert "this means one key; --prefix" in shell.run("watch /tmp/ &")
     assert "this means one key" not in shell.run("watch /tmp/ --prefix &")
     assert shell.run("ls /tmp/") == "/tmp/a\n/tmp/b\\nc\n"

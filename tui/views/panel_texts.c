@@ -223,7 +223,7 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
     int x = panel_draw(canvas, panel, STYLE_TITLE, of_keys ? "most written keys" : "most written prefixes");
     if (count == 0) {
         canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM,
-                    model->put_rate == 0 ? "no writes were seen" : "no sample of the writes yet");
+                    model->put_rate == 0 ? "nobody writes now" : "no sample of the writes yet");
         return;
     }
     char text[64];
