@@ -1,7 +1,7 @@
 """Text that is pasted into the dashboard is text: it presses no keys and confirms nothing."""
 import re
 
-from harness.terminal import ENTER, ESCAPE, like, paste
+from harness.terminal import CLEAR, ENTER, ESCAPE, like, paste
 
 
 def test_a_pasted_command_waits_for_enter(top, server):
@@ -13,6 +13,14 @@ def test_a_pasted_command_waits_for_enter(top, server):
     assert server.client.get(b"/c").kvs[0].value == "名!".encode()
     assert top.send("q").ended() == 0
     assert re.findall(rb"\x1b\[\?2004(.)", top.raw) == [b"h", b"l"]
+
+
+def test_a_value_of_several_lines_is_pasted_whole(top, server):
+    value = 'hosts:\n  - "a\\b"\n\nname: 名\n'
+    top.send("K", "a", "/new.yaml", ENTER).wait("begins a new line")
+    top.send("x", paste(value)).wait("Ctrl-U clears it")
+    top.send(CLEAR, paste(value.replace("\n", "\r")), ENTER).wait("added /new.yaml")
+    assert server.client.get(b"/new.yaml").kvs[0].value == value.encode()
 
 
 def test_a_paste_confirms_nothing(top, server):

@@ -2,6 +2,7 @@
 #include "tui/app/app_internal.h"
 
 #include "base/memory.h"
+#include "shell/present/value_text.h"
 #include "triage/units.h"
 
 #include <assert.h>
@@ -306,15 +307,25 @@ static void handle_click(struct app *app, int x, int y)
 
 static void paste_into_prompt(struct app *app, const char *text)
 {
-    struct buf *remark = &app->prompt.choices;
+    struct buf *remark = &app->prompt.choices, quoted = {0};
     struct bytes line;
+    bool takes_lines = app->prompt_use == USE_FIELD && app->form.fields[app->form.at].takes_lines;
+    bool fits = prompt_pasted_line(text, &line);
+    if (!fits && takes_lines && app->prompt.text.size == 0) {
+        value_format_line(bytes_from_string(text), &quoted);
+        line = buf_bytes(&quoted);
+        fits = true;
+    }
     buf_clear(remark);
-    if (!prompt_pasted_line(text, &line))
-        buf_append_string(remark, "not pasted: the text has several lines");
+    if (!fits)
+        buf_append_string(remark, takes_lines
+                                      ? "not pasted: several lines need an empty field; Ctrl-U clears it"
+                                      : "not pasted: the text has several lines");
     else if (!prompt_insert(&app->prompt, line))
         buf_printf(remark, "not pasted: a line holds %d KiB at most", PROMPT_SIZE_MAX / 1024);
     else
         app_prompt_changed(app);
+    buf_deinit(&quoted);
 }
 
 /* Pasted text is no series of keys, and it confirms nothing. It waits in a line for Enter. */

@@ -70,13 +70,16 @@ void keys_add(struct view *view, struct app *app)
         node = node != NULL ? node->parent : keyspace_root(keys->keyspace);
     struct buf prefix = {0};
     if (node->path_size > 0) value_format_line(key_node_path(node), &prefix);
-    const struct app_field fields[] = {
-        {.label = "new key",
-         .text = buf_bytes(&prefix),
-         .style = FIELD_PATH,
-         .takes = WORD_KEY,
-         .check = field_check_bytes},
-        {.label = "value", .hint = FIELD_QUOTES, .may_be_empty = true, .check = field_check_bytes}};
+    const struct app_field fields[] = {{.label = "new key",
+                                        .text = buf_bytes(&prefix),
+                                        .style = FIELD_PATH,
+                                        .takes = WORD_KEY,
+                                        .check = field_check_bytes},
+                                       {.label = "value",
+                                        .hint = FIELD_QUOTES,
+                                        .may_be_empty = true,
+                                        .takes_lines = true,
+                                        .check = field_check_bytes}};
     app_prompt(app, fields, 2, add);
     buf_deinit(&prefix);
 }
@@ -145,6 +148,7 @@ void keys_edit(struct view *view, struct app *app)
                                        .text = buf_bytes(&line),
                                        .style = FIELD_TEXT,
                                        .may_be_empty = true,
+                                       .takes_lines = true,
                                        .check = check_value},
                    1, take_value);
     buf_deinit(&line);
