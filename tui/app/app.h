@@ -89,8 +89,7 @@ struct app_field {
         FIELD_TEXT, /* typing goes on at its end */
     } style;
     bool may_be_empty;
-    bool
-        takes_lines; /* several lines that are pasted into the empty field are quoted, as by value_format_line */
+    bool takes_lines;     /* several lines that are pasted into the empty field are quoted as in Go */
     enum word_kind takes; /* for Tab */
     /* Returns what is wrong with an answer, which is then asked for again; or NULL. */
     const char *(*check)(struct bytes answer);

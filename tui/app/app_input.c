@@ -2,7 +2,7 @@
 #include "tui/app/app_internal.h"
 
 #include "base/memory.h"
-#include "shell/present/value_text.h"
+#include "base/text.h"
 #include "triage/units.h"
 
 #include <assert.h>
@@ -312,7 +312,7 @@ static void paste_into_prompt(struct app *app, const char *text)
     bool takes_lines = app->prompt_use == USE_FIELD && app->form.fields[app->form.at].takes_lines;
     bool fits = prompt_pasted_line(text, &line);
     if (!fits && takes_lines && app->prompt.text.size == 0) {
-        value_format_line(bytes_from_string(text), &quoted);
+        text_go_quote(&quoted, bytes_from_string(text));
         line = buf_bytes(&quoted);
         fits = true;
     }
