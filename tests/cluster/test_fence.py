@@ -222,7 +222,12 @@ def test_an_emptied_founder_whose_flags_name_only_itself_is_refused(sandbox):
     put(cluster, b"newest")
     founder.kill()
     shutil.rmtree(founder.data)
-    start_anew(cluster, founder, check_refused(founder.spawn(), "must take no part"))
+    for member in cluster.others(founder):
+        member.freeze()  # if it heard of them before it has elected itself, it would heal
+    founder.start()
+    for member in cluster.others(founder):
+        member.thaw()
+    start_anew(cluster, founder, check_refused(founder, "must take no part"))
     check_healed(cluster, founder)
 
 
