@@ -183,7 +183,7 @@ static void take_version(struct scrape *scrape, const struct metrics_line *line)
             bytes_starts_with(metrics_label(line, "server_go_version"), BYTES_LITERAL("go"));
     if (!bytes_equal(line->name, BYTES_LITERAL("etcd_cluster_version"))) return;
     struct bytes version = metrics_label(line, "cluster_version");
-    if (version.size >= sizeof(text)) return;
+    if (version.size == 0 || version.size >= sizeof(text)) return;
     memcpy(text, version.data, version.size);
     text[version.size] = 0;
     if (sscanf(text, "%d.%d", &major, &minor) == 2) scrape->cluster_version = major * 1000 + minor;
