@@ -159,16 +159,6 @@ void command_flags(const struct command_path *path, struct arena *arena, bool gl
     flag_set_init(set, arena, command->flags, command->name, inherited);
 }
 
-void invocation_separate(struct invocation *line, const struct words *rest, struct arena *arena)
-{
-    for (size_t i = 0; i < rest->count; i++) {
-        if (!line->has_separator && strcmp(word_string(rest, i), "--") == 0)
-            line->has_separator = true;
-        else if (line->has_separator)
-            words_add(&line->separated, arena, rest->items[i]);
-    }
-}
-
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line)
 {
     struct command_path path;
@@ -184,7 +174,6 @@ bool command_parse(const struct words *words, struct arena *arena, struct invoca
     if (outcome != FLAG_PARSED) return false;
     line->command = command_of(&path);
     line->path = command_path_text(&path, arena);
-    invocation_separate(line, &rest, arena);
     return true;
 }
 

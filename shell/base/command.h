@@ -20,13 +20,7 @@ struct invocation {
     const char *path; /* "lease grant" */
     struct flag_set flags;
     struct words words; /* positional arguments */
-    /* the words after the first `--` that follows the command's name, if there is one */
-    struct words separated;
-    bool has_separator;
 };
-
-/* Sets `separated` from all the words after the command's name. */
-void invocation_separate(struct invocation *line, const struct words *words, struct arena *arena);
 
 enum command_property {
     COMMAND_ENDLESS = 1,         /* runs until interrupted */

@@ -122,7 +122,6 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     const struct flag_value *decode = flag_find(&line.flags, "decode");
     shell->style.decodes = decode != NULL && decode->boolean;
     shell->is_of_etcd = is_of_etcd(line.path);
-    invocation_separate(&line, rest, shell->arena);
     const struct flag_value *endpoints = flag_find(&line.flags, "endpoints");
     shell->own_endpoints = endpoints != NULL && endpoints->changed ? endpoints : NULL;
     const char *mistake = command->check != NULL ? command->check(&line) : NULL;

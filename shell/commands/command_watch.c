@@ -32,7 +32,7 @@ int watch_request_read(const struct invocation *line, char **environment, struct
 {
     struct watch_arguments arguments;
     *refusable = false;
-    int status = watch_arguments_read(&line->words, &line->separated, line->has_separator,
+    int status = watch_arguments_read(&line->words, &line->flags.separated, line->flags.has_separator,
                                       environment_get(environment, "ETCDCTL_WATCH_KEY"),
                                       environment_get(environment, "ETCDCTL_WATCH_RANGE_END"), arena,
                                       &arguments, reason);
@@ -190,7 +190,6 @@ static enum flag_outcome parse_watch_line(struct shell *shell, const struct word
     *line = (struct invocation){.command = &command_watch, .path = "watch"};
     struct words rest = {words->items + 1, words->count - 1};
     flag_set_init(&line->flags, shell->arena, watch_flags, "watch", NULL);
-    invocation_separate(line, &rest, shell->arena);
     return flag_set_parse(&line->flags, &rest, &line->words, reason);
 }
 
@@ -317,7 +316,7 @@ static int run_watch(struct shell *shell, const struct invocation *line)
 static void refine_watch(const struct invocation *line, struct command_traits *traits)
 {
     /* Nobody knows what the program after -- does, or one on a line that is yet to be typed. */
-    if (line->has_separator || flag_bool(&line->flags, "interactive"))
+    if (line->flags.has_separator || flag_bool(&line->flags, "interactive"))
         traits->properties = (traits->properties | COMMAND_NEEDS_TERMINAL) & ~(unsigned)COMMAND_ONLY_READS;
 }
 

@@ -213,7 +213,6 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
     struct invocation line = {.command = command_of(&path), .path = "watch"};
     command_flags(&path, watch->arena, true, &line.flags);
     bool good = flag_set_parse(&line.flags, &rest, &line.words, &reason) == FLAG_PARSED;
-    invocation_separate(&line, &rest, watch->arena);
     if (good && shell_needs_own_client(repl->shell, &line.flags)) {
         buf_append_string(
             &reason,

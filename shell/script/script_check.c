@@ -208,7 +208,6 @@ static bool parse_command(struct check *check, struct buf *reason)
     }
     line->command = command_of(&check->path);
     line->path = command_path_text(&check->path, arena);
-    invocation_separate(line, &rest, arena);
     return true;
 }
 
@@ -229,7 +228,7 @@ static size_t count_own_words(const struct invocation *line)
 {
     for (size_t i = 0; i < line->words.count && i < COMMAND_WORDS_MAX; i++)
         if (line->command->takes[i] == WORD_PROGRAM) return i;
-    return line->words.count - (line->command == &command_watch ? line->separated.count : 0);
+    return line->words.count - (line->command == &command_watch ? line->flags.separated.count : 0);
 }
 
 /* The index among the positional words of the one that would end a range; 0: none, or --range says that it is meant. */
@@ -266,7 +265,7 @@ static bool check_range_end(struct check *check, size_t end)
     size_t index = index_of(check, word);
     bool is_typed_bare = is_bare(check, index), deletes = line->command == &command_del;
     const char *likely = is_typed_bare ? typo_in_range_end(key, word, &line->flags, arena) : NULL;
-    if (likely == NULL && is_typed_bare && line->separated.count == line->words.count - end)
+    if (likely == NULL && is_typed_bare && line->flags.separated.count == line->words.count - end)
         likely = "a comment starts with # and a space, not with --.";
     /* Quotes say that a word is meant. But a put that was made into a del may still have its value, whose quotes
      * are there for its blanks. */

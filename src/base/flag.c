@@ -300,14 +300,19 @@ static bool parse_short(struct flag_set *set, const struct words *words, size_t 
 enum flag_outcome flag_set_parse(struct flag_set *set, const struct words *words, struct words *rest,
                                  struct buf *reason)
 {
-    *rest = (struct words){0};
+    *rest = set->separated = (struct words){0};
+    set->has_separator = false;
     size_t index = 0;
     while (index < words->count) {
         const char *word = word_string(words, index);
         if (word[0] != '-' || word[1] == 0) {
             words_add(rest, set->arena, words->items[index++]);
         } else if (strcmp(word, "--") == 0) {
-            for (index++; index < words->count; index++) words_add(rest, set->arena, words->items[index]);
+            set->has_separator = true;
+            for (index++; index < words->count; index++) {
+                words_add(rest, set->arena, words->items[index]);
+                words_add(&set->separated, set->arena, words->items[index]);
+            }
         } else {
             bool good = word[1] == '-' ? parse_long(set, words, &index, reason)
                                        : parse_short(set, words, &index, reason);

@@ -46,19 +46,22 @@ struct flag_value {
     size_t list_size;
 };
 
-struct flag_set {
-    struct arena *arena;
-    struct flag_value *values;
-    size_t count;
-    /* After flag_set_parse has failed: the name of an unknown flag, or the flag whose value is invalid. */
-    const char *unknown;
-    const struct flag *unread;
-};
-
 /* Words of a command line. Each is followed by a zero byte, so .data can be used as a C string. */
 struct words {
     struct bytes *items;
     size_t count;
+};
+
+struct flag_set {
+    struct arena *arena;
+    struct flag_value *values;
+    size_t count;
+    /* Whether `--` has ended the flags, and the words after it. These are also the last of the positional words. */
+    bool has_separator;
+    struct words separated;
+    /* After flag_set_parse has failed: the name of an unknown flag, or the flag whose value is invalid. */
+    const char *unknown;
+    const struct flag *unread;
 };
 
 enum flag_outcome {

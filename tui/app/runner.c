@@ -366,7 +366,7 @@ struct stream *runner_read_watch(const char *line, struct buf *reason)
     struct watch_request request;
     bool refusable;
     struct stream *stream = NULL;
-    if (parsed.command != &command_watch || parsed.has_separator)
+    if (parsed.command != &command_watch || parsed.flags.has_separator)
         buf_append_string(reason, "not a valid watch: use KEY, --prefix KEY, or --rev=REVISION KEY");
     else if (watch_request_read(&parsed, NULL, arena, &request, &refusable, reason) == SHELL_OK)
         stream = stream_new(request.options.key, request.options.range_end, request.options.start_revision);
