@@ -31,6 +31,7 @@ static enum kind kind_of(struct bytes name)
                                            "-cluster-token-$", "-discovery-token-$",
                                            "-discovery-key-$", "-etcdctl-key-$",
                                            "-watch-key-$",     NULL};
+    static const char *const logins[] = {"-user-$", "--u-$", NULL};
     char words[NAME_MAX_SIZE + sizeof("--$")] =
         "-"; /* in lower case, each between dashes, and then an end mark */
     size_t size = name.size < NAME_MAX_SIZE ? name.size : NAME_MAX_SIZE;
@@ -39,7 +40,7 @@ static enum kind kind_of(struct bytes name)
     bool is_variable = size > 0 && isupper(name.data[0]) && memchr(name.data, '_', size) != NULL;
     if (has_any(words, excepted)) return KIND_PLAIN;
     if (has_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL)) return KIND_SECRET;
-    return strstr(words, "-user-$") != NULL && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
+    return has_any(words, logins) && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
 }
 
 /* ---- values ---- */

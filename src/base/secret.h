@@ -1,7 +1,7 @@
 /* secret: the one rule by which passwords and their like are kept out of logs, reports and histories. Kubernetes' Secrets
  * in values are the business of value/value.h.
  *
- * A secret is the login in a URL, the part of a user after its colon, and the value of a flag, variable or field whose
+ * A secret is the login in a URL, what follows the colon in --user or -u, and the value of a flag, variable or field whose
  * name says so: it has "passw" or "passphrase" in it, or a word such as PASS, PW, SECRET, TOKEN or CREDENTIALS, or is a
  * variable that ends in _KEY. Names of files, and etcd's own options that only sound so, are excepted. It becomes "***". */
 #ifndef BASE_SECRET_H

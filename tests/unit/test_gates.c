@@ -60,10 +60,19 @@ static const char *masked(struct arena *arena, const char *text)
 
 static void test_a_secret_is_masked_however_it_is_named_and_written(void **state)
 {
-    static const char *const names[] = {
-        "--password", "-discovery-password", "--auth-jwt-token",      "ETCD_ROOT_PASSWORD",  "ETCD_PASS",
-        "DB_PW",      "ETCD_PASSWD",         "AWS_SECRET_ACCESS_KEY", "ETCD_ENCRYPTION_KEY", "VAULT_TOKEN",
-        "--user",     "ETCDCTL_USER"};
+    static const char *const names[] = {"--password",
+                                        "-discovery-password",
+                                        "--auth-jwt-token",
+                                        "ETCD_ROOT_PASSWORD",
+                                        "ETCD_PASS",
+                                        "DB_PW",
+                                        "ETCD_PASSWD",
+                                        "AWS_SECRET_ACCESS_KEY",
+                                        "ETCD_ENCRYPTION_KEY",
+                                        "VAULT_TOKEN",
+                                        "--user",
+                                        "ETCDCTL_USER",
+                                        "-u"};
     static const char *const forms[][3] = {{"x ", "=", "\nkept"},
                                            {"[\"a\",\"", "=", "\",\"kept\"]"},
                                            {"{\"", "\":\"", "\",\"kept\":1}"},
@@ -80,8 +89,10 @@ static void test_a_secret_is_masked_however_it_is_named_and_written(void **state
         struct arena *arena = arena_new();
         const char *name = PICK(&rng, names);
         const char *const *form = forms[rng_below(&rng, name[0] == '-' ? 7 : 5)];
-        const char *value = arena_printf(arena, "%sZq%sZq%sZq", strcasestr(name, "user") != NULL ? "me:" : "",
-                                         PICK(&rng, oddities), PICK(&rng, oddities));
+        const char *value =
+            arena_printf(arena, "%sZq%sZq%sZq",
+                         strcasestr(name, "user") != NULL || strcmp(name, "-u") == 0 ? "me:" : "",
+                         PICK(&rng, oddities), PICK(&rng, oddities));
         const char *text =
             masked(arena, arena_printf(arena, "%s%s%s%s%s", form[0], name, form[1], value, form[2]));
         if (strstr(text, "Zq") != NULL || strstr(text, "kept") == NULL || strstr(text, name) == NULL)
