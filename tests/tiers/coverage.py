@@ -11,8 +11,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-# A confined server could not write its counts.
-ENVIRONMENT = os.environ | {"MAKEFLAGS": "", "ETCD_CONFINE": "false"}
 
 
 @dataclass
@@ -27,15 +25,14 @@ class Line:
 
 def run_tests(folder: Path, tests: list[str]) -> bool:
     folder.mkdir(exist_ok=True)
-    if not (folder / "Makefile").exists():
-        subprocess.run([SOURCE / "configure", "--quiet", "--disable-hardening", "--disable-werror",
-                        "CFLAGS=-O0 --coverage -fprofile-update=atomic"], cwd=folder, check=True)
-    subprocess.run(["cc", "-c", SOURCE / "tests/tiers/coverage_dump.c"], cwd=folder, check=True)
+    subprocess.run(["cc", "-c", "-D_GNU_SOURCE", SOURCE / "tests/tiers/coverage_dump.c"], cwd=folder, check=True)
+    subprocess.run([SOURCE / "configure", "--quiet", "--disable-hardening", "--disable-werror",
+                    "CFLAGS=-O0 --coverage -fprofile-update=atomic",
+                    f"LIBS={folder}/coverage_dump.o -Wl,--wrap=raise,--wrap=_exit,--wrap=syscall"], cwd=folder, check=True)
     for counts in folder.rglob("*.gcda"):
         counts.unlink()
-    command = ["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "check", f"TESTS={' '.join(tests)}",
-               "LIBS=coverage_dump.o -Wl,--wrap=raise,--wrap=_exit"]
-    return subprocess.run(command, cwd=folder, env=ENVIRONMENT, check=False).returncode == 0
+    command = ["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "check", f"TESTS={' '.join(tests)}"]
+    return subprocess.run(command, cwd=folder, env=os.environ | {"MAKEFLAGS": "", "COVERAGE_FOLDER": str(folder)}, check=False).returncode == 0
 
 
 def lines_of(folder: Path, notes: Path) -> Iterator[Line]:
