@@ -77,7 +77,8 @@ struct error *archive_close(struct archive *archive)
     struct error *error = NULL;
     put(archive, end, sizeof(end));
     if (archive->file != NULL && gzclose(archive->file) != Z_OK) archive->failed = true;
-    if (archive->failed) error = error_new(ERROR_IO, "%s could not be written", archive->target.path);
+    if (archive->failed)
+        error = error_new(ERROR_IO, "%s could not be written", archive->target.destination.path);
     error = replacement_close(&archive->target, error);
     free(archive);
     return error;

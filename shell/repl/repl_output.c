@@ -168,22 +168,21 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         return false;
     }
     output->replacement = (struct replacement){0};
-    if (path != NULL && !statement->appends && !endless) {
-        struct error *error = replacement_open(&output->replacement, path, 0);
-        if (error != NULL) {
-            shell_fail_error(repl->shell, SHELL_FAILED, error);
-            return false;
-        }
-        output->file = output->replacement.stream;
+    struct error *error = NULL;
+    if (path == NULL) {
+        output->file = popen(statement->program, "we");
+        if (output->file == NULL) error = error_system(errno, "/bin/sh");
+    } else if (statement->appends || endless) {
+        error = replacement_open_growing(path, statement->appends, &output->file);
     } else {
-        output->file = path == NULL ? popen(statement->program, "we")
-                                    : replacement_open_growing(path, statement->appends);
+        error = replacement_open(&output->replacement, path, 0);
+        output->file = output->replacement.stream;
     }
     output->path = path;
     output->is_program = path == NULL;
-    output->is_own = output->file != NULL;
-    if (output->file == NULL) repl_fail(repl, "%s: %s", path != NULL ? path : "/bin/sh", strerror(errno));
-    return output->file != NULL;
+    output->is_own = error == NULL;
+    if (error != NULL) shell_fail_error(repl->shell, SHELL_FAILED, error);
+    return output->is_own;
 }
 
 bool repl_output_open(struct repl *repl, const struct line_statement *statement, enum repl_pace pace,

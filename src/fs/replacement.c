@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/random.h>
@@ -19,7 +18,6 @@
 enum {
     STEM_MAX = 230, /* bytes of the final name that fit into that of the temporary file */
     NAMES_TRIED = 100,
-    LINKS_MAX = 40, /* in a row, as for Linux */
 };
 
 /* ---- temporary files ---- */
@@ -39,29 +37,25 @@ static int stem_size(const char *path)
 
 /* On a file system without locks, this may remove the file of a living writer. That writer then fails to rename
  * it, and no file is damaged. */
-static void remove_unless_locked(const char *part)
+static void remove_unless_locked(int folder, const char *name)
 {
-    int descriptor = open(part, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int descriptor = openat(folder, name, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (descriptor < 0) return;
-    if (flock(descriptor, LOCK_EX | LOCK_NB) == 0) (void)unlink(part);
+    if (flock(descriptor, LOCK_EX | LOCK_NB) == 0) (void)unlinkat(folder, name, 0);
     close(descriptor);
 }
 
 /* PATH.part is the name that etcd's programs and our earlier ones use. */
-static void remove_leftovers(const char *path)
+static void remove_leftovers(const struct destination *place)
 {
-    const char *name = name_of(path);
-    int stem = stem_size(path);
-    size_t size = (size_t)(path + stem - name), count;
-    char *folder = fs_parent(path), **names;
+    size_t size = strnlen(place->name, STEM_MAX), count;
+    char *folder = fs_parent(place->path), **names;
     error_free(fs_list(fs_real(), folder, &names, &count));
     for (size_t i = 0; i < count; i++) {
-        if (strncmp(names[i], name, size) != 0) continue;
+        if (strncmp(names[i], place->name, size) != 0) continue;
         const char *ending = names[i] + size;
-        if (fnmatch(PART_PATTERN, ending, 0) != 0 && strcmp(ending, ".part") != 0) continue;
-        char *part = mem_printf("%.*s%s", stem, path, ending);
-        remove_unless_locked(part);
-        free(part);
+        if (fnmatch(PART_PATTERN, ending, 0) == 0 || strcmp(ending, ".part") == 0)
+            remove_unless_locked(place->folder, names[i]);
     }
     fs_names_free(names, count);
     free(folder);
@@ -70,136 +64,123 @@ static void remove_leftovers(const char *path)
 /* Returns a descriptor, or -1 with errno. */
 static int create_part(struct replacement *file, mode_t mode)
 {
+    const struct destination *place = &file->destination;
     for (unsigned tries = 0; tries < NAMES_TRIED; tries++) {
         struct stat status;
         unsigned number = (unsigned)getpid() + tries;
         (void)!getrandom(&number, sizeof(number), GRND_NONBLOCK);
         free(file->part);
-        file->part = mem_printf("%.*s" PART_FORMAT, stem_size(file->path), file->path, number);
-        int descriptor = open(file->part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+        file->part = mem_printf("%.*s" PART_FORMAT, stem_size(place->path), place->path, number);
+        int descriptor =
+            openat(place->folder, name_of(file->part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
         if (descriptor < 0 && errno == EEXIST) continue;
         if (descriptor < 0) return -1;
         /* Before it is locked, another writer may take it for a leftover. */
         bool is_taken = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-        if (!is_taken && lstat(file->part, &status) == 0) return descriptor;
+        if (!is_taken && fstatat(place->folder, name_of(file->part), &status, AT_SYMLINK_NOFOLLOW) == 0)
+            return descriptor;
         close(descriptor);
     }
     errno = EEXIST;
     return -1;
 }
 
-/* `earlier` is the file that passes on its permissions, or NULL. */
-static int open_part(struct replacement *file, const struct stat *earlier)
+/* If it `inherits`, the earlier file passes on its permissions. */
+static int open_part(struct replacement *file, bool inherits)
 {
-    bool is_private = earlier != NULL || (file->flags & REPLACEMENT_PUBLIC) == 0;
-    if (earlier != NULL && access(file->path, W_OK) != 0) return -1;
-    remove_leftovers(file->path);
+    const struct destination *place = &file->destination;
+    const struct stat *earlier = &place->status;
+    bool is_private = inherits || (file->flags & REPLACEMENT_PUBLIC) == 0;
+    if (inherits && faccessat(place->folder, place->name, W_OK, 0) != 0) return -1;
+    remove_leftovers(place);
     int descriptor = create_part(file, is_private ? S_IRUSR | S_IWUSR : DEFFILEMODE);
     /* The earlier permissions were meant for the earlier owner and group. Without those, the file stays
      * private. */
-    if (descriptor >= 0 && earlier != NULL && fchown(descriptor, earlier->st_uid, earlier->st_gid) == 0)
+    if (descriptor >= 0 && inherits && fchown(descriptor, earlier->st_uid, earlier->st_gid) == 0)
         (void)fchmod(descriptor, earlier->st_mode & ACCESSPERMS);
     return descriptor;
 }
 
 /* ---- opening ---- */
 
-/* Names such as /dev/stdout stand for a file that is already open, and a renamed one would be another. */
-static bool names_descriptor(const char *path)
+static int open_occupant(const struct destination *place, int flags)
 {
-    static const char *const patterns[] = {"/dev/std*", "/dev/fd/*", "/proc/*/fd/*", "/proc/*/task/*/fd/*"};
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
-        if (fnmatch(patterns[i], path, FNM_PATHNAME) == 0) return true;
-    return false;
+    return openat(place->folder, place->name,
+                  O_WRONLY | O_CLOEXEC | flags | (place->is_descriptor ? 0 : O_NOFOLLOW), S_IRUSR | S_IWUSR);
 }
 
 /* To open the standard output again would empty a file that it appends to. */
-static int open_directly(struct replacement *file, const struct stat *found)
+static int open_directly(struct replacement *file)
 {
-    struct stat output;
-    file->is_output = found != NULL && fstat(STDOUT_FILENO, &output) == 0 && found->st_dev == output.st_dev &&
-                      found->st_ino == output.st_ino;
-    if (file->is_output) return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
-    return open(file->path, O_WRONLY | O_TRUNC | O_CLOEXEC);
+    const struct destination *place = &file->destination;
+    struct stat found, output;
+    file->is_output = fstatat(place->folder, place->name, &found, 0) == 0 &&
+                      fstat(STDOUT_FILENO, &output) == 0 && found.st_dev == output.st_dev &&
+                      found.st_ino == output.st_ino;
+    return file->is_output ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0) : open_occupant(place, O_TRUNC);
 }
 
-/* In a folder such as /tmp, anybody can put a file, a pipe or a link where the operator is going to write. */
-static bool is_planted(const char *path, const struct stat *entry)
+static bool is_direct(const struct destination *place)
 {
-    struct stat folder;
-    char *parent = fs_parent(path);
-    bool is_shared = stat(parent, &folder) == 0 && (folder.st_mode & S_ISVTX) != 0;
-    free(parent);
-    return is_shared && entry->st_uid != 0 && entry->st_uid != geteuid() && entry->st_uid != folder.st_uid;
+    return place->occupant == OCCUPANT_TRUSTED && !S_ISREG(place->status.st_mode);
 }
 
-enum occupant { OCCUPANT_NONE, OCCUPANT_TRUSTED, OCCUPANT_PLANTED };
-
-/* Follows links, but none that is planted. Each name is looked at once, so nothing can be slipped in between. */
-static enum occupant follow_trusted(char **path, struct stat *found)
+/* Takes over the descriptor, which may be -1 with errno. */
+static struct error *open_stream(int descriptor, const char *path, const char *mode, FILE **stream)
 {
-    for (unsigned links = 0; lstat(*path, found) == 0; links++) {
-        char target[PATH_MAX] = "";
-        if (is_planted(*path, found)) return OCCUPANT_PLANTED;
-        if (!S_ISLNK(found->st_mode) || links == LINKS_MAX || names_descriptor(*path) ||
-            readlink(*path, target, sizeof(target) - 1) < 0)
-            return OCCUPANT_TRUSTED;
-        char *next =
-            mem_printf("%.*s%s", target[0] == '/' ? 0 : (int)(name_of(*path) - *path), *path, target);
-        free(*path);
-        *path = next;
+    *stream = descriptor < 0 ? NULL : fdopen(descriptor, mode);
+    if (*stream != NULL) return NULL;
+    struct error *error = fs_real_creation_error(errno, "open", path);
+    if (descriptor >= 0) close(descriptor);
+    return error;
+}
+
+static struct error *open_file(struct replacement *file, const char *path)
+{
+    struct destination *place = &file->destination, named;
+    TRY(destination_find(place, path, false));
+    if ((file->flags & REPLACEMENT_FIRST) != 0 && place->occupant != OCCUPANT_NONE)
+        return error_system(EEXIST, "open %s", path);
+    named = *place;
+    struct error *error = destination_find(place, path, true);
+    bool is_of_name = (file->flags & REPLACEMENT_OF_NAME) != 0 && !is_direct(place);
+    destination_deinit(is_of_name ? place : &named);
+    if (is_of_name) {
+        *place = named;
+        error_free(error);
+    } else if (error != NULL) {
+        return error;
+    } else if (is_direct(place)) {
+        return open_stream(open_directly(file), path, "w", &file->stream);
     }
-    return OCCUPANT_NONE;
-}
-
-/* Returns a descriptor, or -1 with errno. */
-static int open_descriptor(struct replacement *file)
-{
-    struct stat found;
-    if ((file->flags & REPLACEMENT_FIRST) != 0 && lstat(file->path, &found) == 0) {
-        errno = EEXIST;
-        return -1;
-    }
-    char *target = mem_strdup(file->path);
-    bool exists = follow_trusted(&target, &found) == OCCUPANT_TRUSTED;
-    bool is_direct = names_descriptor(target) || (exists && !S_ISREG(found.st_mode));
-    bool follows = !is_direct && (file->flags & REPLACEMENT_OF_NAME) == 0;
-    free(follows ? file->path : target);
-    if (follows) file->path = target;
-    if (is_direct) return open_directly(file, stat(file->path, &found) == 0 ? &found : NULL);
-    return open_part(file, follows && exists ? &found : NULL);
+    return open_stream(open_part(file, !is_of_name && place->occupant == OCCUPANT_TRUSTED), path, "w",
+                       &file->stream);
 }
 
 static void deinit(struct replacement *file)
 {
-    free(file->path);
+    destination_deinit(&file->destination);
     free(file->part);
     *file = (struct replacement){0};
 }
 
 struct error *replacement_open(struct replacement *file, const char *path, unsigned flags)
 {
-    *file = (struct replacement){.path = mem_strdup(path), .flags = flags};
-    int descriptor = open_descriptor(file);
-    if (descriptor >= 0) file->stream = fdopen(descriptor, "w");
-    if (file->stream != NULL) return NULL;
-    struct error *error = fs_real_creation_error(errno, "open", path);
-    if (descriptor >= 0) close(descriptor);
-    deinit(file);
+    *file = (struct replacement){.flags = flags};
+    struct error *error = open_file(file, path);
+    if (error != NULL) deinit(file);
     return error;
 }
 
-FILE *replacement_open_growing(const char *path, bool appends)
+struct error *replacement_open_growing(const char *path, bool appends, FILE **stream)
 {
-    struct stat found;
-    char *target = mem_strdup(path);
-    enum occupant occupant = follow_trusted(&target, &found);
-    int flags = (appends ? O_APPEND : O_TRUNC) | (occupant == OCCUPANT_TRUSTED ? 0 : O_CREAT | O_EXCL);
-    int descriptor = open(target, O_WRONLY | O_CLOEXEC | flags, S_IRUSR | S_IWUSR);
-    free(target);
-    FILE *stream = descriptor < 0 ? NULL : fdopen(descriptor, appends ? "a" : "w");
-    if (descriptor >= 0 && stream == NULL) close(descriptor);
-    return stream;
+    struct destination place;
+    *stream = NULL;
+    TRY(destination_find(&place, path, true));
+    int flags = (appends ? O_APPEND : O_TRUNC) | (place.occupant == OCCUPANT_TRUSTED ? 0 : O_CREAT | O_EXCL);
+    struct error *error = open_stream(open_occupant(&place, flags), path, appends ? "a" : "w", stream);
+    destination_deinit(&place);
+    return error;
 }
 
 /* ---- writing ---- */
@@ -207,12 +188,12 @@ FILE *replacement_open_growing(const char *path, bool appends)
 struct error *replacement_put(struct replacement *file, struct bytes data)
 {
     if (data.size > 0 && fwrite(data.data, 1, data.size, file->stream) != data.size)
-        return error_system(errno, "write %s", file->path);
+        return error_system(errno, "write %s", file->destination.path);
     file->unsynced += data.size;
     if (file->part == NULL || file->unsynced < FS_PORTION) return NULL;
     file->unsynced = 0;
     if (fflush(file->stream) != 0 || fdatasync(fileno(file->stream)) != 0)
-        return error_system(errno, "write %s", file->path);
+        return error_system(errno, "write %s", file->destination.path);
     (void)posix_fadvise(fileno(file->stream), 0, 0, POSIX_FADV_DONTNEED);
     return NULL;
 }
@@ -261,22 +242,27 @@ struct error *replacement_sync_and_close(FILE *stream, const char *path)
 
 static struct error *put_in_place(const struct replacement *file)
 {
+    const struct destination *place = &file->destination;
+    const char *part = name_of(file->part);
     bool is_file, is_first = (file->flags & REPLACEMENT_FIRST) != 0;
-    TRY(sync_content(file->stream, file->path, &is_file));
-    int result = is_first ? renameat2(AT_FDCWD, file->part, AT_FDCWD, file->path, RENAME_NOREPLACE) : -1;
+    TRY(sync_content(file->stream, place->path, &is_file));
+    int result = is_first ? renameat2(place->folder, part, place->folder, place->name, RENAME_NOREPLACE) : -1;
     /* Not every file system can refuse to replace. */
-    if (result != 0 && (!is_first || errno != EEXIST)) result = rename(file->part, file->path);
-    if (result != 0) return error_system(errno, "rename %s to %s", file->part, file->path);
-    return sync_folder(file->path);
+    if (result != 0 && (!is_first || errno != EEXIST))
+        result = renameat(place->folder, part, place->folder, place->name);
+    if (result != 0) return error_system(errno, "rename %s to %s", file->part, place->path);
+    return sync_folder(place->path);
 }
 
 /* The file is closed last, because that releases its lock. */
 struct error *replacement_close(struct replacement *file, struct error *error)
 {
     if (error == NULL)
-        error = file->part != NULL ? put_in_place(file) : replacement_sync(file->stream, file->path);
-    if (file->part != NULL && error != NULL) (void)unlink(file->part);
-    if (fclose(file->stream) != 0 && error == NULL) error = error_system(errno, "close %s", file->path);
+        error =
+            file->part != NULL ? put_in_place(file) : replacement_sync(file->stream, file->destination.path);
+    if (file->part != NULL && error != NULL) (void)unlinkat(file->destination.folder, name_of(file->part), 0);
+    if (fclose(file->stream) != 0 && error == NULL)
+        error = error_system(errno, "close %s", file->destination.path);
     deinit(file);
     return error;
 }

@@ -4,14 +4,15 @@
  * then, an earlier file stays as it is. Each writer has a temporary file of its own, so several may write one
  * name, and the last one to end wins. A writer locks its file, and removes those that killed ones have left.
  *
- * Devices, pipes and names of open files such as /dev/stdout are written directly. What another user has put into
- * a folder such as /tmp is neither followed nor written to, and passes nothing on: it is replaced, or the writing fails.
+ * Devices, pipes and names of open files such as /dev/stdout are written directly. What another user has planted
+ * (destination.h) is neither followed nor written to, and passes nothing on: it is replaced, or the writing fails.
  */
 #ifndef FS_REPLACEMENT_H
 #define FS_REPLACEMENT_H
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "fs/destination.h"
 
 #include <stdio.h>
 
@@ -27,7 +28,7 @@ enum replacement_flags {
 
 struct replacement {
     FILE *stream; /* the caller may write to it or to its descriptor; the stream's errors show at the end */
-    char *path;
+    struct destination destination;
     char *part;     /* NULL: the path is written directly */
     bool is_output; /* it is the standard output of this process, which must get nothing else */
     /* These are private. */
@@ -50,8 +51,9 @@ struct error *replacement_write(const char *path, unsigned flags, struct bytes c
 /* Creates the missing folders of a path, for their owner alone. A failure shows when the file is written. */
 void replacement_make_folders(const char *path);
 
-/* Opens a file that grows under its final name, such as a recording. A first one is for its owner alone. NULL with errno. */
-FILE *replacement_open_growing(const char *path, bool appends) __attribute__((warn_unused_result));
+/* Opens a file that grows under its final name, such as a recording. A first one is for its owner alone. */
+struct error *replacement_open_growing(const char *path, bool appends, FILE **stream)
+    __attribute__((warn_unused_result));
 /* For such a file: makes all that was written to the stream
  * durable, and the name. Fails if any write has failed. Pipes and devices are only flushed. `path` is NULL for
  * a stream that somebody else has opened. */

@@ -1,9 +1,11 @@
 /* A file that is reported as written is whole, and one that is not leaves the earlier one alone. */
 #include "base/buf.h"
+#include "base/rng.h"
 #include "fs/fs.h"
 #include "fs/replacement.h"
 #include "tests/unit/expect.h"
 
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -153,6 +155,73 @@ static void an_open_file_is_written_directly(void **state)
     }
 }
 
+enum { STRANGER = 4002, STEPS_MAX = 4 };
+
+/* Makes a path below the shared folder, of folders and links that are root's or a stranger's. Each link leads to a place
+ * of root's, and the last one to `victim`. Returns whether the path has a stranger's link where it counts as planted. */
+static bool make_path(struct rng *rng, struct buf *path, const char *home)
+{
+    bool is_shared = true, is_in_planted = false, is_misled = false;
+    buf_printf(path, "%s%sshared", rng_chance(rng, 1, 2) ? home : ".", rng_chance(rng, 1, 2) ? "/" : "//./");
+    assert_true(mkdir("shared", 0) == 0 && chmod("shared", S_ISVTX | ACCESSPERMS) == 0);
+    for (uint64_t left = rng_below(rng, STEPS_MAX) + 1; left-- > 0;) {
+        bool is_link = left == 0 || rng_chance(rng, 1, 2), is_theirs = rng_chance(rng, 1, 3);
+        char target[2 * PATH_MAX];
+        (void)snprintf(target, sizeof(target), left == 0 ? "%s/victim" : "%s/private%d", home, (int)left);
+        buf_append_string(path, "/name");
+        assert_true(left == 0 || mkdir(is_link ? target : buf_string(path), ACCESSPERMS) == 0);
+        assert_true(!is_link || symlink(target, buf_string(path)) == 0);
+        assert_true(!is_theirs || lchown(buf_string(path), STRANGER, STRANGER) == 0);
+        bool is_planted = is_theirs && (is_shared || is_in_planted);
+        is_misled |= is_link && is_planted;
+        is_in_planted = !is_link && (is_in_planted || is_planted);
+        is_shared = false;
+    }
+    return is_misled;
+}
+
+static struct error *grow(const char *path, bool appends)
+{
+    FILE *stream;
+    TRY(replacement_open_growing(path, appends, &stream));
+    assert_true(fputs("new", stream) >= 0);
+    return replacement_sync_and_close(stream, path);
+}
+
+static void a_path_is_followed_unless_a_link_on_it_is_planted(void **state)
+{
+    if (geteuid() != 0) skip();
+    for (uint64_t seed = 1; seed <= 300; seed++) {
+        struct rng rng;
+        struct buf path = {0};
+        char home[PATH_MAX];
+        rng_init(&rng, seed);
+        (void)snprintf(home, sizeof(home), "%s/%d", (const char *)*state, (int)seed);
+        assert_true(mkdir(home, ACCESSPERMS) == 0 && chdir(home) == 0);
+        must(replacement_write("victim", 0, BYTES_EMPTY));
+        bool is_misled = make_path(&rng, &path, home);
+        error_free(seed % 3 == 0 ? replacement_write(buf_string(&path), 0, BYTES_LITERAL("new"))
+                                 : grow(buf_string(&path), seed % 3 == 1));
+        must_hold("victim", is_misled ? "" : "new");
+        buf_deinit(&path);
+    }
+    assert_int_equal(chdir(*state), 0);
+}
+
+static void a_folder_that_is_exchanged_meanwhile_misleads_nothing(void **state)
+{
+    (void)state;
+    struct replacement file;
+    assert_true(mkdir("folder", ACCESSPERMS) == 0 && mkdir("private", ACCESSPERMS) == 0);
+    must(replacement_write("private/file", 0, BYTES_LITERAL("precious")));
+    must(replacement_open(&file, "folder/file", 0));
+    must(replacement_put(&file, BYTES_LITERAL("new")));
+    assert_true(rename("folder", "moved") == 0 && symlink("private", "folder") == 0);
+    must(replacement_close(&file, NULL));
+    must_hold("moved/file", "new");
+    must_hold("private/file", "precious");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, enter_folder, leave_folder)
 
 int main(void)
@@ -166,6 +235,8 @@ int main(void)
         TEST(a_pipe_is_written_directly),
         TEST(a_folder_below_proc_is_a_folder),
         TEST(an_open_file_is_written_directly),
+        TEST(a_path_is_followed_unless_a_link_on_it_is_planted),
+        TEST(a_folder_that_is_exchanged_meanwhile_misleads_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -147,8 +147,8 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
     int reason = close_file(followed);
     if (reason != 0) return error_system(reason, "the file is incomplete");
     if (path == NULL) return NULL;
-    FILE *file = replacement_open_growing(path, true);
-    if (file == NULL) return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
+    FILE *file;
+    TRY(replacement_open_growing(path, true, &file));
     for (uint64_t number = stream->first; number < stream->next; number++) {
         const struct stream_event *event = stream_at(stream, number);
         bool is_put = event->kind == STREAM_CREATED || event->kind == STREAM_CHANGED;

@@ -95,8 +95,8 @@ struct error *recorder_open(const char *path, const struct model *model, struct 
     struct stat found;
     if (stat(path, &found) == 0 && S_ISREG(found.st_mode) && found.st_size > 0)
         return error_new(ERROR_EXISTS, "%s already exists: record to another file, or remove it", path);
-    FILE *file = replacement_open_growing(path, false);
-    if (file == NULL) return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
+    FILE *file;
+    TRY(replacement_open_growing(path, false, &file));
     struct recorder *recorder = mem_zalloc(1, sizeof(*recorder));
     recorder->file = file;
     recorder->path = mem_strdup(path);
