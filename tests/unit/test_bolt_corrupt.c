@@ -4,6 +4,7 @@
 
 #include "base/crc32c.h"
 #include "bolt/page.h"
+#include "bolt/salvage.h"
 
 static const char *const path = "/db";
 
@@ -578,6 +579,193 @@ static void a_freelist_that_names_used_pages_is_refused(void **state)
     expect_corrupt_open(sim, "which is in use");
 }
 
+/* ---- Fields with the values that checks tend to forget ---- */
+
+enum { EDGE_SEEDS = 1200 };
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static uint64_t edge_value(struct rng *rng, uint64_t old, const struct meta *meta)
+{
+    const uint64_t values[] = {0,
+                               1,
+                               2,
+                               old - 1,
+                               old + 1,
+                               old * 2,
+                               UINT64_MAX,
+                               PAGE,
+                               meta->root,
+                               meta->high_water - 1,
+                               meta->high_water,
+                               rng_below(rng, meta->high_water)};
+    return values[rng_below(rng, COUNT(values))];
+}
+
+/* Changes a field of a page's header, of an element, or of a bucket's header or inline page. */
+static void damage_a_page(struct fs_sim *sim, struct rng *rng, const struct meta *meta)
+{
+    static const struct {
+        size_t at, size;
+    } fields[] = {{0, 4}, {4, 4}, {8, 2}, {10, 2}, {8, 4}, {12, 4}};
+    const uint64_t ids[] = {meta->root, meta->high_water - 1, 2 + rng_below(rng, meta->high_water - 2),
+                            2 + rng_below(rng, meta->high_water - 2)};
+    uint64_t id = ids[rng_below(rng, COUNT(ids))];
+    uint8_t page[PAGE], number[8] = {0};
+    peek(sim, id * PAGE, page, PAGE);
+    size_t count = load16(page + 10) % (PAGE / PAGE_ELEMENT_SIZE), field = rng_below(rng, COUNT(fields));
+    size_t part = rng_chance(rng, 1, 3) ? 0 : rng_below(rng, count + 1) * PAGE_ELEMENT_SIZE;
+    if (id == meta->root && part > 0 && rng_chance(rng, 2, 3))
+        part = (part + load32(page + part + 4) + load32(page + part + 8) +
+                rng_below(rng, 3) * BUCKET_HEADER_SIZE) %
+               (PAGE - BUCKET_HEADER_SIZE);
+    memcpy(number, page + part + fields[field].at, fields[field].size);
+    store64(number, edge_value(rng, load64(number), meta));
+    patch(sim, id * PAGE + part + fields[field].at, number, fields[field].size);
+}
+
+/* Its checksum is right afterwards. */
+static void damage_the_meta_page(struct fs_sim *sim, struct rng *rng, const struct meta *meta)
+{
+    struct meta changed = *meta;
+    uint64_t *fields[] = {&changed.root, &changed.freelist, &changed.high_water};
+    size_t field = rng_below(rng, COUNT(fields) + 1);
+    if (field < COUNT(fields))
+        *fields[field] = edge_value(rng, *fields[field], meta);
+    else
+        changed.page_size = (uint32_t)edge_value(rng, meta->page_size, meta);
+    put_meta(sim, &changed);
+}
+
+static void sum_row(void *context, struct bytes bucket, struct bytes key, struct bytes value)
+{
+    (void)context;
+    (void)bucket;
+    (void)bolt_salvage_row_checksum(key, value); /* reads all its bytes */
+}
+
+static void count_fault(void *context, struct bytes bucket, const char *reason)
+{
+    (void)bucket;
+    assert_true(reason[0] != 0);
+    ++*(unsigned *)context;
+}
+
+static bool want_bucket(void *context, struct bytes bucket)
+{
+    (void)context;
+    (void)bucket;
+    return true;
+}
+
+static bool salvage_finds_a_fault(struct fs_sim *sim)
+{
+    unsigned faults = 0;
+    const struct bolt_salvage_visitor visitor = {sum_row, count_fault, want_bucket, &faults};
+    struct bolt_salvage salvage;
+    size_t size = size_of(sim);
+    uint8_t *file = mem_alloc(size);
+    peek(sim, 0, file, size);
+    bolt_salvage_init(&salvage, bytes_of(file, size));
+    if (salvage.root_count > 0) bolt_salvage_walk(&salvage, salvage.roots[0].page, &visitor);
+    free(file);
+    return faults > 0 || salvage.refusal != NULL;
+}
+
+static bool is_sound(struct fs_sim *sim)
+{
+    struct bolt *db;
+    struct error *error = bolt_open(fs_sim_fs(sim), path, NULL, &db);
+    bool is_open = error == NULL, is_good = is_open && torture_violations(db) == 0;
+    if (is_open)
+        must(bolt_close(db));
+    else
+        must_fail(error, ERROR_CORRUPT, path);
+    return is_good;
+}
+
+static void a_file_in_which_salvage_finds_a_fault_is_never_called_sound(void **state)
+{
+    (void)state;
+    struct fs_sim *good = compact_disk();
+    struct meta meta;
+    unsigned faulty = 0;
+    store_freelist(good, false, 5);
+    newest_meta(good, &meta);
+    /* Without the checksum, a leaf that has lost all its rows passes, as it does in bbolt. */
+    meta.txid--;
+    meta_set_txid(&meta, meta.txid + 1);
+    put_meta(good, &meta);
+    assert_true(is_sound(good) && !salvage_finds_a_fault(good));
+    for (uint64_t seed = 1; seed <= EDGE_SEEDS; seed++) {
+        struct fs_sim *sim = fs_sim_clone(good);
+        struct rng rng;
+        rng_init(&rng, seed);
+        (seed % 10 == 0 ? damage_the_meta_page : damage_a_page)(sim, &rng, &meta);
+        bool has_fault = salvage_finds_a_fault(sim);
+        if (has_fault && is_sound(sim)) fail_msg("seed %u", (unsigned)seed);
+        faulty += has_fault;
+        torture_file(fs_sim_fs(sim), path, "/copy");
+        fs_sim_free(sim);
+    }
+    assert_in_range(faulty, EDGE_SEEDS / 4, EDGE_SEEDS - 1);
+    fs_sim_free(good);
+}
+
+/* Makes pages merge, split and become free. */
+static struct error *rewrite(struct bolt_tx *tx, struct rng *rng)
+{
+    struct bolt_bucket bucket;
+    uint8_t key[REVISION_KEY_SIZE], value[300] = {0};
+    struct bytes middle;
+    bool found;
+    TRY(bolt_bucket_create(tx, BYTES_LITERAL("meta"), &bucket));
+    TRY(rng_chance(rng, 1, 2) ? bolt_bucket_delete(tx, BYTES_LITERAL("meta"), &found)
+                              : bolt_put(&bucket, BYTES_LITERAL("term"), BYTES_EMPTY));
+    TRY(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
+    TRY(bolt_divide(&bucket, 1, 2, &middle));
+    for (uint64_t i = rng_below(rng, 1800), end = i + rng_below(rng, 300); i < end; i++)
+        TRY(i % 100 == 99 ? bolt_put(&bucket, revision_key(i, key), bytes_of(value, sizeof(value)))
+                          : bolt_delete(&bucket, revision_key(i, key), NULL));
+    return rng_chance(rng, 1, 3) ? bolt_bucket_delete(tx, BYTES_LITERAL("key"), &found) : NULL;
+}
+
+/* A disk may go bad after the check at the start. */
+static void a_writer_that_meets_damage_commits_nothing(void **state)
+{
+    (void)state;
+    struct fs_sim *good = compact_disk();
+    struct meta meta, after;
+    unsigned refused = 0;
+    store_freelist(good, false, 5);
+    newest_meta(good, &meta);
+    for (uint64_t seed = 1; seed <= EDGE_SEEDS; seed++) {
+        struct fs_sim *sim = fs_sim_clone(good);
+        struct bolt *db;
+        struct bolt_tx *tx;
+        struct rng rng;
+        rng_init(&rng, seed);
+        must(bolt_open(fs_sim_fs(sim), path, NULL, &db));
+        for (uint64_t left = 1 + rng_below(&rng, 4); left > 0; left--) damage_a_page(sim, &rng, &meta);
+        must(bolt_begin_write(db, &tx));
+        struct error *error = rewrite(tx, &rng);
+        if (error == NULL)
+            error = bolt_commit(tx);
+        else
+            bolt_rollback(tx);
+        newest_meta(sim, &after);
+        assert_int_equal(after.txid, meta.txid + (error == NULL));
+        refused += error != NULL;
+        assert_true(error == NULL || error_is(error, ERROR_CORRUPT) ||
+                    error_is(error, ERROR_INVALID)); /* a bucket became a row */
+        error_free(error);
+        must(bolt_close(db));
+        fs_sim_free(sim);
+    }
+    assert_in_range(refused, EDGE_SEEDS / 10, EDGE_SEEDS - 1);
+    fs_sim_free(good);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -594,6 +782,8 @@ int main(void)
         cmocka_unit_test(copies_keep_the_checksum),
         cmocka_unit_test(a_stored_freelist_is_read_and_then_dropped),
         cmocka_unit_test(a_freelist_that_names_used_pages_is_refused),
+        cmocka_unit_test(a_file_in_which_salvage_finds_a_fault_is_never_called_sound),
+        cmocka_unit_test(a_writer_that_meets_damage_commits_nothing),
     };
     return cmocka_run_group_tests_name("bolt_corrupt", tests, NULL, NULL);
 }

@@ -336,6 +336,50 @@ static void a_received_image_does_not_replace_one_of_the_same_index(void **state
     fs_sim_free(sim);
 }
 
+/* What a start and the upkeep do with the folder. */
+static struct error *tidy(const struct snap_options *options)
+{
+    struct raft_snapshot snapshot = {0};
+    uint64_t index;
+    size_t removed;
+    bool found;
+    char *broken;
+    TRY(snap_newest_index(options, directory, &index));
+    TRY(snap_load_newest(options, directory, NULL, &snapshot, &found));
+    assert_int_equal(snapshot.index, 3);
+    raft_snapshot_deinit(&snapshot);
+    TRY(snap_find_broken(options, directory, 3, &broken));
+    free(broken);
+    TRY(snap_set_broken_aside(options, directory, 3));
+    TRY(snap_purge(options, directory, 1, 3, &removed));
+    TRY(snap_receive_database(options, directory, "/data/member/snap/image", 3));
+    return snap_release_databases(options, directory, 3);
+}
+
+static void no_fault_costs_the_newest_snapshot_or_its_image(void **state)
+{
+    (void)state;
+    for (uint64_t skip = 0, struck = 1; struck > 0; skip++) {
+        struct fs_sim *sim = new_disk();
+        struct snap_options options = options_of(sim);
+        for (uint64_t index = 1; index <= 3; index++) save(&options, 1, index, "data");
+        touch(options.fs, "0000000000000001-0000000000000004.snap");
+        touch(options.fs, "0000000000000001.snap.db");
+        touch(options.fs, "0000000000000002.snap.db");
+        touch(options.fs, "image");
+        fs_sim_add_fault(
+            sim, &(struct fs_sim_fault){.operations = FS_SIM_ANY, .skip = skip, .times = 1, .system = EIO});
+        struct error *error = tidy(&options);
+        struck = fs_sim_faults_struck(sim);
+        if (error != NULL) must_fail(error, ERROR_IO, directory);
+        assert_true(struck > 0 || (error == NULL && skip > 15));
+        fs_sim_clear_faults(sim);
+        assert_true(exists(options.fs, "0000000000000001-0000000000000003.snap"));
+        assert_true(error != NULL || exists(options.fs, "0000000000000003.snap.db"));
+        fs_sim_free(sim);
+    }
+}
+
 static void file_names_read_back(void **state)
 {
     (void)state;
@@ -371,6 +415,7 @@ int main(void)
         cmocka_unit_test(the_oldest_are_purged),
         cmocka_unit_test(a_received_image_survives_a_power_cut),
         cmocka_unit_test(a_received_image_does_not_replace_one_of_the_same_index),
+        cmocka_unit_test(no_fault_costs_the_newest_snapshot_or_its_image),
         cmocka_unit_test(file_names_read_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

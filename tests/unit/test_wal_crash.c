@@ -54,7 +54,7 @@ static struct error *story_save(struct wal *wal, struct story *story, uint64_t s
         first--;
         count++;
     }
-    struct raft_entry entries[STORY_ENTRIES_MAX];
+    struct raft_entry entries[STORY_ENTRIES_MAX] = {0};
     for (uint64_t i = 0; i < count; i++) entries[i] = story_entry(term, first + i);
     struct raft_hard_state hard_state = {.term = term, .vote = 1, .commit = first - 1};
     struct error *error = wal_save(wal, &hard_state, entries, (size_t)count, must_sync);
@@ -370,6 +370,114 @@ static void reading_faults_are_reported(void **state)
     fs_sim_free(sim);
 }
 
+/* What a start and the upkeep do with a log. */
+static struct error *restart(const struct wal_options *options)
+{
+    struct wal_snapshots snapshots = {0};
+    struct wal_content content = {0};
+    struct wal *wal = NULL;
+    TRY(wal_valid_snapshots(options, directory, 0, &snapshots));
+    wal_snapshots_deinit(&snapshots);
+    TRY(wal_read(options, directory, 0, 0, &content));
+    wal_content_deinit(&content);
+    TRY(wal_recover(options, directory, 0, 0, &wal, &content));
+    wal_content_deinit(&content);
+    return wal_close(wal);
+}
+
+static void any_fault_during_the_repair_of_a_torn_log_loses_nothing(void **state)
+{
+    (void)state;
+    uint64_t faults = 0;
+    for (uint64_t cut = 10; cut < 50; cut += 3) {
+        struct fs_sim *torn = new_disk(cut);
+        struct wal_options options = options_of(torn, SMALL_SEGMENT);
+        struct story story = {0};
+        fs_sim_cut_power_after(torn, cut);
+        error_free(play(&options, &story));
+        fs_sim_crash(torn, FS_SIM_RANDOM);
+        for (uint64_t skip = 0, struck = story.created; struck > 0; skip++, faults += struck) {
+            struct fs_sim *sim = fs_sim_clone(torn);
+            options = options_of(sim, SMALL_SEGMENT);
+            fs_sim_add_fault(sim, &(struct fs_sim_fault){
+                                      .operations = FS_SIM_ANY, .skip = skip, .times = 1, .system = EIO});
+            struct error *error = restart(&options);
+            struck = fs_sim_faults_struck(sim);
+            assert_true(error == NULL || struck > 0);
+            if (error != NULL) must_fail(error, ERROR_IO, "/data/member");
+            fs_sim_clear_faults(sim);
+            fs_sim_crash(sim, FS_SIM_RANDOM);
+            check_recovery(&options, &story);
+            fs_sim_free(sim);
+        }
+        fs_sim_free(torn);
+    }
+    assert_true(faults > 200);
+}
+
+/* Several segments are saved, and the next one is prepared, before the log becomes visible. */
+static struct error *begin_and_publish(const struct wal_options *options, struct story *story)
+{
+    struct wal *wal = NULL;
+    struct error *error = NULL;
+    bool must_sync = false;
+    TRY(wal_begin(options, directory, BYTES_LITERAL("metadata"), &wal));
+    for (uint64_t step = 0; step < STORY_STEPS / 2 && error == NULL; step++)
+        error = story_save(wal, story, step, &must_sync);
+    story->durable = story->written;
+    if (error == NULL) error = wal_prepare(wal);
+    if (error == NULL) error = wal_publish(wal);
+    story->created = error == NULL;
+    for (uint64_t step = STORY_STEPS / 2; step < STORY_STEPS && error == NULL; step++)
+        error = story_save(wal, story, step, &must_sync);
+    error_free(wal_close(wal));
+    return error;
+}
+
+static void a_new_log_appears_whole_or_not_at_all_whatever_fails(void **state)
+{
+    (void)state;
+    for (int has_folder = 0; has_folder < 2; has_folder++) {
+        for (uint64_t skip = 0, struck = 1; struck > 0; skip++) {
+            struct fs_sim *sim = new_disk(skip);
+            struct wal_options options = options_of(sim, SMALL_SEGMENT);
+            struct story story = {0};
+            if (has_folder) must(fs_make_directory(options.fs, directory));
+            fs_sim_add_fault(sim, &(struct fs_sim_fault){
+                                      .operations = FS_SIM_ANY, .skip = skip, .times = 1, .system = EIO});
+            error_free(begin_and_publish(&options, &story));
+            struck = fs_sim_faults_struck(sim);
+            assert_true(struck > 0 || (story.created && skip > 20));
+            fs_sim_clear_faults(sim);
+            check_recovery(&options, &story);
+            fs_sim_free(sim);
+        }
+    }
+}
+
+/* A file system that orders names before content can leave such a segment. */
+static void an_empty_last_segment_is_continued(void **state)
+{
+    (void)state;
+    struct fs_sim *sim = new_disk(1);
+    struct wal_options options = options_of(sim, SMALL_SEGMENT);
+    struct story story = {.created = true};
+    struct fs_file *file = NULL;
+    struct wal *wal = NULL;
+    bool must_sync = false;
+    must(wal_create(&options, directory, BYTES_LITERAL("metadata"), &wal));
+    must(story_save(wal, &story, 1, &must_sync));
+    story.durable = story.written;
+    uint64_t end = wal_offset(wal);
+    must(wal_close(wal));
+    must(fs_open(options.fs, first_segment, FS_WRITE, &file));
+    must(fs_file_truncate(file, end));
+    must(fs_file_close(file));
+    put_segment(options.fs, "0000000000000001-0000000000000002.wal", BYTES_EMPTY);
+    check_recovery(&options, &story);
+    fs_sim_free(sim);
+}
+
 static bool before_some_directory_sync(void *context, enum fs_sim_operation operation, const char *path)
 {
     unsigned *left = context;
@@ -442,6 +550,9 @@ int main(void)
         cmocka_unit_test(a_fault_at_any_operation_is_reported_and_loses_nothing_synced),
         cmocka_unit_test(a_full_disk_is_reported_and_loses_nothing_synced),
         cmocka_unit_test(reading_faults_are_reported),
+        cmocka_unit_test(any_fault_during_the_repair_of_a_torn_log_loses_nothing),
+        cmocka_unit_test(a_new_log_appears_whole_or_not_at_all_whatever_fails),
+        cmocka_unit_test(an_empty_last_segment_is_continued),
         cmocka_unit_test(entries_written_after_a_kill_survive_a_power_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
