@@ -54,6 +54,7 @@ static struct {
     struct outputs outputs;
     enum logging_format format;
     struct buf line, shown;
+    bool has_ended;   /* with a fatal line */
     uint64_t dropped; /* lines that an output has lost since the last report */
     /* For logging_loss, which must not wait for the mutex. */
     _Atomic uint64_t lost;
@@ -324,11 +325,12 @@ static void emit(void *context, const struct log_record *record)
     (void)context;
     int64_t wall = clock_wall();
     pthread_mutex_lock(&state.mutex);
-    if (!is_sampled_out(record, wall)) {
+    if (!state.has_ended && !is_sampled_out(record, wall)) {
+        state.has_ended = record->level >= LOG_FATAL;
         if (!write_record(record, wall)) {
             state.dropped++;
             note_loss(0);
-        } else if (state.dropped > 0) {
+        } else if (state.dropped > 0 && !state.has_ended) {
             report_dropped(wall);
         }
         atomic_store(&state.is_stalled, state.dropped > 0);
@@ -469,6 +471,7 @@ struct error *logging_open(const struct logging_options *options, const struct l
     close_outputs(&state.outputs);
     state.outputs = outputs;
     state.format = options->format;
+    state.has_ended = false;
     state.logger = (struct logger){.level = options->level, .emit = emit};
     *logger = &state.logger;
     return NULL;

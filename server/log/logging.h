@@ -6,6 +6,7 @@
  *
  * Each record is written as one line, with a single write() per output. Any thread. Repeated messages are
  * sampled: in each second, the first 100 of the same text and level are written, and then every 100th.
+ * A fatal line is the last, whatever other threads still have to say.
  *
  * A pipe, socket or terminal that takes nothing for a quarter of a second loses lines until it does, so that it
  * cannot stop the member. A warning then says how many. A fatal line waits five seconds. Such an

@@ -255,6 +255,21 @@ static struct log_rotation *open_rotation(struct log_rotation_options options)
     return rotation;
 }
 
+static void nothing_follows_a_fatal_line(void **state)
+{
+    (void)state;
+    const struct logger *logger = NULL;
+    make_folder();
+    assert_null(
+        logging_open(&(const struct logging_options){.outputs = in_folder("etcd.log"), .level = LOG_INFO},
+                     &logger));
+    LOG_AT(logger, LOG_FATAL, "the reason");
+    log_info(logger, "from another thread");
+    assert_int_equal(count_lines(in_folder("etcd.log")), 1);
+    logging_close();
+    remove_folder();
+}
+
 static void a_full_file_is_renamed_with_a_timestamp(void **state)
 {
     (void)state;
@@ -467,6 +482,7 @@ int main(void)
         cmocka_unit_test(levels_have_zaps_names),
         cmocka_unit_test(lines_go_to_every_output),
         cmocka_unit_test(invalid_outputs_are_refused),
+        cmocka_unit_test(nothing_follows_a_fatal_line),
         cmocka_unit_test(a_full_file_is_renamed_with_a_timestamp),
         cmocka_unit_test(old_files_are_removed_and_compressed),
         cmocka_unit_test(names_may_have_the_local_time),
