@@ -166,6 +166,7 @@ struct fixture {
     struct transport *transport; /* NULL once closed */
     struct buf output;
     struct listener *listener;
+    struct http1_server_config config;
 };
 
 static void start(struct fixture *f)
@@ -173,7 +174,7 @@ static void start(struct fixture *f)
     buf_deinit(&site.taken_rest);
     memset(&site, 0, sizeof(site));
     f->loop = loop_new();
-    f->server = http1_server_new(f->loop, &(struct http1_server_config){0});
+    f->server = http1_server_new(f->loop, &f->config);
     f->port = (struct port){.http = f->server, .router = &router};
 }
 
@@ -360,6 +361,30 @@ static void a_connection_without_http_is_closed(void **state)
         assert_int_equal(f.output.size, 0);
     }
     stop(&f);
+}
+
+/* Otherwise anybody could use up the descriptors. */
+static void a_client_that_stalls_is_disconnected_unless_it_waits_for_an_answer(void **state)
+{
+    (void)state;
+    static const char *const cases[] = {"GET /hello HTTP/1.1\r\nHo", GET("/hello"), GET("/hello") "GET /he"};
+    struct fixture f = {.config.header_timeout = 20 * MILLISECOND};
+    struct fixture waiting = {0};
+    start(&f);
+    waiting.loop = f.loop;
+    waiting.port = f.port;
+    connect_memory(&waiting);
+    feed(&waiting, GET("/hold"));
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        connect_memory(&f);
+        feed(&f, cases[i]);
+        for (int turns = 0; f.transport != NULL && turns < 20; turns++) loop_run_once(f.loop, SECOND);
+        assert_null(f.transport);
+    }
+    assert_non_null(waiting.transport);
+    http_exchange_unref(site.held);
+    stop(&f);
+    buf_deinit(&waiting.output);
 }
 
 static void malformed_requests_get_400_and_are_disconnected(void **state)
@@ -1002,6 +1027,7 @@ int main(void)
         cmocka_unit_test(old_clients_get_their_connection_closed),
         cmocka_unit_test(lines_of_a_head_may_end_without_a_carriage_return),
         cmocka_unit_test(a_connection_without_http_is_closed),
+        cmocka_unit_test(a_client_that_stalls_is_disconnected_unless_it_waits_for_an_answer),
         cmocka_unit_test(malformed_requests_get_400_and_are_disconnected),
         cmocka_unit_test(an_early_answer_keeps_the_connection_when_the_rest_is_short),
         cmocka_unit_test(the_size_of_headers_is_limited),

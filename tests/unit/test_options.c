@@ -302,6 +302,38 @@ static void values_must_fit_together(void **state)
     done(&p);
 }
 
+static void the_upkeep_refuses_what_it_cannot_do_by_the_name_of_the_option(void **state)
+{
+    (void)state;
+    static const char *const wrong[] = {"--auto-defrag-threshold=101",
+                                        "--auto-defrag-window=night",
+                                        "--auto-defrag-window=22:00-04:30h",
+                                        "--auto-defrag-window=24:00-04:30",
+                                        "--auto-defrag-window=22:00-24:00",
+                                        "--auto-defrag-window=22:60-04:30",
+                                        "--auto-defrag-window=22:00-04:60",
+                                        "--backup-interval=1ms",
+                                        "--backup-ship-interval=1ms",
+                                        "--backup-ship-timeout=0s",
+                                        "--backup-ship-command=true",
+                                        "--archive-retention=1ms",
+                                        "--auto-compaction-retention=9999999999"};
+    struct parse p;
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        parse(&p, wrong[i], "");
+        if (p.error == NULL) fail_msg("%s was accepted", wrong[i]);
+        assert_non_null(memmem(p.error->text, strlen(p.error->text), wrong[i], strcspn(wrong[i], "=")));
+        done(&p);
+    }
+    accepts(&p,
+            "--auto-defrag-window=22:00-04:30 --watch-progress-notify-interval=1ms "
+            "--quota-backend-bytes=9000000000",
+            "");
+    assert_int_equal(p.parsed.options.auto_defrag_until, 4 * 60 + 30);
+    assert_true(has_note(&p, "raised to its minimum") && has_note(&p, "larger than the recommended maximum"));
+    done(&p);
+}
+
 static void the_local_address_is_taken_from_the_advertised_urls(void **state)
 {
     (void)state;
@@ -792,6 +824,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(unsupported_features_refuse_the_start),
         cmocka_unit_test(values_must_fit_together),
         cmocka_unit_test(gates_are_named_in_full),
+        cmocka_unit_test(the_upkeep_refuses_what_it_cannot_do_by_the_name_of_the_option),
         cmocka_unit_test(the_local_address_is_taken_from_the_advertised_urls),
         cmocka_unit_test(tls_options_must_fit),
         cmocka_unit_test(a_configuration_file_replaces_flags_and_variables),

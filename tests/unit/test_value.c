@@ -1,4 +1,5 @@
 /* The forms of values, YAML as kubectl writes it, CBOR, changes by field, and the limits. */
+#include "base/wire.h"
 #include "tests/unit/expect.h"
 #include "value/tree.h"
 #include "value/value.h"
@@ -95,9 +96,44 @@ static void cbor_is_read_whole_or_not_at_all(void **state)
     (void)state;
     expect_shown(CBOR("\x9f\x38\x63\xf9\x3e\x00\xfa\x47\xc3\x50\x00\xf5\xf6\x7f\x61x\x61z\xff\xd6\x41z\xff"),
                  80, VALUE_CBOR, "- -100\n- 1.5\n- 100000\n- true\n- null\n- xz\n- eg==\n");
+    expect_shown(CBOR("\x83\xf9\x7e\x00\xf9\x7c\x00\xf9\xfc\x00"), 80, VALUE_CBOR,
+                 "- NaN\n- Infinity\n- -Infinity\n");
     expect_shown(CBOR("\xa1\x01\x80"), 80, VALUE_CBOR, "\"1\": []\n");
     expect_shown(CBOR("\x9b\xff\xff\xff\xff\xff\xff\xff\xff\x01"), 80, VALUE_BINARY, NULL);
     expect_shown(CBOR("\x01\x01"), 80, VALUE_BINARY, NULL);
+}
+
+/* `text` is a part of the YAML. */
+static void expect_object(const char *api_version, const char *kind, struct bytes message, const char *text)
+{
+    struct buf stored = {0}, out = {0};
+    buf_append_bytes(&stored, BYTES_LITERAL("k8s\0"));
+    size_t mark = wire_message_begin(&stored, 1);
+    wire_bytes_field(&stored, 1, bytes_from_string(api_version));
+    wire_bytes_field(&stored, 2, bytes_from_string(kind));
+    wire_message_end(&stored, mark);
+    wire_bytes_field(&stored, 2, message);
+    struct value *value = value_decode(BYTES_EMPTY, buf_bytes(&stored), 0, &usual);
+    value_write(value, 80, &out);
+    if (strstr(buf_string(&out), text) == NULL) fail_msg("%s", buf_string(&out));
+    value_free(value);
+    buf_deinit(&stored);
+    buf_deinit(&out);
+}
+
+static void the_rare_encodings_of_kubernetes_are_read(void **state)
+{
+    (void)state;
+    expect_object("v1", "Pod", BYTES_LITERAL("\22\7\162\5\42\3\1\350\7"),
+                  "supplementalGroups:\n    - 1\n    - 1000\n");
+    expect_object("v1", "Pod", BYTES_LITERAL("\22\6\162\4\42\2\1\350"), "\"4\": Aeg=");
+    expect_object("v1", "Pod", BYTES_LITERAL("{\"spec\":{\"nodeName\":\"n1\"}}"), "nodeName: n1\n");
+    expect_object("certificates.k8s.io/v1", "CertificateSigningRequest",
+                  BYTES_LITERAL("\22\12\62\10\n\1k\22\3\n\1v"), "extra:\n    k:\n    - v\n");
+    expect_object("certificates.k8s.io/v1", "CertificateSigningRequest",
+                  BYTES_LITERAL("\22\7\62\5\n\1k\22\0"), "extra:\n    k: null\n");
+    expect_object("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition",
+                  BYTES_LITERAL("\22\15\52\13\n\11\111\0\0\0\0\0\0\370\77"), "maximum: 1.5\n");
 }
 
 static void what_is_too_deep_or_too_large_is_not_decoded(void **state)
@@ -159,6 +195,7 @@ int main(void)
         cmocka_unit_test(yaml_has_the_quotes_and_the_order_of_kubectl),
         cmocka_unit_test(an_integer_beyond_64_bits_leaves_the_others_exact),
         cmocka_unit_test(cbor_is_read_whole_or_not_at_all),
+        cmocka_unit_test(the_rare_encodings_of_kubernetes_are_read),
         cmocka_unit_test(what_is_too_deep_or_too_large_is_not_decoded),
         cmocka_unit_test(changes_name_their_fields),
     };
