@@ -58,6 +58,7 @@ static bool wants_previous(const Etcdserverpb__PutRequest *request)
 static enum api_error check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request, int64_t at)
 {
     struct mvcc_entry entry;
+    if (request->key.len == 0) return API_ERROR_EMPTY_KEY;
     if (request->lease != 0 && !lease_exists(kv, request->lease)) return API_ERROR_LEASE_NOT_FOUND;
     if (wants_previous(request) && !mvcc_find(kv->store, kv_bytes(request->key), at, &entry))
         return API_ERROR_KEY_NOT_FOUND;

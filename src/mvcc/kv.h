@@ -6,9 +6,9 @@
  * There are two kinds of failure. `*status` is the error for the client; if it is not API_OK, nothing was
  * changed and the response is invalid. A returned error comes from the store (see store.h) and is fatal.
  *
- * The caller must have checked requests with kv_check.h, and is responsible for permissions, alarms and
- * quota. Each write is a whole store transaction. After it, kv->changes holds the events for watchers, until
- * the next write.
+ * The caller checks clients' requests with kv_check.h, and is responsible for permissions, alarms and quota.
+ * A write from a log may be unchecked: if the store cannot carry it out, it fails. Each write is a whole store
+ * transaction. After it, kv->changes holds the events for watchers, until the next write.
  *
  * `response` may be NULL if nobody on this member waits for the answer. Data that only the response needs is
  * then not read. But all conditions are still checked, so that all members reach the same state.

@@ -69,12 +69,6 @@ bool node_view_entry(struct bytes entry, struct node_entry_view *view)
     return !reader.failed;
 }
 
-uint64_t node_entry_id(struct bytes entry)
-{
-    struct node_entry_view view;
-    return node_view_entry(entry, &view) ? view.id : 0;
-}
-
 /* ---- effects ---- */
 
 static struct error *notify_watches(struct node *node)

@@ -460,8 +460,6 @@ void node_abandon_proposals(struct node *node);
 void node_doubt_proposals(struct node *node);
 
 /* ---- apply.c ---- */
-/* The id in the header of an encoded InternalRaftRequest; 0 if there is none. */
-uint64_t node_entry_id(struct bytes entry);
 /* Returns false if the entry is malformed. */
 bool node_view_entry(struct bytes entry, struct node_entry_view *view);
 struct error *node_apply_some(struct node *node) __attribute__((warn_unused_result));

@@ -2,9 +2,11 @@
  * entries: a byte that selects the kind, a byte for the size, and the message.
  *
  * An entry may be refused, which stops a member. But nothing may crash, and what is applied leaves a database that opens. */
+#include "backend/backend.h"
 #include "base/wire.h"
 #include "fs/fs_sim.h"
 #include "member/offline.h"
+#include "mvcc/store.h"
 #include "node/replay.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -30,8 +32,11 @@ static struct raft_entry entry_of(uint64_t index, enum kind kind, struct bytes m
 {
     struct buf data = {0};
     if (kind < KIND_WHOLE) wire_bytes_field(&data, fields[kind], message);
-    struct raft_entry entry = {.term = 2, .index = index, .data = blob_from(kind < KIND_WHOLE ? buf_bytes(&data) : message)};
-    if (kind > KIND_WHOLE) entry.type = kind == KIND_CONF_CHANGE ? RAFT_ENTRY_CONF_CHANGE : RAFT_ENTRY_CONF_CHANGE_V2;
+    struct raft_entry entry = {.term = 2,
+                               .index = index,
+                               .data = blob_from(kind < KIND_WHOLE ? buf_bytes(&data) : message)};
+    if (kind > KIND_WHOLE)
+        entry.type = kind == KIND_CONF_CHANGE ? RAFT_ENTRY_CONF_CHANGE : RAFT_ENTRY_CONF_CHANGE_V2;
     buf_deinit(&data);
     return entry;
 }
@@ -43,12 +48,14 @@ static bool apply_all(struct node *node, struct bytes input)
     int64_t finished = 0;
     for (size_t at = 0, index = 1; at + 2 <= input.size && index <= ENTRIES_MAX && error == NULL; index++) {
         size_t size = input.data[at + 1] < input.size - at - 2 ? input.data[at + 1] : input.size - at - 2;
-        struct raft_entry entry = entry_of(index, input.data[at] % KINDS, bytes_of(input.data + at + 2, size));
+        struct raft_entry entry =
+            entry_of(index, input.data[at] % KINDS, bytes_of(input.data + at + 2, size));
         error = node_replay_entry(node, &entry);
         blob_unref(entry.data);
         at += 2 + size;
     }
-    while (error == NULL && mvcc_compact_pending(node_store(node))) fuzz_must(mvcc_compact_step(node_store(node), COMPACTION_ROWS, &finished));
+    while (error == NULL && mvcc_compact_pending(node_store(node)))
+        fuzz_must(mvcc_compact_step(node_store(node), COMPACTION_ROWS, &finished));
     bool is_applied = error == NULL;
     error_free(error);
     return is_applied;
@@ -72,7 +79,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int round = 0; round < 2 && is_applied; round++) {
         struct backend *backend;
         struct node *node;
-        fuzz_must(backend_open(fs_sim_fs(sim), "/db", &(struct backend_options){.initial_map_size = MAP_SIZE, .no_sync = true}, &backend));
+        fuzz_must(backend_open(fs_sim_fs(sim), "/db",
+                               &(struct backend_options){.initial_map_size = MAP_SIZE, .no_sync = true},
+                               &backend));
         fuzz_must(node_replay_new(&config, backend, &node));
         is_applied = apply_all(node, bytes_of(data, size));
         FUZZ_CHECK(round == 0 || (is_applied && mvcc_revision(node_store(node)) == revision));
