@@ -27,6 +27,14 @@ static void hello(struct http_exchange *exchange)
     http_respond(exchange, 200, "text/plain", BYTES_LITERAL("hello"));
 }
 
+enum { MANY_HEADERS = 100 };
+
+static void many_headers(struct http_exchange *exchange)
+{
+    for (int i = 0; i < MANY_HEADERS; i++) http_add_header(exchange, "X-Many", "1");
+    http_respond(exchange, 299, NULL, BYTES_EMPTY);
+}
+
 static void echo_body(struct http_exchange *exchange)
 {
     http_respond(exchange, 200, NULL, http_body(exchange));
@@ -132,6 +140,7 @@ static bool guard(struct http_exchange *exchange)
 }
 
 static const struct http_handler hello_handler = {.on_request = hello, .on_close = count_close};
+static const struct http_handler many_handler = {.on_request = many_headers};
 static const struct http_handler echo_handler = {.on_end = echo_body, .body_limit = 100};
 static const struct http_handler chunks_handler = {.on_request = chunks};
 static const struct http_handler hold_handler = {.on_request = hold, .on_close = count_close};
@@ -146,6 +155,7 @@ static const struct http_route routes[] = {
     {.path = "/hello", .handler = &hello_handler},
     {.path = "/echo", .handler = &echo_handler},
     {.path = "/chunks", .handler = &chunks_handler},
+    {.path = "/many", .handler = &many_handler},
     {.path = "/hold", .handler = &hold_handler},
     {.path = "/stream", .handler = &stream_handler},
     {.path = "/drink", .handler = &drink_handler},
@@ -256,6 +266,19 @@ static void a_request_is_answered_and_the_connection_kept(void **state)
     assert_int_equal(occurrences(&f, "HTTP/1.1 200 OK\r\n"), 2);
     assert_int_equal(site.closed, 2);
     assert_non_null(f.transport);
+    stop(&f);
+}
+
+static void a_response_may_have_any_status_and_many_headers(void **state)
+{
+    (void)state;
+    struct fixture f = {0};
+    start(&f);
+    connect_memory(&f);
+    feed(&f, GET("/many"));
+    assert_int_equal(occurrences(&f, "HTTP/1.1 299 "), 1);
+    assert_int_equal(occurrences(&f, "X-Many: 1\r\n"), MANY_HEADERS);
+    assert_int_equal(occurrences(&f, "X-Guard: on\r\n"), 1);
     stop(&f);
 }
 
@@ -1021,6 +1044,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_request_is_answered_and_the_connection_kept),
+        cmocka_unit_test(a_response_may_have_any_status_and_many_headers),
         cmocka_unit_test(a_request_may_be_cut_at_every_byte),
         cmocka_unit_test(pipelined_requests_are_answered_in_order),
         cmocka_unit_test(head_has_the_headers_of_get_and_no_body),
