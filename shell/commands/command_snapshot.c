@@ -162,6 +162,7 @@ static int save(struct shell *shell, const char *path, const struct client_call_
                 struct download *download)
 {
     struct error *error = replacement_open(&download->file, path, REPLACEMENT_PRIVATE | REPLACEMENT_OF_NAME);
+    if (error != NULL && error->system == 0) return fail(shell, error);
     if (error != NULL) {
         /* etcd names its temporary file. */
         const char *part = error->system == EISDIR ? path : arena_printf(shell->arena, "%s.part", path);

@@ -14,6 +14,7 @@ PRELUDE = f"""
     mkdir theirs; chown nobody theirs
     stranger="setpriv --reuid=65534 --regid=65534 --clear-groups"
     serves() {{ until etcdctl --endpoints=$1 --dial-timeout=200ms endpoint health; do kill -0 $!; sleep 0.1; done >/dev/null 2>&1; }}
+    record() {{ TERM=xterm timeout 60 script -qec "etcdtop --record $1" /dev/null </dev/null >&2; }}
     at() {{ echo --listen-client-urls=$1 --advertise-client-urls=$1 --listen-peer-urls=http://127.0.0.1:$2 --bcrypt-cost=4; }}
     protect() {{ for line in "user add root:pw" "user grant-role root root" "auth enable"; do etcdctl --endpoints=$1 $line; done >/dev/null; }}
 """
@@ -106,14 +107,24 @@ def test_a_certificate_that_a_process_names_does_not_vouch_for_a_strangers_socke
 
 @pytest.mark.parametrize("trap", ["touch", "mkfifo", "ln -s ../secret", "ln -s ../private/new"])
 def test_what_a_stranger_has_put_in_a_shared_folder_gets_no_output(host, trap):
-    host(f"""
+    done = host(f"""
         ./etcd --data-dir=d 2>/dev/null & serves {USUAL}; etcdctl put k VALUE; mkdir -m 1777 shared
         for name in export snapshot recording; do $stranger {trap} shared/$name; done
         etcdctl export --output shared/export; etcdctl snapshot save shared/snapshot
-        etcdtop --once -d 100ms --record shared/recording || true""")
+        record shared/recording || true""")
+    assert "shared/recording" in done.stderr and "exists" in done.stderr
     assert [(host.folder / "shared" / name).lstat()[:5:4] for name in ("export", "snapshot")] == [(0o100600, 0)] * 2
     assert (host.folder / "secret").read_text().strip() == SECRET and not (host.folder / "private/new").exists()
     assert trap != "touch" or (host.folder / "shared/recording").read_bytes() == b""
+
+
+@pytest.mark.parametrize("command", ["etcdctl export --output", "etcdctl snapshot save", "etcdctl bundle", "record"])
+def test_a_strangers_link_to_a_folder_is_named_and_not_followed(host, command):
+    done = host(f"""
+        ./etcd --data-dir=d 2>/dev/null & serves {USUAL}; mkdir -m 1777 shared; $stranger ln -s ../private shared/out
+        {command} shared/out/new || echo refused""")
+    assert "refused" in done.stdout and "shared/out/new: the path leads through another user's link" in done.stderr
+    assert not list((host.folder / "private").glob("new*"))
 
 
 def test_options_for_tls_do_not_name_the_default_endpoint(host):
