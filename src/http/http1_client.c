@@ -435,10 +435,8 @@ static void client_destroy(struct http1_client *client)
     free(client);
 }
 
-/* Flush first, because the transport reports drained output only after it was blocked. */
 static void tell_writable(struct http1_client_request *request)
 {
-    transport_flush(request->client->transport);
     if (transport_pending(request->client->transport) >= HTTP_SEND_LOW) return;
     request->high = false;
     if (request->handler->on_writable != NULL) request->handler->on_writable(request);

@@ -576,8 +576,6 @@ static void on_refill(struct loop *loop, struct loop_deferred *deferred)
     (void)loop;
     struct http1_connection *connection = CONTAINER(deferred, struct http1_connection, refill);
     if (connection->closing || connection->exchange == NULL) return;
-    /* Flush first, because the transport reports drained output only after it was blocked. */
-    transport_flush(connection->transport);
     if (transport_pending(connection->transport) < HTTP_SEND_LOW) exchange_writable(connection->exchange);
 }
 

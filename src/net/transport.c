@@ -23,6 +23,7 @@ static void on_flush_time(struct loop *loop, struct loop_deferred *deferred)
 {
     (void)loop;
     struct transport *transport = CONTAINER(deferred, struct transport, flush);
+    transport->has_waited |= transport->output.size > 0;
     transport_flush(transport);
 }
 
@@ -178,9 +179,9 @@ void transport_read_bytes(struct transport *transport, struct bytes bytes)
 
 void transport_flushed(struct transport *transport)
 {
-    bool was_stuck = transport->stuck;
-    transport->stuck = transport->output.size > 0;
-    if (was_stuck && !transport->stuck && transport->state == TRANSPORT_OPEN && transport->handler != NULL &&
+    bool is_drained = transport->has_waited && transport->output.size == 0;
+    transport->has_waited = transport->output.size > 0;
+    if (is_drained && transport->state == TRANSPORT_OPEN && transport->handler != NULL &&
         transport->handler->on_drain != NULL) {
         transport->handler->on_drain(transport->context);
     }

@@ -10,7 +10,8 @@
  *
  * Writing: append to transport_output() and call transport_flush(). Or call transport_flush_later(), which
  * writes everything in one system call at the end of this turn of the loop. What the kernel does not accept
- * stays in the chain; on_drain reports when it is empty again.
+ * stays in the chain. A writer that stops because much is pending can rely on on_drain to follow, unless it
+ * calls transport_flush() itself and that leaves nothing.
  *
  * Opening: on_open is called after the handshake, or from transport_start if the transport has none. Nothing
  * is read before on_open. Output written earlier is kept.
@@ -32,7 +33,7 @@ struct transport_handler {
     /* Optional; the transport is ready. */
     void (*on_open)(void *context);
     void (*on_read)(void *context, struct bytes bytes);
-    /* Optional; the output could not be written at once and is now empty again. */
+    /* Optional; the output has waited, for the kernel or for the end of the turn, and is now empty. */
     void (*on_drain)(void *context);
     /* The end. `error` is borrowed; NULL if either side closed the connection normally. */
     void (*on_close)(void *context, const struct error *error);
@@ -78,7 +79,7 @@ struct transport {
     void *context;
     enum transport_state state;
     bool reading;
-    bool stuck; /* the last flush could not write everything */
+    bool has_waited; /* the output waits or has waited, so on_drain is due when it is written */
     struct chain output;
     struct loop_deferred flush;
     uint64_t accepted;             /* as transport_stalled_for last saw it */

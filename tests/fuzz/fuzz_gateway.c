@@ -1,8 +1,8 @@
 /* Arbitrary bytes from a client of the JSON gateway over HTTP/1, including websockets. The input determines
  * the sizes of the pieces, whether the methods answer at once, late, often or never, and whether the client
- * reads.
+ * reads at once or only at the end.
  *
- * Nothing may crash. After the connection has ended, all calls must have ended and all slots must be free. */
+ * Nothing may crash, and a long response goes on until it is complete. After the connection has ended, all calls must have ended and all slots must be free. */
 #include "base/duration.h"
 #include "grpc/port.h"
 #include "net/transport_memory.h"
@@ -11,9 +11,9 @@
 #include "server/http/gateway_websocket.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { SLOTS = 2, MESSAGES_MAX = 50 };
+enum { SLOTS = 2, MESSAGES_MAX = 50, PIECES = 3, PIECE_SIZE = 1 << 16, QUIET_TURNS = 4 };
 
-static size_t open_calls;
+static size_t open_calls, pieces_left;
 
 static void on_open(struct grpc_call *call)
 {
@@ -23,7 +23,7 @@ static void on_open(struct grpc_call *call)
 
 static void on_close(struct grpc_call *call)
 {
-    (void)call;
+    if (grpc_call_method(call)->kind == GRPC_SERVER_STREAM) pieces_left = 0;
     open_calls--;
 }
 
@@ -62,6 +62,24 @@ static void finish(struct grpc_call *call)
     grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
 }
 
+/* A connection has one call at a time. */
+static void send_pieces(struct grpc_call *call)
+{
+    static const uint8_t piece[4 + PIECE_SIZE] = {0x1a, 0x80, 0x80, 0x04}; /* SnapshotResponse.blob */
+    for (size_t pending = 0; pieces_left > 0 && pending < GRPC_SEND_HIGH;) {
+        pieces_left--;
+        pending = grpc_call_send_blob(call, blob_from(bytes_of(piece, sizeof(piece))));
+    }
+    if (pieces_left == 0) finish(call);
+}
+
+static void flood(struct grpc_call *call, struct bytes message)
+{
+    (void)message;
+    pieces_left = PIECES;
+    send_pieces(call);
+}
+
 #define METHOD(service_, name_, kind_, ...)                                                                  \
     &(const struct grpc_method)                                                                              \
     {                                                                                                        \
@@ -75,6 +93,7 @@ static const struct grpc_method *const methods[] = {
     METHOD("KV", "Txn", GRPC_UNARY, .on_message = ignore),
     METHOD("Watch", "Watch", GRPC_BIDI, .on_message = echo),
     METHOD("Lease", "LeaseKeepAlive", GRPC_BIDI, .on_message = echo_slowly, .on_half_close = finish),
+    METHOD("Maintenance", "Snapshot", GRPC_SERVER_STREAM, .on_message = flood, .on_writable = send_pieces),
 };
 
 static const struct http_route routes[] = {
@@ -92,6 +111,17 @@ static void forget_transport(void *context)
     *(struct transport **)context = NULL;
 }
 
+static void read_everything(struct loop *loop, struct transport *const *transport)
+{
+    if (*transport != NULL) transport_memory_limit(*transport, SIZE_MAX);
+    uint64_t written = 0;
+    for (int quiet = 0; quiet < QUIET_TURNS && *transport != NULL; quiet++) {
+        if ((*transport)->bytes_written > written) quiet = 0;
+        written = (*transport)->bytes_written;
+        loop_run_once(loop, 0);
+    }
+}
+
 static void play(struct loop *loop, struct port *port, const uint8_t *data, size_t size)
 {
     struct transport *transport = transport_memory_new(loop);
@@ -106,6 +136,8 @@ static void play(struct loop *loop, struct port *port, const uint8_t *data, size
             transport_memory_feed(transport, bytes_of(data + at, size - at < step ? size - at : step));
         loop_run_once(loop, 0);
     }
+    read_everything(loop, &transport);
+    FUZZ_CHECK(pieces_left == 0);
     if (transport != NULL && transport->state < TRANSPORT_CLOSING) transport_close(transport, NULL);
     while (transport != NULL) loop_run_once(loop, SECOND);
 }
@@ -141,6 +173,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     return 0;
 }
 
+#define UPGRADE                                                                                              \
+    " HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: "           \
+    "13\r\nSec-WebSocket-Key: x\r\n\r\n"
+
 bool fuzz_seed(size_t number, struct buf *out)
 {
     static const char *const seeds[] = {
@@ -165,6 +201,11 @@ bool fuzz_seed(size_t number, struct buf *out)
         "\x40GET /v3/kv/put HTTP/1.1\r\nHost: h\r\nConnection: keep-alive, Upgrade\r\nUpgrade: websocket\r\n"
         "Sec-WebSocket-Protocol: Bearer, x\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: x\r\n\r\n"
         "\x81\x82\x01\x01\x01\x01z|",
+        "\x7fGET /v3/maintenance/snapshot" UPGRADE "\x81\x82\x01\x01\x01\x01z|",
+        "\xffGET /v3/maintenance/snapshot" UPGRADE "\x81\x82\x01\x01\x01\x01z|\x8a\x80\x01\x01\x01\x01",
+        "\x7fGET /v3/lease/keepalive" UPGRADE "\x81\x87\x01\x01\x01\x01z|z|z|[\x81\x82\x01\x01\x01\x01z|",
+        "\xffPOST /v3/maintenance/snapshot HTTP/1.1\r\nHost: h\r\n\r\nPOST /v3/maintenance/snapshot "
+        "HTTP/1.1\r\nHost: h\r\n\r\n",
     };
     if (number >= sizeof(seeds) / sizeof(seeds[0])) return false;
     buf_append_string(out, seeds[number]);

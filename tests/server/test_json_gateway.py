@@ -142,6 +142,18 @@ def test_a_websocket_to_an_unknown_path_is_not_found(server):
         assert stream.status == 404
 
 
+@pytest.mark.parametrize("size", [1000, 90_000, 100_000, 300_000, 1_400_000])
+def test_a_websocket_goes_on_after_an_event_of_any_size(server, size):
+    with WebSocket(server, "watch") as stream:
+        stream.send(json.dumps({"create_request": {"key": b64("sized")}}).encode())
+        assert '"created":true' in stream.text()
+        for value in "x" * size, "next":
+            server.client.put(b"sized", value.encode())
+            assert f'"value":"{b64(value)}"' in stream.text()
+        stream.send(b'{"progress_request":{}}')
+        assert stream.text().startswith('{"result":{"header"')
+
+
 def test_unread_pongs_do_not_pile_up(server):
     with WebSocket(server, "watch") as stream:
         before = server.memory()
