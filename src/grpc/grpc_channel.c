@@ -331,7 +331,8 @@ static void on_goaway(struct client_connection *connection, const nghttp2_goaway
     if (goaway->error_code == NGHTTP2_ENHANCE_YOUR_CALM &&
         bytes_equal(debug, BYTES_LITERAL("too_many_pings"))) {
         /* Like grpc-go, halve the rate of pings. */
-        connection->channel->config.keepalive_time *= 2;
+        int64_t *time = &connection->channel->config.keepalive_time;
+        if (*time < DAY) *time *= 2;
     }
     if (!connection->draining) start_draining(connection);
 }
@@ -578,10 +579,8 @@ void grpc_channel_free(struct grpc_channel *channel)
     channel->dialing = NULL;
     static const struct bytes closing = BYTES_LITERAL("grpc: the client connection is closing");
     struct grpc_client_call *call;
-    while ((call = LIST_FIRST(&channel->calls)) != NULL) {
-        call->end_waits = false;
+    while ((call = LIST_FIRST(&channel->calls)) != NULL)
         client_call_end(call, GRPC_CANCELED, closing, call->is_waiting);
-    }
     struct client_connection *connection;
     LIST_FOREACH (connection, &channel->connections, link) abandon(connection, NULL);
     channel_work_later(channel);

@@ -57,7 +57,6 @@ static void on_deadline(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     struct grpc_client_call *call = CONTAINER(timer, struct grpc_client_call, timer);
-    call->end_waits = false;
     client_call_end(call, GRPC_DEADLINE_EXCEEDED, BYTES_LITERAL("context deadline exceeded"),
                     call->is_waiting);
 }
@@ -159,20 +158,13 @@ static void close_call(struct grpc_client_call *call)
     call_unref(call);
 }
 
-static void end_or_wait(struct grpc_client_call *call)
-{
-    if (call->held.size > 0)
-        call->end_waits = true;
-    else
-        close_call(call);
-}
-
 void client_call_end(struct grpc_client_call *call, enum grpc_code code, struct bytes text, bool unprocessed)
 {
-    if (call->done || call->end_waits) return;
+    if (call->done) return;
     call->code = code;
     call->text = arena_copy(call->arena, text);
     call->unprocessed = unprocessed;
+    call->from_server = false;
     call->received_count = 0;
     buf_clear(&call->held);
     if (call->connection != NULL && !call->connection->closing) {
@@ -181,6 +173,24 @@ void client_call_end(struct grpc_client_call *call, enum grpc_code code, struct 
         client_flush_later(call->connection);
     }
     close_call(call);
+}
+
+/* The end of the stream comes after its messages, so it is judged only when none are held. */
+static void end_or_wait(struct grpc_client_call *call)
+{
+    call->end_waits = call->held.size > 0;
+    if (call->end_waits) return;
+    if (call->from_server && grpc_frame_is_partial(&call->reader)) {
+        client_call_end(call, GRPC_INTERNAL, BYTES_LITERAL("unexpected EOF"), false);
+    } else if (call->code == GRPC_OK && call->unary && !call->message_seen) {
+        client_call_end(
+            call, GRPC_INTERNAL,
+            BYTES_LITERAL(
+                "cardinality violation: received no response message from non-server-streaming RPC"),
+            false);
+    } else {
+        close_call(call);
+    }
 }
 
 /* Ends the call because its stream has ended; no reset is needed. */
@@ -192,19 +202,6 @@ static void end_with_stream(struct grpc_client_call *call, enum grpc_code code, 
     call->text = arena_copy(call->arena, text);
     call->unprocessed = unprocessed;
     call->received_count = 0;
-    end_or_wait(call);
-}
-
-void client_call_end_by_server(struct grpc_client_call *call)
-{
-    if (call->done || call->end_waits) return;
-    call->from_server = true;
-    if (call->code == GRPC_OK && call->unary && !call->message_seen && call->held.size == 0) {
-        call->from_server = false;
-        call->code = GRPC_INTERNAL;
-        call->text = BYTES_LITERAL(
-            "cardinality violation: received no response message from non-server-streaming RPC");
-    }
     end_or_wait(call);
 }
 
@@ -510,11 +507,8 @@ static void not_grpc(struct grpc_client_call *call)
 static void trailers_done(struct grpc_client_call *call)
 {
     if (!call->status_seen) call->code = GRPC_UNKNOWN;
-    if (grpc_frame_is_partial(&call->reader) && call->held.size == 0) {
-        client_call_end(call, GRPC_INTERNAL, BYTES_LITERAL("unexpected EOF"), false);
-        return;
-    }
-    client_call_end_by_server(call);
+    call->from_server = true;
+    end_or_wait(call);
 }
 
 void client_call_headers_done(struct grpc_client_call *call, bool end_stream)
@@ -657,6 +651,7 @@ void client_call_data(struct grpc_client_call *call, struct bytes data)
 void grpc_client_call_pause(struct grpc_client_call *call)
 {
     call->paused = true;
+    call->resume = false;
 }
 
 void grpc_client_call_resume(struct grpc_client_call *call)
@@ -678,10 +673,7 @@ static void resume(struct grpc_client_call *call)
         call->unconsumed -= released;
         give_back(call, released);
         buf_append_bytes(&call->held, left);
-        if (call->held.size == 0 && call->end_waits) {
-            call->end_waits = false;
-            close_call(call);
-        }
+        if (call->end_waits) end_or_wait(call);
     }
     if (call->connection != NULL) client_flush_later(call->connection);
     buf_deinit(&held);
@@ -694,10 +686,7 @@ static void on_work(struct loop *loop, struct loop_deferred *deferred)
     bool writable = call->writable, resumed = call->resume;
     call->writable = call->resume = false;
     call->references++;
-    if (call->too_large) {
-        call->end_waits = false;
-        client_call_end(call, call->code, call->text, true);
-    }
+    if (call->too_large) client_call_end(call, call->code, call->text, true);
     if (writable && !call->done && call->handler->on_writable != NULL) call->handler->on_writable(call);
     if (resumed && !call->done) resume(call);
     call_unref(call);
@@ -712,7 +701,5 @@ void *grpc_client_call_context(const struct grpc_client_call *call)
 
 void grpc_client_call_cancel(struct grpc_client_call *call)
 {
-    if (call->done) return;
-    call->end_waits = false;
     client_call_end(call, GRPC_CANCELED, BYTES_LITERAL("context canceled"), call->is_waiting);
 }

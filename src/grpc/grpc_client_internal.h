@@ -102,10 +102,8 @@ void channel_work_later(struct grpc_channel *channel);
 
 /* Opens the call's stream. */
 void client_call_start(struct grpc_client_call *call, struct client_connection *connection);
-/* Decides the call's status. on_close follows at once, or after held messages have been delivered. */
+/* Ends the call from this side. Held messages are dropped, and so is a status that waits behind them. */
 void client_call_end(struct grpc_client_call *call, enum grpc_code code, struct bytes text, bool unprocessed);
-/* Ends the call with the server's status, which the call already holds. */
-void client_call_end_by_server(struct grpc_client_call *call);
 void client_call_header(struct grpc_client_call *call, struct bytes name, struct bytes value);
 void client_call_headers_done(struct grpc_client_call *call, bool end_stream);
 void client_call_data(struct grpc_client_call *call, struct bytes data);
