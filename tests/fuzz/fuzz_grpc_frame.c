@@ -1,8 +1,9 @@
 /* Arbitrary bytes from an HTTP/2 client of the gRPC server, in pieces whose sizes the input determines.
- * Nothing may crash, and every call must be closed after the connection has ended. The first byte determines
+ * Nothing may crash, a paused request gets no input, and every call must be closed after the connection has ended. The first byte determines
  * whether the client's preface and SETTINGS are sent first. Without them, nghttp2 refuses almost
  * everything. */
 #include "base/duration.h"
+#include "grpc/grpc_frame.h"
 #include "grpc/grpc_server.h"
 #include "http/http.h"
 #include "net/transport_memory.h"
@@ -10,7 +11,12 @@
 
 #include <nghttp2/nghttp2.h>
 
+enum { RECEIVE_LIMIT = 1000, SEND_LIMIT = 100 };
+
 static size_t opened, closed;
+/* These are resumed after the next piece of input. */
+static struct grpc_call *paused_call;
+static struct http_exchange *paused_exchange;
 
 static void on_open(struct grpc_call *call)
 {
@@ -22,6 +28,9 @@ static void on_open(struct grpc_call *call)
 
 static void on_message(struct grpc_call *call, struct bytes message)
 {
+    FUZZ_CHECK(call != paused_call && message.size <= RECEIVE_LIMIT);
+    if (grpc_call_method(call)->kind == GRPC_BIDI && paused_call == NULL)
+        grpc_call_pause(paused_call = grpc_call_ref(call));
     grpc_call_send_blob(call, blob_from(message));
     if (grpc_call_method(call)->kind == GRPC_UNARY) grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
 }
@@ -57,8 +66,42 @@ static void answer(struct http_exchange *exchange)
     http_respond(exchange, 200, NULL, http_body(exchange));
 }
 
-static const struct http_handler handler = {.on_end = answer};
-static const struct http_router router = {.fallback = &handler};
+static void begin_stream(struct http_exchange *exchange)
+{
+    http_begin(exchange, 200, NULL);
+}
+
+static void echo_piece(struct http_exchange *exchange, struct bytes piece)
+{
+    FUZZ_CHECK(exchange != paused_exchange);
+    if (paused_exchange == NULL) http_pause(paused_exchange = http_exchange_ref(exchange));
+    http_send(exchange, piece);
+}
+
+static const struct http_handler whole = {.on_end = answer};
+static const struct http_handler streamed = {.on_request = begin_stream,
+                                             .on_body = echo_piece,
+                                             .on_end = http_end};
+static const struct http_handler aborted = {.on_request = begin_stream,
+                                            .on_body = echo_piece,
+                                            .on_end = http_abort};
+static const struct http_route routes[] = {{.path = "/s", .handler = &streamed},
+                                           {.path = "/a", .handler = &aborted}};
+static const struct http_router router = {.routes = routes, .route_count = 2, .fallback = &whole};
+
+static void resume(void)
+{
+    if (paused_call != NULL) {
+        grpc_call_resume(paused_call);
+        grpc_call_unref(paused_call);
+    }
+    if (paused_exchange != NULL) {
+        http_resume(paused_exchange);
+        http_exchange_unref(paused_exchange);
+    }
+    paused_call = NULL;
+    paused_exchange = NULL;
+}
 
 static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
 
@@ -71,6 +114,7 @@ static void feed(struct loop *loop, struct transport **transport, struct bytes b
 {
     if (*transport == NULL || !transport_is_open(*transport) || !(*transport)->reading) return;
     transport_memory_feed(*transport, bytes);
+    resume();
     loop_run_once(loop, 0);
 }
 
@@ -86,7 +130,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct loop *loop = loop_new();
     const struct grpc_server_config config = {.methods = methods,
                                               .method_count = 2,
-                                              .receive_limit = 1000,
+                                              .receive_limit = RECEIVE_LIMIT,
+                                              .send_limit = SEND_LIMIT,
                                               .max_concurrent_streams = 20};
     struct grpc_server *server = grpc_server_new(loop, &config);
     struct transport *transport = transport_memory_new(loop);
@@ -100,7 +145,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     bool done = false;
     grpc_server_close(server, 0, set_flag, &done);
-    while (!done) loop_run_once(loop, SECOND);
+    while (!done) {
+        resume();
+        loop_run_once(loop, SECOND);
+    }
+    resume();
     FUZZ_CHECK(opened == closed);
     grpc_server_free(server);
     loop_free(loop);
@@ -109,25 +158,49 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 /* ---- seeds: what a client session makes of a few calls ---- */
 
+enum { SEED_CALLS = 3 };
+
+struct seed {
+    const char *method, *path, *type, *encoding;
+    size_t size;
+};
+
+static int frames_left[SEED_CALLS];
+
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *buffer, size_t length,
                          uint32_t *flags, nghttp2_data_source *source, void *user_data)
 {
     (void)session;
-    (void)stream_id;
     (void)user_data;
-    static const uint8_t body[] = {0, 0, 0, 0, 3, 'a', 'b', 'c', 0, 0, 0, 0, 0};
-    FUZZ_CHECK(length >= sizeof(body));
-    memcpy(buffer, body, sizeof(body));
-    if (source->fd == 0) *flags |= NGHTTP2_DATA_FLAG_EOF;
-    return sizeof(body);
+    (void)length;
+    int *left = &frames_left[stream_id / 2];
+    bytes_copy(buffer, buf_bytes(source->ptr));
+    if (--*left == 0) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    return (ssize_t)buf_bytes(source->ptr).size;
 }
 
-static void submit(nghttp2_session *session, const char *path, const char *type, const char *encoding)
+static void add_message(struct buf *out, size_t size, bool is_packed)
+{
+    static const uint8_t zeros[RECEIVE_LIMIT + 1];
+    const struct grpc_part content = grpc_part_of_bytes(bytes_of(zeros, size));
+    struct buf message = {0};
+    uint8_t prefix[GRPC_PREFIX_SIZE];
+    if (is_packed)
+        grpc_gzip_compress(&content, 1, &message);
+    else
+        buf_append_bytes(&message, content.bytes);
+    grpc_frame_prefix(prefix, message.size, is_packed);
+    buf_append(out, prefix, sizeof(prefix));
+    buf_append_bytes(out, buf_bytes(&message));
+    buf_deinit(&message);
+}
+
+static void submit(nghttp2_session *session, const struct seed *seed, struct buf *body)
 {
     const char *const headers[][2] = {
-        {":method", "POST"},      {":scheme", "http"},    {":path", path},
-        {":authority", "h"},      {"content-type", type}, {"te", "trailers"},
-        {"grpc-timeout", "100m"}, {"x-bin", "AAEC"},      {"grpc-encoding", encoding}};
+        {":method", seed->method},        {":scheme", "http"}, {":path", seed->path},    {":authority", "h"},
+        {"content-type", seed->type},     {"te", "trailers"},  {"grpc-timeout", "100m"}, {"x-bin", "AAEC"},
+        {"grpc-encoding", seed->encoding}};
     nghttp2_nv values[9];
     for (size_t i = 0; i < 9; i++) {
         values[i] = (nghttp2_nv){.name = (uint8_t *)(uintptr_t)headers[i][0],
@@ -135,19 +208,23 @@ static void submit(nghttp2_session *session, const char *path, const char *type,
                                  .namelen = strlen(headers[i][0]),
                                  .valuelen = strlen(headers[i][1])};
     }
-    nghttp2_data_provider provider = {.read_callback = read_body};
+    nghttp2_data_provider provider = {.source.ptr = body, .read_callback = read_body};
     FUZZ_CHECK(nghttp2_submit_request(session, NULL, values, 9, &provider, NULL) > 0);
 }
 
 bool fuzz_seed(size_t number, struct buf *out)
 {
-    static const struct {
-        const char *path, *type, *encoding;
-    } seeds[] = {
-        {"/t.T/U", "application/grpc", "identity"},
-        {"/t.T/B", "application/grpc+proto", "gzip"},
-        {"/t.T/X", "application/grpc", "deflate"},
-        {"/other", "text/plain", "identity"},
+    static const struct seed seeds[] = {
+        {"POST", "/t.T/U", "application/grpc", "identity", 3},
+        {"POST", "/t.T/B", "application/grpc+proto", "gzip", 3},
+        {"POST", "/t.T/B", "application/grpc", "identity", 0},
+        {"POST", "/t.T/U", "application/grpc", "gzip", SEND_LIMIT + 1},
+        {"POST", "/t.T/U", "application/grpc", "gzip", RECEIVE_LIMIT + 1},
+        {"POST", "/t.T/X", "application/grpc", "deflate", 3},
+        {"POST", "/other", "text/plain", "identity", 3},
+        {"HEAD", "/other", "text/plain", "identity", 3},
+        {"POST", "/s", "text/plain", "identity", 3},
+        {"POST", "/a", "text/plain", "identity", 3},
     };
     if (number >= sizeof(seeds) / sizeof(seeds[0])) return false;
     nghttp2_session_callbacks *callbacks;
@@ -156,15 +233,20 @@ bool fuzz_seed(size_t number, struct buf *out)
     FUZZ_CHECK(nghttp2_session_client_new(&session, callbacks, NULL) == 0);
     nghttp2_session_callbacks_del(callbacks);
     FUZZ_CHECK(nghttp2_submit_settings(session, 0, NULL, 0) == 0);
-    for (int i = 0; i < 3; i++)
-        submit(session, seeds[number].path, seeds[number].type, seeds[number].encoding);
+    struct buf body = {0};
+    add_message(&body, seeds[number].size, strcmp(seeds[number].encoding, "gzip") == 0);
+    for (int i = 0; i < SEED_CALLS; i++) {
+        frames_left[i] = 1 + i;
+        submit(session, &seeds[number], &body);
+    }
     FUZZ_CHECK(nghttp2_submit_ping(session, 0, NULL) == 0);
     FUZZ_CHECK(nghttp2_submit_rst_stream(session, 0, 3, NGHTTP2_CANCEL) == 0);
-    buf_append_byte(out, (uint8_t)(1 | (number & 1) << 1));
-    buf_append_byte(out, number == 0 ? 255 : 30);
+    buf_append_byte(out, number < 2 ? 1 : 3);
+    buf_append_byte(out, number % 2 == 0 ? 255 : 30);
     const uint8_t *data;
     ssize_t size;
     while ((size = nghttp2_session_mem_send(session, &data)) > 0) buf_append(out, data, (size_t)size);
     nghttp2_session_del(session);
+    buf_deinit(&body);
     return true;
 }
