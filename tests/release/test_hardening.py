@@ -19,6 +19,8 @@ TRACES = {
 @pytest.mark.quick
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_program_is_hardened(program):
+    if "--disable-hardening" in run(OPTIMIZED.folder / "config.status", "--config").stdout:
+        pytest.skip("the build was configured with --disable-hardening")
     described = run(installed("readelf"), "--wide", "--file-header", "--segments", "--dynamic", "--dyn-syms",
                     getattr(OPTIMIZED, program)).stdout
     assert [protection for protection, trace in TRACES.items() if not re.search(trace, described)] == []
