@@ -14,6 +14,7 @@
 enum { SLOTS = 2, MESSAGES_MAX = 50, PIECES = 3, PIECE_SIZE = 1 << 16, QUIET_TURNS = 4 };
 
 static size_t open_calls, pieces_left;
+static bool is_flooding;
 
 static void on_open(struct grpc_call *call)
 {
@@ -23,7 +24,7 @@ static void on_open(struct grpc_call *call)
 
 static void on_close(struct grpc_call *call)
 {
-    if (grpc_call_method(call)->kind == GRPC_SERVER_STREAM) pieces_left = 0;
+    if (grpc_call_method(call)->kind == GRPC_SERVER_STREAM) is_flooding = false;
     open_calls--;
 }
 
@@ -76,6 +77,7 @@ static void send_pieces(struct grpc_call *call)
 static void flood(struct grpc_call *call, struct bytes message)
 {
     (void)message;
+    is_flooding = true;
     pieces_left = PIECES;
     send_pieces(call);
 }
@@ -137,7 +139,7 @@ static void play(struct loop *loop, struct port *port, const uint8_t *data, size
         loop_run_once(loop, 0);
     }
     read_everything(loop, &transport);
-    FUZZ_CHECK(pieces_left == 0);
+    FUZZ_CHECK(!is_flooding);
     if (transport != NULL && transport->state < TRANSPORT_CLOSING) transport_close(transport, NULL);
     while (transport != NULL) loop_run_once(loop, SECOND);
 }
