@@ -91,6 +91,20 @@ def test_many_streams_of_renewals_are_one_at_the_member(sandbox, behind, proxy):
     assert 0 < started() <= before + 1  # it may still be that of an earlier renewal
 
 
+def test_a_stream_of_renewals_outlives_a_restart_of_the_member(sandbox):
+    member = sandbox.member().start()
+    proxy = sandbox.proxy([member.endpoint]).start()
+    renewal, requests = rpc.LeaseKeepAliveRequest(ID=member.client.grant(600).ID), queue.Queue()
+    sandbox.defer(requests.put, None)
+    requests.put(renewal)
+    stream = rpc.LeaseStub(proxy.client.channel).LeaseKeepAlive(iter(requests.get, None), 60)
+    assert next(stream).TTL == 600
+    member.kill()
+    requests.put(renewal)
+    member.start()
+    assert next(stream).TTL == 600
+
+
 def test_the_cache_answers_until_it_expires_or_a_linearizable_read_or_a_write_passes(behind, proxy):
     def cached():
         return proxy.client.get(b"c", serializable=True).kvs[0].value

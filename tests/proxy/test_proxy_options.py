@@ -53,6 +53,15 @@ def test_proxies_list_each_other_while_they_run(sandbox, member):
     wait_for("the one that is gone is forgotten", lambda: listed() == {one.address})
 
 
+def test_a_proxy_that_has_lost_its_lease_registers_again(sandbox, member):
+    def leases():
+        return {kv.lease for kv in member.client.get(f"proxies/{proxy.address}".encode()).kvs}
+    proxy = sandbox.proxy([member.endpoint], "--resolver-prefix=proxies", "--resolver-ttl=3").start()
+    (lost,) = wait_for("it is registered", leases)
+    member.client.revoke(lost)
+    assert lost not in wait_for("it is registered again", leases)
+
+
 @pytest.fixture
 def inside(sandbox, member):
     return sandbox.proxy([member.endpoint], "--namespace=ns/").start().client
