@@ -333,6 +333,23 @@ def wait_until_followed(directory, revision):
     wait_for(f"the archive has revision {revision}", look, pause=0.3)
 
 
+def test_backup_follow_names_the_gap_if_a_compaction_overtakes_its_watch(sandbox):
+    directory, member, spare = sandbox.path("followed"), sandbox.member(*ALONE).start(), sandbox.member(*ALONE)
+    follower = sandbox.spawn(*member.ctl_command("backup", "follow", directory))
+    follower.wait_for_log("made a base")
+    wait_until_followed(directory, member.client.put(b"before").header.revision)
+    follower.freeze()
+    for _ in range(20):  # more than the watch's window and queue hold
+        revision = member.client.put(b"large", b"x" * 1_000_000).header.revision
+    member.client.compact_(revision=revision, physical=True)
+    follower.thaw()
+    follower.wait_for_log("GAP: ")
+    follower.wait_for_log("made a base", times=2)
+    revision = member.client.put(b"after").header.revision
+    wait_until_followed(directory, revision)
+    assert restored_state(spare, directory, f"--rev={revision}").keys == state_of(member).keys
+
+
 @pytest.mark.parametrize("release", [ETCD34, pytest.param(ETCD35, marks=pytest.mark.soak), OURS], ids=str)
 def test_backup_follow_archives_any_etcd_and_names_its_gaps(sandbox, release):
     directory, rng = sandbox.path("followed"), random.Random(1)
