@@ -5,8 +5,8 @@
  * and the same status as one that does not. */
 #include "base/duration.h"
 #include "grpc/grpc_client.h"
-#include "grpc/grpc_frame.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/grpc_seeds.h"
 
 #include <nghttp2/nghttp2.h>
 #include <sys/socket.h>
@@ -161,21 +161,12 @@ enum body { NOTHING, ONE, TWO, CUT_SHORT, TOO_LARGE, PACKED, PACKED_TOO_LARGE, B
 
 static void add_body(struct buf *out, enum body body)
 {
-    static const uint8_t zeros[RECEIVE_LIMIT + 1];
-    const bool is_packed = body == PACKED || body == PACKED_TOO_LARGE;
-    const struct grpc_part content = grpc_part_of_bytes(
-        bytes_of(zeros, body == TOO_LARGE || body == PACKED_TOO_LARGE ? sizeof(zeros) : 3));
     struct buf message = {0};
-    uint8_t prefix[GRPC_PREFIX_SIZE];
-    if (is_packed)
-        grpc_gzip_compress(&content, 1, &message);
-    else
-        buf_append_bytes(&message, content.bytes);
-    grpc_frame_prefix(prefix, message.size + (body == CUT_SHORT), is_packed);
-    for (int left = body == NOTHING ? 0 : 1 + (body == TWO); left > 0; left--) {
-        add_step(out, NGHTTP2_DATA, 0, bytes_of(prefix, sizeof(prefix)));
+    seed_message(&message, body == TOO_LARGE || body == PACKED_TOO_LARGE ? RECEIVE_LIMIT + 1 : 3,
+                 body == PACKED || body == PACKED_TOO_LARGE);
+    if (body == CUT_SHORT) message.size--;
+    for (int left = body == NOTHING ? 0 : 1 + (body == TWO); left > 0; left--)
         add_step(out, NGHTTP2_DATA, 0, buf_bytes(&message));
-    }
     buf_deinit(&message);
 }
 

@@ -3,11 +3,11 @@
  * whether the client's preface and SETTINGS are sent first. Without them, nghttp2 refuses almost
  * everything. */
 #include "base/duration.h"
-#include "grpc/grpc_frame.h"
 #include "grpc/grpc_server.h"
 #include "http/http.h"
 #include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/grpc_seeds.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -179,22 +179,6 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
     return (ssize_t)buf_bytes(source->ptr).size;
 }
 
-static void add_message(struct buf *out, size_t size, bool is_packed)
-{
-    static const uint8_t zeros[RECEIVE_LIMIT + 1];
-    const struct grpc_part content = grpc_part_of_bytes(bytes_of(zeros, size));
-    struct buf message = {0};
-    uint8_t prefix[GRPC_PREFIX_SIZE];
-    if (is_packed)
-        grpc_gzip_compress(&content, 1, &message);
-    else
-        buf_append_bytes(&message, content.bytes);
-    grpc_frame_prefix(prefix, message.size, is_packed);
-    buf_append(out, prefix, sizeof(prefix));
-    buf_append_bytes(out, buf_bytes(&message));
-    buf_deinit(&message);
-}
-
 static void submit(nghttp2_session *session, const struct seed *seed, struct buf *body)
 {
     const char *const headers[][2] = {
@@ -234,7 +218,7 @@ bool fuzz_seed(size_t number, struct buf *out)
     nghttp2_session_callbacks_del(callbacks);
     FUZZ_CHECK(nghttp2_submit_settings(session, 0, NULL, 0) == 0);
     struct buf body = {0};
-    add_message(&body, seeds[number].size, strcmp(seeds[number].encoding, "gzip") == 0);
+    seed_message(&body, seeds[number].size, strcmp(seeds[number].encoding, "gzip") == 0);
     for (int i = 0; i < SEED_CALLS; i++) {
         frames_left[i] = 1 + i;
         submit(session, &seeds[number], &body);
