@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, need_root, run
 from harness.waiting import wait_for
-from stored_state import contents, restore, segments, write_some
+from stored_state import LONG_TTL, contents, restore, segments, write_some
 
 PAGE = 4096
 AT_ONCE = "--strict-reconfig-check=false"  # or a change of members waits until the connections are five seconds old
@@ -215,6 +215,53 @@ def test_the_origin_helps_although_its_revision_was_raised(sandbox, restored):
     database.unlink()
     assert "never existed" in " ".join(rescue(restored, damaged, sandbox.path("origin.db"))["rescue"]["notes"])
     assert values(restored.start()) == restored.before
+
+
+def names(member, kind):
+    return set(member.ctl(kind, "list").stdout.splitlines())
+
+
+@pytest.mark.parametrize("is_current", [True, False], ids=["current", "outdated"])
+@pytest.mark.parametrize("kind", ["user", "role"])
+def test_a_backup_lends_lost_users_and_roles_which_count_as_exact_only_if_they_are(sandbox, member, kind, is_current):
+    name = "{:03}-" + kind * 50  # so that they fill several pages
+    flags = ["--no-password"] if kind == "user" else []
+    for number in range(30):
+        member.ctl(kind, "add", name.format(number), *flags)
+    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
+    lent = names(member, kind)
+    member.client.put(b"later", b"than the backup")
+    if not is_current:
+        member.ctl(kind, "delete", name.format(16))
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    zero_pages_with(member.db, name.format(15).encode())
+    account = rescue(member, member.data, backup)["rescue"]
+    assert account["exact"] == is_current
+    assert ("Users and roles are damaged" in " ".join(account["notes"])) != is_current
+    assert values(member.start()) == {b"later": b"than the backup"}
+    assert names(member, kind) == lent
+
+
+@pytest.mark.parametrize("is_current", [True, False], ids=["current", "outdated"])
+def test_a_backup_lends_lost_leases_and_one_that_it_lacks_is_recreated(sandbox, member, is_current):
+    leases = [int.from_bytes(b"lease%03d" % number, "big") for number in range(400)]
+    newer = [] if is_current else [leases.pop(200)]
+    for lease in leases:
+        member.client.grant(LONG_TTL, lease)
+    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
+    for lease in newer:
+        member.client.grant(LONG_TTL, lease)
+    member.client.put(b"leased", lease=int.from_bytes(b"lease200", "big"))
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    zero_pages_with(member.db, b"lease200")
+    assert rescue(member, member.data, backup)["rescue"]["exact"] == is_current
+    client = member.start().client
+    granted = {lease: client.time_to_live(ID=lease).grantedTTL for lease in client.leases()}
+    assert granted == dict.fromkeys(leases, LONG_TTL) | dict.fromkeys(newer, 3600)
+    client.revoke(int.from_bytes(b"lease200", "big"))
+    assert values(member) == {}
 
 
 def listed(account):
