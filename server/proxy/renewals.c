@@ -46,7 +46,7 @@ struct renewer {
     LIST_ENTRY(renewer) of_stream;
     STAILQ_HEAD(, waiter) waiters; /* oldest first */
     size_t waiting;
-    bool asks_no_more;
+    bool asks_no_more, requires_leader;
 };
 
 struct renewals {
@@ -147,11 +147,12 @@ static void on_end(void *context, const struct client_error *error)
     struct renewal_stream *stream = context;
     stream->relay = NULL;
     loop_timer_set(stream->renewals->loop, &stream->reopen, clock_monotonic() + reopen_pause);
-    if (passes(error)) return;
+    bool is_final = !passes(error), has_no_leader = client_error_is(error, API_ERROR_NO_LEADER);
     struct renewer *session, *next;
     for (session = LIST_FIRST(&stream->calls); session != NULL; session = next) {
         next = LIST_NEXT(session, of_stream);
-        if (session->waiting > 0) proxy_finish(session->call, error);
+        if ((is_final && session->waiting > 0) || (has_no_leader && session->requires_leader))
+            proxy_finish(session->call, error);
     }
 }
 
@@ -206,8 +207,10 @@ static void close_stream(struct renewal_stream *stream)
 static void call_on_open(struct grpc_call *call)
 {
     struct renewer *session = mem_zalloc(1, sizeof(*session));
+    const struct client_call_options options = proxy_call_options(call);
     session->call = call;
-    session->stream = stream_for(proxy_of(call)->renewals, proxy_token(call));
+    session->requires_leader = options.require_leader;
+    session->stream = stream_for(proxy_of(call)->renewals, options.token);
     STAILQ_INIT(&session->waiters);
     LIST_INSERT_HEAD(&session->stream->calls, session, of_stream);
     grpc_call_set_context(call, session);

@@ -6,6 +6,7 @@
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
 #include "server/services/call_observer.h"
+#include "server/services/leader_monitor.h"
 #include "server/tracing/tracer.h"
 
 #include "rpc.pb-c.h"
@@ -78,13 +79,26 @@ void service_identify(struct grpc_call *call, struct arena *arena, struct node_i
     grpc_call_mark(call);
 }
 
+static bool requires_leader(const struct grpc_call *call)
+{
+    struct bytes value;
+    return grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true"));
+}
+
+/* Streams that would fall silent without a leader. The others, such as a snapshot, can run to their end. */
+static bool follows_cluster(const struct grpc_call *call)
+{
+    enum api_method_id id = service_method_of(call)->id;
+    return id == API_METHOD_WATCH || id == API_METHOD_LEASE_KEEP_ALIVE || id == API_METHOD_OBSERVE;
+}
+
 static enum api_error check_call(const struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
     struct bytes value;
     if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value))
         return API_ERROR_INVALID_CLIENT_API_VERSION;
-    if (grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true")) &&
+    if (requires_leader(call) &&
         metric_gauge_read(&engine_node_metrics(context->engine)->expects_leader) == 0)
         return API_ERROR_NO_LEADER;
     if (is_learner(context) && api_method(service_method_of(call)->id)->learner == API_LEARNER_NOTHING)
@@ -116,9 +130,12 @@ void service_intercept(struct grpc_call *call)
     call_observer_begin(context->observer, call);
     accounting_begin_call(context->accounting, call);
     enum api_error error = check_call(call);
-    if (error == API_OK) return;
-    account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
-    finish(call, error);
+    if (error != API_OK) {
+        account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
+        finish(call, error);
+    } else if (follows_cluster(call) && requires_leader(call) && !grpc_call_is_for_another(call)) {
+        leader_monitor_add(call); /* not the watch inside a Lock or Campaign, which keeps its place */
+    }
 }
 
 /* Any user may read a report, and other errors than the fixed ones can hold a key or a name. */
@@ -136,6 +153,7 @@ void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes t
 {
     const struct service_context *context = grpc_call_server_context(call);
     call_observer_end(context->observer, call);
+    if (follows_cluster(call)) leader_monitor_remove(call);
     if (code != GRPC_OK) note_refusal(call, code, text);
     if (!grpc_call_is_marked(call) || accounting_ends_on_loop(service_method_of(call)->id))
         account_for_end(call, code, text);

@@ -194,6 +194,7 @@ static struct client_error *follow(struct mirror *mirror, int64_t revision)
         .key = mirror->prefix.size > 0 ? mirror->prefix : KEY_OPEN_END,
         .range_end = key_prefix_end(mirror->prefix, mirror->shell->arena),
         .start_revision = revision,
+        .waits_for_leader = true,
     };
     struct blocking_inbox *inbox = blocking_inbox_new(mirror->shell->client);
     blocking_watch(inbox, &options, NULL);

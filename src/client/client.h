@@ -201,6 +201,7 @@ struct client_watch_options {
     bool fragment;         /* allow the server to split large responses */
     bool created_notify;   /* deliver the `created` response, too */
     bool ends_with_stream; /* do not continue on a new one: the cluster may have been restored meanwhile */
+    bool waits_for_leader; /* otherwise it ends with API_ERROR_NO_LEADER if the member has none for a while */
     const char *token;     /* as in client_call_options */
 };
 

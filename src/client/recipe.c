@@ -165,7 +165,10 @@ static struct client_error *wait_for_deletion(struct blocking_client *blocking, 
                                               int64_t revision)
 {
     struct blocking_inbox *inbox = blocking_inbox_new(blocking);
-    struct client_watch_options options = {.key = key, .start_revision = revision, .no_put = true};
+    struct client_watch_options options = {.key = key,
+                                           .start_revision = revision,
+                                           .no_put = true,
+                                           .waits_for_leader = true};
     struct client_error *error = NULL;
     bool gone = false;
     blocking_watch(inbox, &options, NULL);
@@ -473,12 +476,14 @@ static struct client_error *observe_leader(struct observation *observation, cons
         struct client_watch_options options = {.key = prefix,
                                                .range_end = key_prefix_end(prefix, arena),
                                                .start_revision = revision_of(response->header) + 1,
-                                               .no_delete = true};
+                                               .no_delete = true,
+                                               .waits_for_leader = true};
         error = follow(observation, &options, on_first_put, &leader);
     }
     if (error == NULL && !observation->stop) {
         struct client_watch_options options = {.key = buf_bytes(&leader.key),
-                                               .start_revision = leader.revision};
+                                               .start_revision = leader.revision,
+                                               .waits_for_leader = true};
         error = follow(observation, &options, on_leader_change, NULL);
     }
     buf_deinit(&leader.key);

@@ -243,32 +243,28 @@ static bool wants_new_token(const struct client_watch_hub *hub, const struct cli
     return hub->token == NULL && client_error_wants_login(hub->client, error);
 }
 
-static void end_all(struct client_watch_hub *hub, const struct client_error *error)
+/* Whether the watch continues on a new stream after this end of the old one. */
+static bool goes_on(const struct client_watch *watch, const struct client_error *error)
 {
-    struct client_watch *watch;
-    TAILQ_FOREACH (watch, &hub->watches, all) end_later(watch, client_error_copy(error));
+    if (watch->options.ends_with_stream && watch->created) return false;
+    if (client_error_is(error, API_ERROR_NO_LEADER)) return watch->options.waits_for_leader;
+    return error == NULL || error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL ||
+           wants_new_token(watch->hub, error);
 }
 
 static void on_end(struct operation *operation, struct client_error *error)
 {
     struct client_watch_hub *hub = hub_of_stream(operation);
+    struct client_watch *watch;
     free(operation);
     hub->stream = NULL;
     forget_stream_state(hub);
-    bool wants_login = error != NULL && wants_new_token(hub, error);
-    bool broken = error != NULL && error->known != API_ERROR_NO_LEADER &&
-                  (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
-    if (broken || wants_login || error == NULL) {
-        struct client_watch *watch;
-        TAILQ_FOREACH (watch, &hub->watches, all)
-            if (watch->options.ends_with_stream && watch->created) end_later(watch, client_error_copy(error));
-        if (wants_login) client_forget_token(hub->client);
-        reopen_later(hub, hub->reopen_pause);
-        hub->reopen_pause += hub->reopen_pause / 4 + 1;
-        if (hub->reopen_pause > reopen_pause_last) hub->reopen_pause = reopen_pause_last;
-    } else {
-        end_all(hub, error);
-    }
+    TAILQ_FOREACH (watch, &hub->watches, all)
+        if (!goes_on(watch, error)) end_later(watch, client_error_copy(error));
+    if (error != NULL && wants_new_token(hub, error)) client_forget_token(hub->client);
+    reopen_later(hub, hub->reopen_pause);
+    hub->reopen_pause += hub->reopen_pause / 4 + 1;
+    if (hub->reopen_pause > reopen_pause_last) hub->reopen_pause = reopen_pause_last;
     client_error_free(error);
 }
 

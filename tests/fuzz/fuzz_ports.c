@@ -201,7 +201,8 @@ static void add_grpc_call(struct buf *out, const struct api_method *method)
                                   ":path",        method->path,
                                   ":authority",   "h",
                                   "content-type", "application/grpc",
-                                  "token",        "abcdefghijklmnop.5"};
+                                  "token",        "abcdefghijklmnop.5",
+                                  "hasleader",    "true"};
     struct buf head = {0};
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         if (i % 2 == 0) buf_append_byte(&head, 0);
