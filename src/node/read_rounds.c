@@ -121,8 +121,18 @@ static void ask_again(struct node *node)
     ask(node);
 }
 
+/* The member's disk hangs, or it is far behind. Clients take a timeout to another member. */
+static void fail_unapplied(struct node *node)
+{
+    struct node_request *request;
+    while (is_overdue(node, request = TAILQ_FIRST(&node->reads_confirmed)) &&
+           request->node.read_index > node->applied)
+        fail(node, request, API_ERROR_TIMEOUT);
+}
+
 void node_read_advance(struct node *node)
 {
+    fail_unapplied(node);
     if (TAILQ_EMPTY(&node->reads_asked)) {
         if (!TAILQ_EMPTY(&node->reads_waiting)) begin_round(node);
     } else if (is_overdue(node, TAILQ_FIRST(&node->reads_asked))) {

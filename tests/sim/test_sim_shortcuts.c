@@ -13,6 +13,7 @@
 enum { NEVER = 1 << 30 };
 
 static bool loses_entries;
+static uint64_t starved; /* a bit for each member that receives no entries */
 static size_t arrived[RAFT_MESSAGE_TYPES];
 static uint64_t got_announcement; /* a bit for each member */
 
@@ -21,7 +22,7 @@ static bool intercept(void *context, size_t member, const struct raft_message *m
     (void)context;
     arrived[message->type]++;
     if (message->type == RAFT_HEARTBEAT && message->index != 0) got_announcement |= UINT64_C(1) << member;
-    return loses_entries && message->type == RAFT_APP;
+    return (loses_entries || (starved >> member & 1) != 0) && message->type == RAFT_APP;
 }
 
 struct distant {
@@ -350,6 +351,26 @@ static void a_read_does_not_wait_for_announced_entries_that_were_lost(void **sta
     story_free(story);
 }
 
+static void a_read_times_out_at_a_follower_that_does_not_catch_up(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    const Etcdserverpb__RangeRequest range = get_request();
+    starved = UINT64_C(1) << distant.follower;
+    story_put(story, distant.leader, "key", "new", 0);
+    story_submit(story, distant.follower, NODE_RANGE, &range.base);
+    story_run(story, 6 * SECOND);
+    assert_false(story->answered);
+    story_run(story, 2 * SECOND);
+    starved = 0;
+    assert_true(story->answered);
+    assert_null(story_answer(story));
+    assert_int_equal(story->request.error, API_ERROR_TIMEOUT);
+    time_of_get(&distant, distant.follower);
+    story_free(story);
+}
+
 static void a_leader_that_one_follower_cannot_reach_keeps_its_place(void **state)
 {
     (void)state;
@@ -475,6 +496,7 @@ int main(void)
         cmocka_unit_test(a_leader_can_hand_over_at_any_moment),
         cmocka_unit_test(a_read_is_asked_again_of_the_new_leader),
         cmocka_unit_test(a_read_does_not_wait_for_announced_entries_that_were_lost),
+        cmocka_unit_test(a_read_times_out_at_a_follower_that_does_not_catch_up),
         cmocka_unit_test(a_leader_that_one_follower_cannot_reach_keeps_its_place),
         cmocka_unit_test(followers_that_notice_at_different_times_do_not_split_the_vote),
         cmocka_unit_test(a_change_of_members_that_was_lost_with_its_leader_is_answered),
