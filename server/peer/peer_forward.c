@@ -53,11 +53,13 @@ struct forward {
     struct forward_post *post; /* NULL: it is in none */
     size_t position;           /* in a POST of several renewals */
     struct loop_timer retry;
+    int64_t revision; /* before the leader was asked: a renewed lease may be gone at a later one */
 };
 
 struct forward_post {
     struct peer *leader;
     struct http1_client **client; /* one of the leader's forward_clients */
+    size_t url;                   /* the leader's current one when it was sent */
     struct http1_client_request *request;
     struct forward_queue forwards; /* those that were not recalled */
     size_t renewals; /* how many were sent to PEER_RENEWALS_PATH; 0: it is one of etcd's POSTs */
@@ -289,7 +291,7 @@ static void write_header(const struct forward *forward, struct buf *out)
         .member_id = peers->config.member_id,
         .raft_term = (uint64_t)metric_gauge_read(&metrics->term),
     };
-    kv_header_write(out, &header, forward->kind->has_revision ? metric_gauge_read(&metrics->revision) : 0);
+    kv_header_write(out, &header, forward->kind->has_revision ? forward->revision : 0);
 }
 
 /* Status 0: there is no answer. */
@@ -347,6 +349,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     struct peers *peers = post->leader->peers;
     int status = error == NULL ? http1_client_request_status(request) : 0;
     struct forward *forward, *next;
+    if (error != NULL && !error_is(error, ERROR_CANCELED)) peer_url_failed(post->leader, post->url);
     /* The next connection uses the member's current URL. */
     if (error != NULL && !TAILQ_EMPTY(&post->forwards)) close_client(post->client);
     for (forward = TAILQ_FIRST(&post->forwards); forward != NULL; forward = next) {
@@ -406,6 +409,7 @@ static void send_post(struct forward *forward, struct peer *leader, struct http1
     struct forward_post *post = mem_zalloc(1, sizeof(*post));
     post->leader = leader;
     post->client = client;
+    post->url = leader->url;
     TAILQ_INIT(&post->forwards);
     if (kind->operation == NODE_LEASE_KEEP_ALIVE && leader->takes_renewals) {
         buf_append_string(&target, PEER_RENEWALS_PATH);
@@ -463,10 +467,12 @@ void peer_forward_send(struct peers *peers)
         struct http1_client **client = choose_client(leader);
         if (client == NULL) return;
         if (*client == NULL) *client = peer_client(leader, leader->url);
-        if (*client == NULL)
-            retry_or_fail(forward);
-        else
+        if (*client != NULL) {
             send_post(forward, leader, client);
+        } else {
+            peer_url_failed(leader, leader->url);
+            retry_or_fail(forward);
+        }
     }
 }
 
@@ -478,6 +484,7 @@ void peer_forward(struct peers *peers, struct node_request *request)
     forward->rpc->forward = forward;
     forward->kind = find_kind(request->operation);
     forward->retry.run = on_retry;
+    forward->revision = metric_gauge_read(&engine_node_metrics(peers->engine)->revision);
     if (forward->rpc->forwarded_at == 0) forward->rpc->forwarded_at = clock_monotonic();
     if (peers->closed)
         finish(forward, API_ERROR_STOPPED, NULL);

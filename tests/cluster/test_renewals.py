@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import json
 import struct
+import threading
 import time
 
 import pytest
@@ -24,15 +25,16 @@ CONNECTIONS = 256  # from a follower to its leader
 
 
 class Listening(Relay):
-    """Remembers what a member's peer port receives."""
+    """Remembers what a member's peer port receives. While somebody has `holding`, the answers to requests wait."""
 
     def __init__(self, port):
-        self.heard = []
+        self.heard, self.holding = [], threading.Lock()
         super().__init__(port, deaf=False)
 
     def read(self, source):
         self.heard.append(data := super().read(source))
-        return data
+        with self.holding if data.startswith(b"HTTP/1.1 ") else contextlib.nullcontext():
+            return data
 
     def posts(self, path):
         return sum(data.count(b"POST %s " % path) for data in self.heard)
@@ -234,3 +236,26 @@ def test_one_stream_gets_many_renewals_in_each_round_trip(sandbox):
     rates = {server: rate(server) for server in (cluster[0], cluster[1], sandbox.proxy([cluster[1].endpoint]).start())}
     print(f"renewals a second at the leader, a follower and its proxy: {rates}")
     assert min(rates.values()) * round_trip >= 20
+
+
+def test_a_renewal_does_not_claim_a_revision_that_came_after_it(cluster, relay):
+    leader, follower, _ = cluster
+    lease, renewed = leader.client.grant(TTL).ID, leader.metric("etcd_debugging_lease_renewed_total")
+    with relay.holding:
+        stream = renew(follower.client, [lease])
+        wait_for("the leader has renewed it", lambda: leader.metric("etcd_debugging_lease_renewed_total") > renewed)
+        leader.client.put(b"leased", lease=lease)
+        revoked_at = leader.client.revoke(lease).header.revision
+        assert follower.client.revision() == revoked_at
+    answer, = stream
+    assert answer.TTL == TTL
+    assert answer.header.revision < revoked_at
+
+
+def test_a_follower_tries_each_url_of_the_leader(sandbox):
+    leader, follower = with_leases(sandbox.cluster(2))
+    closed = f"http://127.0.0.10:{sandbox.port()}"
+    assert closed < leader.peer_url  # members sort the URLs
+    leader.ctl("member", "update", f"{leader.id():x}", f"--peer-urls={closed},{leader.peer_url}")
+    follower.wait_for_log("updated remote peer")
+    check_stream(renew(follower.client, LEASES), LEASES)
