@@ -40,19 +40,27 @@ static void close_peers(struct loop *loop, struct loop_task *task)
     http1_server_close(io->http, DRAIN_TIME, part_closed, server);
 }
 
+/* The clients go first: their last writes, and the removal of the keys of those that waited for a lock, need the
+ * other members. A member that still leads does not wait, because the others replace it once it has gone. */
 static void drain_connections(struct server *server)
 {
+    metric_gauge *is_leader = &engine_node_metrics(server->engine)->is_leader;
+    int64_t limit = clock_monotonic() + 2 * DRAIN_TIME; /* see grpc_server_close */
     ports_log(server, TRAFFIC_PEER, "stopping serving peer traffic");
     for (size_t i = 0; i < server->bound_count; i++) listener_close(server->bound[i].listener);
     loop_run_once(server->control, 0);
-    atomic_store(&server->still_closing, (int)server->io_count * 2 + 2);
-    server->peer.close.run = close_peers;
-    loop_post(server->peer.loop, &server->peer.close);
+    atomic_store(&server->still_closing, (int)server->io_count * 2);
     for (size_t i = 0; i < server->io_count; i++) {
         server->io[i].close.run = close_io;
         loop_post(server->io[i].loop, &server->io[i].close);
     }
     backend_stop_defragmenting(server->member.backend);
+    while (atomic_load(&server->still_closing) > 0 && metric_gauge_read(is_leader) == 0 &&
+           clock_monotonic() < limit)
+        loop_run_once(server->control, MILLISECOND);
+    atomic_fetch_add(&server->still_closing, 2);
+    server->peer.close.run = close_peers;
+    loop_post(server->peer.loop, &server->peer.close);
     while (atomic_load(&server->still_closing) > 0 || atomic_load(&server->services.defragments) > 0)
         loop_run_once(server->control, 5 * MILLISECOND);
 }
@@ -146,15 +154,19 @@ static void hand_over_leadership(struct server *server)
     int64_t limit = begun + (int64_t)server->options->election_timeout * MILLISECOND;
     struct node_metrics *metrics = engine_node_metrics(server->engine);
     run_on_node(server, &hand_over);
+    bool is_tried = hand_over.result == NODE_HANDING_OVER;
     hand_over.task.run = check_hand_over;
     while (hand_over.result == NODE_HANDING_OVER && metric_gauge_read(&metrics->is_leader) != 0 &&
            clock_monotonic() < limit) {
         loop_run_once(server->control, 5 * MILLISECOND);
         run_on_node(server, &hand_over);
     }
-    log_info(server->logger, outcomes[hand_over.result], LOG_HEX("local-member-id", server->member.id),
-             LOG_HEX("current-leader-member-id", metric_gauge_read(&metrics->leader)),
-             LOG_DURATION("took", clock_monotonic() - begun));
+    bool has_failed = is_tried && metric_gauge_read(&metrics->is_leader) != 0;
+    LOG_AT(server->logger, has_failed ? LOG_WARN : LOG_INFO,
+           has_failed ? "leadership transfer failed" : outcomes[hand_over.result],
+           LOG_HEX("local-member-id", server->member.id),
+           LOG_HEX("current-leader-member-id", metric_gauge_read(&metrics->leader)),
+           LOG_DURATION("took", clock_monotonic() - begun));
 }
 
 struct error *server_stop(struct server *server)

@@ -79,10 +79,12 @@ void service_identify(struct grpc_call *call, struct arena *arena, struct node_i
     grpc_call_mark(call);
 }
 
+/* The calls inside a Lock or Campaign inherit the metadata, but must keep their place in the queue, or give it up. */
 static bool requires_leader(const struct grpc_call *call)
 {
     struct bytes value;
-    return grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true"));
+    return !grpc_call_is_for_another(call) && grpc_call_metadata(call, "hasleader", &value) &&
+           bytes_equal(value, BYTES_LITERAL("true"));
 }
 
 /* Streams that would fall silent without a leader. The others, such as a snapshot, can run to their end. */
@@ -133,8 +135,8 @@ void service_intercept(struct grpc_call *call)
     if (error != API_OK) {
         account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
         finish(call, error);
-    } else if (follows_cluster(call) && requires_leader(call) && !grpc_call_is_for_another(call)) {
-        leader_monitor_add(call); /* not the watch inside a Lock or Campaign, which keeps its place */
+    } else if (follows_cluster(call) && requires_leader(call)) {
+        leader_monitor_add(call);
     }
 }
 

@@ -71,6 +71,7 @@ struct grpc_server {
     /* Shutdown. */
     bool closing;
     struct loop_timer drain;
+    int64_t drain_time;
     struct loop_deferred closed;
     void (*done)(void *context);
     void *done_context;

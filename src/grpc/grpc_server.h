@@ -111,7 +111,8 @@ void grpc_server_accept(struct grpc_server *server, struct transport *transport,
                         const struct http_router *router);
 
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
- * its calls have ended. After `drain` nanoseconds the rest is closed by force; 0: at once. `done` runs once
+ * its calls have ended. After `drain` nanoseconds the rest is closed by force; 0: at once. Local calls get
+ * the same time once more, so that handlers can clean up after the clients that were cut off. `done` runs once
  * on the loop when no connection and no reference to a call is left. New transports are closed. */
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context);
 

@@ -99,3 +99,19 @@ def test_etcdctl_watch_ends_while_locks_elections_and_mirrors_wait(sandbox, rele
     lock.wait_for_log("lock/")
     lock.stop()
     call.result()
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_lock_that_is_given_up_without_a_leader_leaves_its_queue_later(sandbox, release):
+    member, other = sandbox.cluster([release] * 2).start()
+    member.client.put(b"lock/held")
+    call = member.connect().channel.unary_unary("/v3lockpb.Lock/Lock").future(
+        message({1: b"lock", 2: member.client.grant(TTL).ID}), 4 * LIMIT, REQUIRED)
+    wait_for("it waits", lambda: watchers(member) == 1)
+    demanding = Stream(member, "/etcdserverpb.Watch/Watch", REQUIRED)
+    other.freeze()
+    assert demanding.end() == NO_LEADER
+    call.cancel()
+    wait_for("it has left", lambda: watchers(member) == 0)
+    other.thaw()
+    wait_for("only the holder's key is left", lambda: member.client.everything(serializable=True).count == 1)

@@ -1,9 +1,11 @@
 """A member that has to stop does so, and does not wait for work that nobody needs any more."""
 import os
 
-from harness.client import rpc
+import pytest
+from harness.client import refusal, rpc
 from harness.ports import free_port
 from harness.waiting import wait_for
+from harness.wire import message
 
 
 def test_a_member_that_learns_of_its_removal_during_the_initial_check_ends(sandbox):
@@ -27,6 +29,22 @@ def test_a_leader_does_not_wait_for_a_successor_that_has_ended(sandbox):
     leader.wait_for_log("leadership transfer starting")
     successor.kill()
     leader.stopped()
+    assert leader.records("leadership transfer failed")
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize(("size", "role"), [(1, "leader"), (3, "leader"), (3, "follower")])
+def test_a_stop_takes_the_calls_that_wait_for_a_lock_or_an_election_out_of_their_queues(sandbox, size, role):
+    cluster = sandbox.cluster(size).start()
+    member = cluster.leader() if role == "leader" else cluster.followers()[0]
+    member.client.put(b"name/first")
+    calls = [member.client.channel.unary_unary(path).future(message({1: b"name", 2: member.client.grant(600).ID}))
+             for path in ("/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign")]
+    wait_for("both wait", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == len(calls))
+    member.stop()
+    for call in calls:
+        refusal(call.result)
+    assert [kv.key for kv in member.start().client.everything().kvs] == [b"name/first"]
 
 
 def test_a_stop_does_not_wait_for_the_passwords_that_are_still_to_be_hashed(sandbox):
