@@ -179,8 +179,8 @@ static void make_io(struct server *server)
         .max_concurrent_streams =
             options->max_concurrent_streams >= UINT32_MAX ? 0 : (uint32_t)options->max_concurrent_streams,
         .keepalive_min_time = options->grpc_keepalive_min_time,
-        .keepalive_interval = options->grpc_keepalive_interval,
-        .keepalive_timeout = options->grpc_keepalive_timeout,
+        .keepalive_interval = options->grpc_keepalive_timeout == 0 ? 0 : options->grpc_keepalive_interval,
+        .keepalive_timeout = options->grpc_keepalive_interval == 0 ? 0 : options->grpc_keepalive_timeout,
         .logger = server->logger,
     };
     server->grpc_config.method_count = method_count;
@@ -229,7 +229,7 @@ static struct error *make_peers(struct server *server)
         .tokens = &server->tokens,
         .dial_timeout = SECOND + election,
         .request_timeout = request_timeout(options),
-        .local_address = *options->local_address == '\0' ? NULL : options->local_address,
+        .local_address = server->bootstrap.local_address,
         .read_timeout = options->raft_read_timeout,
         .write_timeout = options->raft_write_timeout,
         .logger = server->logger,
@@ -428,6 +428,7 @@ static struct error *open_member(struct server *server)
         .max_learners = (size_t)server->options->max_learners,
         .request_timeout = request_timeout(options),
         .security = tls_security(server->security.dial),
+        .local_address = *options->local_address == '\0' ? NULL : options->local_address,
     };
     struct member_options member = {
         .name = options->name,

@@ -120,9 +120,10 @@ const struct option option_table[] = {
     LIVE("grpc-keepalive-min-time", OPTION_DURATION, grpc_keepalive_min_time, "5s",
          "Minimum interval between pings from a client; clients that ping more often are disconnected."),
     LIVE("grpc-keepalive-interval", OPTION_DURATION, grpc_keepalive_interval, "2h0m0s",
-         "Idle time after which the server pings a client; 0: never."),
+         "Idle time after which the server pings a client; 0: use the defaults for this and the timeout."),
     LIVE("grpc-keepalive-timeout", OPTION_DURATION, grpc_keepalive_timeout, "20s",
-         "Time to wait for a reply to a ping before the connection is closed; 0: no limit."),
+         "Time to wait for a reply to a ping before disconnecting; 0: use the defaults for this and the "
+         "interval."),
     {.name = "socket-reuse-port",
      .type = OPTION_BOOL,
      .use = OPTION_LIVE,

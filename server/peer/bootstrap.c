@@ -67,7 +67,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
 
 static const struct http1_client_handler handler = {.on_response = on_response, .on_done = on_done};
 
-static void ask(struct answer *answer, const struct transport_security *security, const char *target,
+static void ask(struct answer *answer, const struct bootstrap *bootstrap, const char *target,
                 int64_t deadline)
 {
     struct http1_client_options options = {
@@ -78,11 +78,13 @@ static void ask(struct answer *answer, const struct transport_security *security
         .handler = &handler,
         .context = answer,
     };
-    answer->client = peer_client_for(answer->asking->loop, answer->url, security, 0);
-    if (answer->client == NULL)
+    answer->client = peer_client_for(answer->asking->loop, answer->url, bootstrap->security, 0);
+    if (answer->client == NULL) {
         answer->failure = mem_strdup("the address cannot be used");
-    else
-        answer->request = http1_client_request(answer->client, &options);
+        return;
+    }
+    if (bootstrap->local_address != NULL) http1_client_connect_from(answer->client, bootstrap->local_address);
+    answer->request = http1_client_request(answer->client, &options);
 }
 
 static bool is_over(const struct asking *asking)
@@ -123,8 +125,7 @@ static const struct answer *ask_all(struct asking *asking, const struct bootstra
     size_t looked_at = 0;
     bool *seen = mem_zalloc(asking->count + 1, sizeof(*seen));
     const struct answer *enough = NULL;
-    for (size_t i = 0; i < asking->count; i++)
-        ask(&asking->answers[i], bootstrap->security, target, deadline);
+    for (size_t i = 0; i < asking->count; i++) ask(&asking->answers[i], bootstrap, target, deadline);
     while (enough == NULL && looked_at < asking->count) {
         if (!is_over(asking)) loop_run_once(asking->loop, SECOND / 10);
         for (size_t i = 0; i < asking->count && enough == NULL; i++) {

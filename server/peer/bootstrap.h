@@ -19,6 +19,7 @@ struct transport_security;
 struct bootstrap {
     /* Set by the caller; borrowed. */
     const struct transport_security *security; /* for https URLs; NULL: those are unreachable */
+    const char *local_address;                 /* numeric source address; NULL: chosen by the system */
     const struct logger *logger;
     const char *version;        /* version of this release, as X.Y.Z */
     const char *latest_version; /* of a cluster that it may join */

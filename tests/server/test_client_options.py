@@ -78,6 +78,12 @@ def test_a_client_that_answers_no_ping_is_dropped(sandbox):
     assert PING in kinds and kinds[-1] == "closed"
 
 
+def test_a_timeout_of_zero_leaves_the_interval_at_its_default_as_in_etcd(sandbox):
+    with Raw(sandbox.member("--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=0").start()) as raw:
+        raw.send(begin(1, b"Watch/Watch"))
+        assert PING not in [kind for kind, *_ in raw.frames(2)]
+
+
 def accepts_twelve_pings(member):
     """Each waits for the answer to the one before, or a member that is held up would read several at once."""
     with Raw(member) as raw:

@@ -1,6 +1,7 @@
 """The effects of the options for members among themselves."""
 import socket
 import ssl
+import sys
 import time
 
 import pytest
@@ -123,7 +124,13 @@ def test_a_gate_makes_connections_start_from_the_advertised_address(sandbox):
         member.peer_host = f"{network.prefix}.{100 + number}"
         run(*member.place.command, "ip", "addr", "add", f"{member.peer_host}/24", "dev", member.place.device)
     one.initial_cluster = other.initial_cluster = cluster.initial_cluster()
-    cluster.start()
+    show_first_caller = f"import socket; s = socket.create_server(('', {other.peer_port})); print('listens'); print(s.accept()[1][0])"
+    stand_in = sandbox.spawn(*other.place.command, sys.executable, "-uc", show_first_caller)
+    stand_in.wait_for_log("listens")
+    one.spawn()  # asks whether it has been started before
+    assert (stand_in.ended(), stand_in.log().split()) == (0, ["listens", one.peer_host])
+    other.start()
+    one.wait_until_ready()
     target = f"{other.peer_host}:{other.peer_port}"
     shown = run(*one.place.command, installed("ss"), "-Htn", "state", "established", "dst", target)
     assert {line.split()[2].rpartition(":")[0] for line in shown.stdout.splitlines()} == {one.peer_host}
