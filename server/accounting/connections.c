@@ -245,7 +245,7 @@ void accounting_free_loops(struct accounting *accounting)
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call)
 {
     struct transport *transport = grpc_call_transport(call);
-    if (transport == NULL || grpc_call_is_for_another(call)) return; /* then it has the caller of that one */
+    if (transport == NULL) return; /* a call for another one has the caller of that one */
     struct transport_watcher *watcher = transport_watcher(transport);
     struct connection *connection = watcher != NULL ? CONTAINER(watcher, struct connection, watcher)
                                                     : connection_new(accounting, transport);

@@ -201,8 +201,7 @@ static bool lets_read_on(struct node_rate_limit *node_rate_limit)
 /* The certificate is that of the connection, so that it also names a client of the gateway. */
 static void name_connection(struct rate_limit *rate_limit, const struct grpc_call *call)
 {
-    struct transport *transport = grpc_call_transport(call);
-    const char *common = transport == NULL ? NULL : transport_peer_common_name(transport);
+    const char *common = grpc_call_connection_name(call);
     const char *peer = grpc_call_peer(call), *port = strrchr(peer, ':');
     if (common != NULL)
         snprintf(rate_limit->client, sizeof(rate_limit->client), "certificate %s", common);

@@ -149,8 +149,16 @@ const char *grpc_call_peer_common_name(const struct grpc_call *call)
     return call->connection == NULL ? NULL : transport_peer_common_name(call->connection->transport);
 }
 
+const char *grpc_call_connection_name(const struct grpc_call *call)
+{
+    if (grpc_call_is_for_another(call)) return call->local->connection_name;
+    struct transport *transport = grpc_call_transport(call);
+    return transport == NULL ? NULL : transport_peer_common_name(transport);
+}
+
 const char *grpc_call_peer(const struct grpc_call *call)
 {
+    if (grpc_call_is_for_another(call)) return call->local->peer;
     struct transport *transport = grpc_call_transport(call);
     return transport == NULL ? "" : transport_peer_address(transport);
 }

@@ -71,7 +71,6 @@ struct grpc_server {
     /* Shutdown. */
     bool closing;
     struct loop_timer drain;
-    int64_t drain_time;
     struct loop_deferred closed;
     void (*done)(void *context);
     void *done_context;
@@ -186,8 +185,9 @@ struct local_call {
     const struct grpc_local_handler *handler;
     void *context;
     struct transport *transport;
-    const char *common_name; /* in the call's arena; NULL: none */
-    bool is_for_another;     /* grpc_local_call_for has made it */
+    const char *common_name;            /* in the call's arena; NULL: none */
+    const char *peer, *connection_name; /* the same; copies for a call that has no transport */
+    bool is_for_another;                /* grpc_local_call_for has made it */
     bool stopped;
     bool finish_waits;
     struct loop_deferred resume;

@@ -121,15 +121,21 @@ struct grpc_call *grpc_local_call(struct grpc_server *server, const char *path,
     return call;
 }
 
+static const char *copy_name(struct grpc_call *call, const char *name)
+{
+    return name == NULL ? NULL : arena_string(grpc_call_arena(call), bytes_from_string(name));
+}
+
 struct grpc_call *grpc_local_call_for(const struct grpc_call *caller, const char *path,
                                       const struct grpc_local_handler *handler, void *context)
 {
-    const char *name = grpc_call_peer_common_name(caller);
     struct grpc_call *call = make_call(caller->server, caller->metadata, caller->metadata_count, INT64_MAX,
-                                       grpc_call_transport(caller), handler, context);
+                                       NULL, handler, context);
     call->local->is_for_another = true;
     if (caller->caller != NULL) grpc_call_set_caller(call, caller->caller);
-    if (name != NULL) call->local->common_name = arena_string(grpc_call_arena(call), bytes_from_string(name));
+    call->local->common_name = copy_name(call, grpc_call_peer_common_name(caller));
+    call->local->peer = copy_name(call, grpc_call_peer(caller));
+    call->local->connection_name = copy_name(call, grpc_call_connection_name(caller));
     begin_call(caller->server, call, path);
     return call;
 }

@@ -114,10 +114,6 @@ static void cut_connections(struct grpc_server *server)
     LIST_FOREACH (connection, &server->connections, link) {
         connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
     }
-}
-
-static void cut_local_calls(struct grpc_server *server)
-{
     struct grpc_call *call;
     while ((call = LIST_FIRST(&server->local_calls)) != NULL) {
         grpc_local_call_continue(call);
@@ -125,18 +121,10 @@ static void cut_local_calls(struct grpc_server *server)
     }
 }
 
-static void on_cleanup_over(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    cut_local_calls(CONTAINER(timer, struct grpc_server, drain));
-}
-
 static void on_drain_over(struct loop *loop, struct loop_timer *timer)
 {
-    struct grpc_server *server = CONTAINER(timer, struct grpc_server, drain);
-    timer->run = on_cleanup_over;
-    loop_timer_set(loop, timer, clock_monotonic() + server->drain_time);
-    cut_connections(server);
+    (void)loop;
+    cut_connections(CONTAINER(timer, struct grpc_server, drain));
 }
 
 struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_config *config)
@@ -219,9 +207,7 @@ void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(v
     struct grpc_connection *connection;
     if (drain <= 0) {
         cut_connections(server);
-        cut_local_calls(server);
     } else {
-        server->drain_time = drain;
         LIST_FOREACH (connection, &server->connections, link) connection_shut_down(connection);
         loop_timer_set(server->loop, &server->drain, clock_monotonic() + drain);
     }

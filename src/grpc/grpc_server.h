@@ -111,8 +111,7 @@ void grpc_server_accept(struct grpc_server *server, struct transport *transport,
                         const struct http_router *router);
 
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
- * its calls have ended. After `drain` nanoseconds the rest is closed by force; 0: at once. Local calls get
- * the same time once more, so that handlers can clean up after the clients that were cut off. `done` runs once
+ * its calls have ended. After `drain` nanoseconds the rest is closed by force; 0: at once. `done` runs once
  * on the loop when no connection and no reference to a call is left. New transports are closed. */
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context);
 
@@ -172,6 +171,8 @@ const char *grpc_call_peer(const struct grpc_call *call);
  * longer live. A local call made by grpc_local_call_for has the name of its original call. Other local calls
  * have none, because the gateway's connection does not identify the user. */
 const char *grpc_call_peer_common_name(const struct grpc_call *call);
+/* Like grpc_call_peer_common_name, but also for the gateway's calls. It names a client, not a user. */
+const char *grpc_call_connection_name(const struct grpc_call *call);
 /* Returns NULL if the call is no longer live. For a local call, the transport that it was given. */
 struct transport *grpc_call_transport(const struct grpc_call *call);
 
@@ -228,7 +229,7 @@ struct grpc_call *grpc_local_call(struct grpc_server *server, const char *path,
                                   const struct grpc_local_handler *handler, void *context)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Calls another method on behalf of an existing call, with the same metadata and user identity but no
- * deadline. */
+ * deadline. It has no transport, so it may outlive that call and its connection. */
 struct grpc_call *grpc_local_call_for(const struct grpc_call *call, const char *path,
                                       const struct grpc_local_handler *handler, void *context)
     __attribute__((returns_nonnull, warn_unused_result));
