@@ -1,18 +1,13 @@
 #include "server/proxy/feed.h"
 
 #include "api/message.h"
-#include "base/container.h"
-#include "base/duration.h"
 #include "base/wire.h"
-#include "net/loop.h"
 #include "server/proxy/keyspace.h"
 #include "server/proxy/proxy_internal.h"
 
 #include <assert.h>
 
 enum { EVENTS_FIELD = 11 }; /* of WatchResponse */
-
-static const int64_t retry_pause = 100 * MILLISECOND;
 
 /* A range with its feeds. */
 struct span {
@@ -27,7 +22,7 @@ struct feed {
     LIST_ENTRY(feed) of_span;
     struct client_watch *watch;
     char *token;
-    bool prev_kv;
+    bool prev_kv, requires_leader;
     bool is_live;       /* it has caught up with the member's revision at its creation */
     int64_t next;       /* the next revision that it delivers; 0: unknown until it is created */
     int64_t created_at; /* the member's revision at its creation */
@@ -38,13 +33,10 @@ struct feed {
 };
 
 struct feeds {
-    struct loop *loop;
     struct client *client;
     struct bytes prefix;
     struct span *by_name;
-    struct feed_readers waiting; /* readers that wait for the members to elect a leader */
-    struct feed_readers ending;  /* readers of a feed that has just ended */
-    struct loop_timer retry;
+    struct feed_readers ending; /* readers of a feed that has just ended */
     struct feeds_metrics metrics;
 };
 
@@ -100,6 +92,7 @@ static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *read
     feed->span = span_for(feeds, reader);
     feed->token = reader->token == NULL ? NULL : mem_strdup(reader->token);
     feed->prev_kv = reader->prev_kv;
+    feed->requires_leader = reader->requires_leader;
     feed->next = start;
     TAILQ_INIT(&feed->readers);
     LIST_INSERT_HEAD(&feed->span->feeds, feed, of_span);
@@ -111,6 +104,7 @@ static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *read
         .prev_kv = reader->prev_kv,
         .fragment = true,
         .created_notify = true,
+        .waits_for_leader = !reader->requires_leader,
         .token = feed->token,
     };
     feed->watch = client_watch_start(feeds->client, &options, on_event, feed);
@@ -172,7 +166,7 @@ static void remove_reader(struct feed_reader *reader)
 static bool may_join(const struct feed *feed, const struct feed_reader *reader)
 {
     return reader->is_created && feed->is_live && feed->next <= reader->next_revision &&
-           feed->prev_kv >= reader->prev_kv;
+           feed->prev_kv >= reader->prev_kv && feed->requires_leader == reader->requires_leader;
 }
 
 static void replace(struct feed *goes, struct feed *stays)
@@ -190,7 +184,9 @@ static void merge(struct feed *feed)
 {
     struct feed *other;
     LIST_FOREACH (other, &feed->span->feeds, of_span)
-        if (other != feed && other->is_live && other->next == feed->next) break;
+        if (other != feed && other->is_live && other->next == feed->next &&
+            other->requires_leader == feed->requires_leader)
+            break;
     if (other == NULL) return;
     struct feed *stays = other->prev_kv >= feed->prev_kv ? other : feed, *goes = stays == feed ? other : feed;
     replace(goes, stays);
@@ -258,24 +254,6 @@ static void on_progress(struct feed *feed, const Etcdserverpb__WatchResponse *re
 
 /* ---- the end of a feed ---- */
 
-static void wait_for_leader(struct feeds *feeds, struct feed_reader *reader)
-{
-    put_into(&feeds->waiting, reader);
-    if (!loop_timer_is_set(&feeds->retry))
-        loop_timer_set(feeds->loop, &feeds->retry, clock_monotonic() + retry_pause);
-}
-
-static void on_retry(struct loop *loop, struct loop_timer *timer)
-{
-    struct feeds *feeds = CONTAINER(timer, struct feeds, retry);
-    struct feed_reader *reader;
-    (void)loop;
-    while ((reader = TAILQ_FIRST(&feeds->waiting)) != NULL) {
-        take_out(reader);
-        feed_join(feeds, reader);
-    }
-}
-
 static bool has_token_of(const struct feed_reader *reader, const struct feed *feed)
 {
     return strcmp(reader->token == NULL ? "" : reader->token, feed->token == NULL ? "" : feed->token) == 0;
@@ -303,9 +281,7 @@ static void end_readers(struct feed *feed, const Etcdserverpb__WatchResponse *ca
     detach(feed); /* no reader may attach to it from here on */
     while ((reader = TAILQ_FIRST(&feeds->ending)) != NULL) {
         take_out(reader);
-        if (error != NULL && error->known == API_ERROR_NO_LEADER && !reader->requires_leader)
-            wait_for_leader(feeds, reader);
-        else if (may_go_on(reader, feed, canceled, error))
+        if (may_go_on(reader, feed, canceled, error))
             feed_join(feeds, reader);
         else
             reader->handler->on_end(reader, canceled, error);
@@ -361,14 +337,11 @@ static void on_event(void *context, struct client_event *event)
 
 /* ---- readers ---- */
 
-struct feeds *feeds_new(struct loop *loop, struct client *client, struct bytes prefix)
+struct feeds *feeds_new(struct client *client, struct bytes prefix)
 {
     struct feeds *feeds = mem_zalloc(1, sizeof(*feeds));
-    feeds->loop = loop;
     feeds->client = client;
     feeds->prefix = prefix;
-    feeds->retry.run = on_retry;
-    TAILQ_INIT(&feeds->waiting);
     TAILQ_INIT(&feeds->ending);
     return feeds;
 }
@@ -401,21 +374,22 @@ void feed_leave(struct feed_reader *reader)
     if (TAILQ_EMPTY(&feed->readers) && !feed->is_serving) stop(feed);
 }
 
-/* The answer reaches all feeds of a stream, so one request for each token is enough. */
+/* The answer reaches all feeds of a stream, so one request for each is enough. */
 void feed_request_progress(struct feed_reader *const *readers, size_t count)
 {
-    struct feed *asked = NULL, *found;
+    struct feed *asked[2] = {NULL, NULL}, *found; /* by requires_leader */
     for (size_t i = 0; i < count; i++) {
         struct feed *feed = readers[i]->feed;
         if (feed == NULL) continue;
         const char *token = feed->token == NULL ? "" : feed->token;
         size_t size = feed->token == NULL ? 0 : strlen(token) + 1;
-        HASH_FIND(by_token, asked, token, size, found);
+        HASH_FIND(by_token, asked[feed->requires_leader], token, size, found);
         if (found != NULL) continue;
-        HASH_ADD_KEYPTR(by_token, asked, token, size, feed);
+        HASH_ADD_KEYPTR(by_token, asked[feed->requires_leader], token, size, feed);
         client_watch_ask_progress(feed->watch);
     }
-    HASH_CLEAR(by_token, asked);
+    HASH_CLEAR(by_token, asked[false]);
+    HASH_CLEAR(by_token, asked[true]);
 }
 
 /* ---- events as bytes ---- */

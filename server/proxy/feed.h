@@ -64,8 +64,9 @@ struct feed_reader {
     const char *token;           /* borrowed */
     int64_t next_revision;       /* 0: from now on */
     bool prev_kv, no_put, no_delete;
-    bool requires_leader; /* it ends when the members have no leader; other readers wait for a new one */
-    bool is_created;      /* the client has received the created response */
+    bool
+        requires_leader; /* it ends when its member has no leader, and shares no feed with readers that wait */
+    bool is_created;     /* the client has received the created response */
     /* Private to feed.c. */
     struct feed *feed;
     struct feed_readers *list; /* the list that contains it; NULL: it is detached */
@@ -78,7 +79,7 @@ struct feeds_metrics {
 };
 
 /* prefix: the value of --namespace, which is removed from the keys of events; borrowed. */
-struct feeds *feeds_new(struct loop *loop, struct client *client, struct bytes prefix)
+struct feeds *feeds_new(struct client *client, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
 struct feeds_metrics *feeds_metrics(struct feeds *feeds);
 

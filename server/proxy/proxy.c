@@ -272,7 +272,7 @@ struct error *proxy_run(const struct proxy_config *config)
     proxy.methods = make_methods(config, &proxy.method_count);
     TRY(client_new(proxy.loop, &config->members, &proxy.client));
     proxy.cache = read_cache_new();
-    proxy.feeds = feeds_new(proxy.loop, proxy.client, proxy.prefix);
+    proxy.feeds = feeds_new(proxy.client, proxy.prefix);
     proxy.renewals = renewals_new(proxy.loop, proxy.client);
     if (*config->leasing_prefix != '\0')
         proxy.leasing = leasing_new(&proxy, bytes_from_string(config->leasing_prefix));

@@ -176,8 +176,8 @@ void client_stream_cancel(struct client_stream *stream);
 
 /* ---- watches ----
  *
- * All watches with the same token share one stream. If it breaks, the client opens a new one, and each watch
- * continues after the last revision that it has received. No event is lost or repeated.
+ * All watches with the same token and waits_for_leader share one stream. If it breaks, the client opens a new one,
+ * and each watch continues after the last revision that it has received. No event is lost or repeated.
  *
  * A watch ends if the server cancels it, for example because of a compaction or a missing permission. The
  * handler then receives that response, with `canceled` set and the reason in compact_revision or

@@ -1,7 +1,7 @@
 /* Watches share one stream and continue when it breaks.
  *
- * A hub manages the stream of one token and its watches. The first watch creates it, and the last one frees
- * it.
+ * A hub manages one stream and its watches, which agree in their token and in whether they wait for a leader.
+ * The first watch creates it, and the last one frees it.
  *
  * The server answers create requests in order, and refuses one with watch_id -1. Unanswered create requests
  * therefore wait in a queue. Later responses are matched by watch_id.
@@ -74,6 +74,7 @@ struct client_watch_hub {
     struct client *client;
     LIST_ENTRY(client_watch_hub) all;
     char *token; /* NULL: the client's own */
+    bool waits_for_leader;
     TAILQ_HEAD(, client_watch) watches;
     TAILQ_HEAD(, create) creates;
     struct client_watch *by_id;
@@ -243,28 +244,32 @@ static bool wants_new_token(const struct client_watch_hub *hub, const struct cli
     return hub->token == NULL && client_error_wants_login(hub->client, error);
 }
 
-/* Whether the watch continues on a new stream after this end of the old one. */
-static bool goes_on(const struct client_watch *watch, const struct client_error *error)
+static void end_all(struct client_watch_hub *hub, const struct client_error *error)
 {
-    if (watch->options.ends_with_stream && watch->created) return false;
-    if (client_error_is(error, API_ERROR_NO_LEADER)) return watch->options.waits_for_leader;
-    return error == NULL || error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL ||
-           wants_new_token(watch->hub, error);
+    struct client_watch *watch;
+    TAILQ_FOREACH (watch, &hub->watches, all) end_later(watch, client_error_copy(error));
 }
 
 static void on_end(struct operation *operation, struct client_error *error)
 {
     struct client_watch_hub *hub = hub_of_stream(operation);
-    struct client_watch *watch;
     free(operation);
     hub->stream = NULL;
     forget_stream_state(hub);
-    TAILQ_FOREACH (watch, &hub->watches, all)
-        if (!goes_on(watch, error)) end_later(watch, client_error_copy(error));
-    if (error != NULL && wants_new_token(hub, error)) client_forget_token(hub->client);
-    reopen_later(hub, hub->reopen_pause);
-    hub->reopen_pause += hub->reopen_pause / 4 + 1;
-    if (hub->reopen_pause > reopen_pause_last) hub->reopen_pause = reopen_pause_last;
+    bool wants_login = error != NULL && wants_new_token(hub, error);
+    bool broken = error != NULL && error->known != API_ERROR_NO_LEADER &&
+                  (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
+    if (broken || wants_login || error == NULL) {
+        struct client_watch *watch;
+        TAILQ_FOREACH (watch, &hub->watches, all)
+            if (watch->options.ends_with_stream && watch->created) end_later(watch, client_error_copy(error));
+        if (wants_login) client_forget_token(hub->client);
+        reopen_later(hub, hub->reopen_pause);
+        hub->reopen_pause += hub->reopen_pause / 4 + 1;
+        if (hub->reopen_pause > reopen_pause_last) hub->reopen_pause = reopen_pause_last;
+    } else {
+        end_all(hub, error);
+    }
     client_error_free(error);
 }
 
@@ -424,29 +429,32 @@ static void open_stream(struct client_watch_hub *hub)
     stream->hub = hub;
     hub->stream = &stream->operation;
     hub->stream->paused = hub->paused > 0;
-    struct client_call_options options = {.require_leader = true, .token = hub->token};
+    struct client_call_options options = {.require_leader = !hub->waits_for_leader, .token = hub->token};
     operation_start(hub->stream, hub->client, &stream_handler, CLIENT_WATCH, NULL, &options);
 }
 
 /* ---- public functions ---- */
 
-/* Returns NULL if the token has no hub. */
-static struct client_watch_hub *find_hub(struct client *client, const char *token)
+/* Returns NULL if there is none. */
+static struct client_watch_hub *find_hub(struct client *client, const char *token, bool waits_for_leader)
 {
     struct client_watch_hub *hub;
-    LIST_FOREACH (hub, &client->watches, all)
+    LIST_FOREACH (hub, &client->watches, all) {
+        if (hub->waits_for_leader != waits_for_leader) continue;
         if (token == NULL ? hub->token == NULL : hub->token != NULL && strcmp(hub->token, token) == 0)
             return hub;
+    }
     return NULL;
 }
 
-static struct client_watch_hub *hub_of(struct client *client, const char *token)
+static struct client_watch_hub *hub_of(struct client *client, const char *token, bool waits_for_leader)
 {
-    struct client_watch_hub *hub = find_hub(client, token);
+    struct client_watch_hub *hub = find_hub(client, token, waits_for_leader);
     if (hub != NULL) return hub;
     hub = (struct client_watch_hub *)mem_zalloc(1, sizeof(*hub));
     hub->client = client;
     hub->token = token == NULL ? NULL : mem_strdup(token);
+    hub->waits_for_leader = waits_for_leader;
     hub->stream_timer.run = on_stream_timer;
     hub->reopen_pause = reopen_pause_first;
     TAILQ_INIT(&hub->watches);
@@ -458,7 +466,7 @@ static struct client_watch_hub *hub_of(struct client *client, const char *token)
 struct client_watch *client_watch_start(struct client *client, const struct client_watch_options *options,
                                         client_event_fn *handler, void *context)
 {
-    struct client_watch_hub *hub = hub_of(client, options->token);
+    struct client_watch_hub *hub = hub_of(client, options->token, options->waits_for_leader);
     struct client_watch *watch = (struct client_watch *)mem_zalloc(1, sizeof(*watch));
     watch->hub = hub;
     watch->options = *options;
@@ -513,7 +521,8 @@ static void request_progress(struct client_watch_hub *hub)
 
 void client_watch_request_progress(struct client *client)
 {
-    request_progress(find_hub(client, NULL));
+    request_progress(find_hub(client, NULL, false));
+    request_progress(find_hub(client, NULL, true));
 }
 
 void client_watch_ask_progress(struct client_watch *watch)
