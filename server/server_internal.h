@@ -137,7 +137,8 @@ struct server {
     bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
     bool keeping_up;
     atomic_bool was_told_removed;
-    atomic_int still_closing; /* number of servers on I/O loops that still have connections */
+    atomic_int still_closing;  /* number of servers on I/O loops that still have connections */
+    atomic_uint needing_peers; /* I/O loops that have not begun to close, and contests that are leaving */
 };
 
 /* Drains all connections, commits the last writes and closes everything. */

@@ -5,6 +5,7 @@
 #include "server/server_internal.h"
 
 #include "base/container.h"
+#include "server/services/contest.h"
 #include "server/startup.h"
 
 #include <stdlib.h>
@@ -26,6 +27,8 @@ static void close_io(struct loop *loop, struct loop_task *task)
     gateway_websockets_close(&io->endpoints);
     grpc_server_close(io->grpc, DRAIN_TIME, part_closed, io->server);
     http1_server_close(io->http, DRAIN_TIME, part_closed, io->server);
+    contests_leave(loop, &io->server->needing_peers);
+    atomic_fetch_sub(&io->server->needing_peers, 1);
 }
 
 static void close_peers(struct loop *loop, struct loop_task *task)
@@ -40,25 +43,30 @@ static void close_peers(struct loop *loop, struct loop_task *task)
     http1_server_close(io->http, DRAIN_TIME, part_closed, server);
 }
 
-/* The clients go first: their last writes, and the removal of the keys of those that waited for a lock, need the
- * other members. A member that still leads does not wait, because the others replace it once it has gone. */
+/* The last writes of the clients need the other members. These are not kept for the whole drain, or a leader that
+ * stops next might choose this member as its successor. */
+static void wait_for_last_writes(struct server *server)
+{
+    metric_gauge *pending = &engine_node_metrics(server->engine)->proposals_pending;
+    int64_t limit = clock_monotonic() + DRAIN_TIME;
+    while ((atomic_load(&server->needing_peers) > 0 || metric_gauge_read(pending) > 0) &&
+           clock_monotonic() < limit)
+        loop_run_once(server->control, MILLISECOND);
+}
+
 static void drain_connections(struct server *server)
 {
-    metric_gauge *is_leader = &engine_node_metrics(server->engine)->is_leader;
-    int64_t limit = clock_monotonic() + 2 * DRAIN_TIME; /* see grpc_server_close */
     ports_log(server, TRAFFIC_PEER, "stopping serving peer traffic");
     for (size_t i = 0; i < server->bound_count; i++) listener_close(server->bound[i].listener);
     loop_run_once(server->control, 0);
-    atomic_store(&server->still_closing, (int)server->io_count * 2);
+    atomic_store(&server->still_closing, (int)server->io_count * 2 + 2);
+    atomic_store(&server->needing_peers, (unsigned)server->io_count);
     for (size_t i = 0; i < server->io_count; i++) {
         server->io[i].close.run = close_io;
         loop_post(server->io[i].loop, &server->io[i].close);
     }
     backend_stop_defragmenting(server->member.backend);
-    while (atomic_load(&server->still_closing) > 0 && metric_gauge_read(is_leader) == 0 &&
-           clock_monotonic() < limit)
-        loop_run_once(server->control, MILLISECOND);
-    atomic_fetch_add(&server->still_closing, 2);
+    wait_for_last_writes(server);
     server->peer.close.run = close_peers;
     loop_post(server->peer.loop, &server->peer.close);
     while (atomic_load(&server->still_closing) > 0 || atomic_load(&server->services.defragments) > 0)

@@ -3,12 +3,25 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/memory.h"
+#include "server/services/service.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
 enum { DEFAULT_TTL = 60 };
+
+/* Of one loop. */
+struct contests {
+    LIST_HEAD(, contest) all;
+    atomic_uint *leaving; /* NULL: the member is not stopping */
+};
+
+static struct contests *contests_of(struct loop *loop)
+{
+    static const char key;
+    return loop_local(loop, &key, sizeof(struct contests));
+}
 
 /* ---- life cycle ---- */
 
@@ -32,6 +45,7 @@ struct contest *contest_new(struct grpc_call *call, struct bytes name, int64_t l
     contest->prefix_end = key_prefix_end(contest->prefix, contest->arena);
     buf_deinit(&prefix);
     etcdserverpb__response_header__init(&contest->header);
+    LIST_INSERT_HEAD(&contests_of(grpc_call_loop(call))->all, contest, of_loop);
     grpc_call_set_context(call, contest);
     return contest;
 }
@@ -56,6 +70,8 @@ void contest_on_close(struct grpc_call *call)
     if (contest == NULL) return;
     contest->call = NULL;
     contest_stop(contest);
+    LIST_REMOVE(contest, of_loop);
+    if (contest->leaving != NULL) atomic_fetch_sub(contest->leaving, 1);
     buf_deinit(&contest->answer);
     grpc_call_set_context(call, NULL);
     free(contest);
@@ -247,12 +263,13 @@ static void no_finish(void *context, enum grpc_code code, struct bytes text)
 }
 
 /* Appends a transaction that deletes the key, but only if it is still the one that this contest created. */
-static void append_delete_own(struct buf *out, struct contest *contest)
+static void append_delete_own(struct buf *out, struct contest *contest, bool spares_oldest)
 {
-    Etcdserverpb__Compare compare, *compares[] = {&compare};
+    Etcdserverpb__Compare compare, *compares[] = {&compare}, is_oldest, *oldest_compares[] = {&is_oldest};
     Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__RequestOp nested = ETCDSERVERPB__REQUEST_OP__INIT, *nested_operations[] = {&nested};
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT, unless_oldest = request;
     contest_created_at(&compare, contest->key, contest->revision);
     deletion.key = message_binary(contest->key);
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
@@ -260,23 +277,60 @@ static void append_delete_own(struct buf *out, struct contest *contest)
     request.compare = compares;
     request.success = operations;
     request.n_compare = request.n_success = 1;
-    message_pack(out, &request.base);
+
+    contest_created_at(&is_oldest, contest->prefix, contest->revision - 1);
+    is_oldest.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+    is_oldest.range_end = message_binary(contest->prefix_end);
+    nested.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    nested.request_txn = &request;
+    unless_oldest.compare = oldest_compares;
+    unless_oldest.failure = nested_operations;
+    unless_oldest.n_compare = unless_oldest.n_failure = 1;
+    message_pack(out, spares_oldest ? &unless_oldest.base : &request.base);
 }
 
 void contest_delete_own(struct contest *contest, contest_next *next)
 {
     struct buf bytes = {0};
-    append_delete_own(&bytes, contest);
+    append_delete_own(&bytes, contest, false);
     call_method(contest, "/etcdserverpb.KV/Txn", buf_bytes(&bytes), &etcdserverpb__txn_response__descriptor,
                 next);
     buf_deinit(&bytes);
 }
 
+static void has_left(struct contest *contest, const void *response)
+{
+    (void)response;
+    grpc_call_finish(contest->call, api_error_code(API_ERROR_STOPPED),
+                     bytes_from_string(api_error_text(API_ERROR_STOPPED)));
+}
+
+static void leave(struct contest *contest, atomic_uint *leaving)
+{
+    contest_stop(contest);
+    contest->lost = NULL;
+    contest->leaving = leaving;
+    atomic_fetch_add(leaving, 1);
+    contest_delete_own(contest, has_left);
+}
+
+void contests_leave(struct loop *loop, atomic_uint *leaving)
+{
+    struct contests *contests = contests_of(loop);
+    contests->leaving = leaving;
+    for (struct contest *contest = LIST_FIRST(&contests->all), *next; contest != NULL; contest = next) {
+        next = LIST_NEXT(contest, of_loop);
+        if (contest->lost != NULL && grpc_call_is_live(contest->call)) leave(contest, leaving);
+    }
+}
+
 void contest_delete_behind(struct contest *contest)
 {
     static const struct grpc_local_handler nobody = {.on_message = no_message, .on_finish = no_finish};
+    const struct service_context *context = grpc_call_server_context(contest->call);
     struct buf bytes = {0};
-    append_delete_own(&bytes, contest);
+    append_delete_own(&bytes, contest,
+                      metric_gauge_read(&engine_node_metrics(context->engine)->has_leader) == 0);
     struct grpc_call *behind = grpc_local_call_for(contest->call, "/etcdserverpb.KV/Txn", &nobody, NULL);
     grpc_local_call_message(behind, buf_bytes(&bytes));
     grpc_local_call_half_close(behind);
@@ -357,11 +411,17 @@ static void watched(struct contest *contest, const void *response)
 static void on_older_found(struct contest *contest, const void *response)
 {
     const Etcdserverpb__RangeResponse *range = response;
-    if (range->n_kvs == 0)
-        contest->won(contest);
-    else
+    atomic_uint *leaving = contests_of(grpc_call_loop(contest->call))->leaving;
+    if (range->n_kvs == 0) {
+        Etcdserverpb__RangeRequest own = ETCDSERVERPB__RANGE_REQUEST__INIT;
+        own.key = message_binary(contest->key);
+        contest_range(contest, &own, contest->won);
+    } else if (leaving != NULL) {
+        leave(contest, leaving);
+    } else {
         contest_watch(contest, message_bytes(range->kvs[0]->key), BYTES_EMPTY, range->header->revision,
                       watched);
+    }
 }
 
 /* Waits only for the newest of the older keys, so that each deletion wakes one waiter. */

@@ -9,12 +9,18 @@
  * A contest belongs to one client call and has at most one local call at a time, a unary one or a watch. If
  * that fails, the client's call ends with code Unknown and the same text, as in etcd. Only Observe ends
  * without an error. Loop thread only.
+ *
+ * A client that repeats its call with the same lease, here or at another member, takes over the existing key. So
+ * the deletion of a waiter's key must not arrive late: it could give the lock to a second client.
  */
 #ifndef SERVER_SERVICES_CONTEST_H
 #define SERVER_SERVICES_CONTEST_H
 
 #include "api/errors.h"
+#include "base/list.h"
 #include "grpc/grpc_server.h"
+
+#include <stdatomic.h>
 
 #include "rpc.pb-c.h"
 
@@ -35,7 +41,7 @@ struct contest {
     int64_t revision;                    /* create revision of the key */
     Etcdserverpb__ResponseHeader header; /* for the response */
     bool fails_silently;                 /* end the call with OK after a failure */
-    void (*won)(struct contest *contest);
+    contest_next *won;
     /* Optional. Called if the client has disconnected (`gone`), or if waiting failed, before the error is
      * reported. */
     void (*lost)(struct contest *contest, bool gone);
@@ -46,6 +52,8 @@ struct contest {
     contest_next *next, *begun;
     struct buf answer;
     bool is_watch;
+    LIST_ENTRY(contest) of_loop;
+    atomic_uint *leaving; /* counts it until its call is closed; NULL: the member is not stopping */
 };
 
 /* Creates the contest of a call for a name and a lease. contest_on_close frees it. */
@@ -70,13 +78,18 @@ void contest_watch(struct contest *contest, struct bytes key, struct bytes range
 /* Cancels the current local call. */
 void contest_stop(struct contest *contest);
 
-/* Waits until no key under the prefix is older than the contest's key, then calls `won`. */
+/* Waits until no key under the prefix is older than the contest's key. Then reads that key, which may have gone
+ * in the meantime, and passes the RangeResponse to `won`. */
 void contest_wait(struct contest *contest);
 
 /* Deletes the key if it is still the one that the contest created. */
 void contest_delete_own(struct contest *contest, contest_next *next);
-/* The same, without waiting for the response: cleans up after a client that has disconnected. */
+/* The same, without waiting for the response: cleans up after a client that has disconnected. Without a leader that
+ * may take long, so then the key is spared if it has become the oldest. */
 void contest_delete_behind(struct contest *contest);
+/* For a member that stops: the contests that wait on this loop, now or later, delete their keys and only then
+ * tell their clients. *leaving counts those that have not finished. */
+void contests_leave(struct loop *loop, atomic_uint *leaving);
 
 /* End the client's call. */
 void contest_fail(struct contest *contest, struct bytes text);

@@ -8,11 +8,15 @@
 
 /* ---- Campaign ---- */
 
-static void elected(struct contest *contest)
+static void elected(struct contest *contest, const void *own)
 {
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     contest->lost = NULL;
+    if (((const Etcdserverpb__RangeResponse *)own)->n_kvs == 0) {
+        contest_fail_with(contest, API_ERROR_ELECTION_NOT_LEADER);
+        return;
+    }
     leader.name = message_binary(bytes_of(contest->prefix.data, contest->prefix.size - 1));
     leader.key = message_binary(contest->key);
     leader.rev = contest->revision;

@@ -27,15 +27,6 @@ static void owner_checked(struct contest *contest, const void *response)
         reply(contest);
 }
 
-/* There is no older key left. But our own key may have expired with its lease, so check that it still
- * exists. */
-static void turn_came(struct contest *contest)
-{
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = message_binary(contest->key);
-    contest_range(contest, &request, owner_checked);
-}
-
 static void on_lost(struct contest *contest, bool gone)
 {
     (void)gone;
@@ -52,7 +43,7 @@ static void queued(struct contest *contest, const void *response)
         reply(contest);
         return;
     }
-    contest->won = turn_came;
+    contest->won = owner_checked;
     contest->lost = on_lost;
     contest_wait(contest);
 }

@@ -37,13 +37,16 @@ def test_a_leader_does_not_wait_for_a_successor_that_has_ended(sandbox):
 def test_a_stop_takes_the_calls_that_wait_for_a_lock_or_an_election_out_of_their_queues(sandbox, size, role):
     cluster = sandbox.cluster(size).start()
     member = cluster.leader() if role == "leader" else cluster.followers()[0]
-    member.client.put(b"name/first")
-    calls = [member.client.channel.unary_unary(path).future(message({1: b"name", 2: member.client.grant(600).ID}))
+    client = member.connect()  # stop() closes member.client, which would cancel the calls
+    client.put(b"name/first")
+    calls = [client.channel.unary_unary(path).future(message({1: b"name", 2: client.grant(600).ID}))
              for path in ("/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign")]
     wait_for("both wait", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == len(calls))
-    member.stop()
-    for call in calls:
-        refusal(call.result)
+    member.process.terminate()
+    assert [refusal(call.result).details() for call in calls] == ["etcdserver: server stopped"] * 2
+    for other in cluster.others(member):  # so a repeated call cannot take over a key that is about to be deleted
+        assert other.client.everything().count == 1
+    member.stopped()
     assert [kv.key for kv in member.start().client.everything().kvs] == [b"name/first"]
 
 
