@@ -537,7 +537,8 @@ static void on_login(void *context, struct client_reply *reply)
         error = NULL;
     }
     if (client->closing) return; /* client_free ends the remaining operations */
-    if (error == NULL)
+    /* Only the first login is limited to the dial timeout. Later, each operation has its own deadline, or none. */
+    if (error == NULL || (error->code == GRPC_DEADLINE_EXCEEDED && client->token_generation > 0))
         operation_wake(&client->login_waiting);
     else
         operation_fail_all(&client->login_waiting, error);

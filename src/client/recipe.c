@@ -305,7 +305,7 @@ struct client_error *recipe_lock(struct recipe_session *session, const char *nam
 
 struct client_error *recipe_unlock(struct recipe_session *session, struct recipe_hold *hold)
 {
-    return delete_key(session->blocking, buf_bytes(&hold->key));
+    return session->lost ? NULL : delete_key(session->blocking, buf_bytes(&hold->key));
 }
 
 /* ---- elections ---- */
@@ -349,6 +349,7 @@ struct client_error *recipe_resign(struct recipe_session *session, struct recipe
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     operation.request_delete_range = &delete;
     bool done = false;
+    if (session->lost) return NULL;
     blocking_hold_interrupts(session->blocking);
     struct client_error *error = change_if_ours(session, hold, &operation, &done);
     blocking_release_interrupts(session->blocking);

@@ -5,7 +5,8 @@
  * the lock or is the leader. Everybody else watches the next older key until it is deleted.
  *
  * The functions block and use client/blocking.h. A session and its locks belong to one thread. An interrupted
- * wait deletes its key and returns "context canceled".
+ * wait deletes its key and returns "context canceled". Once recipe_session_wait has reported the lease as lost, the
+ * key is left to expire with it, because the cluster may be unreachable.
  */
 #ifndef CLIENT_RECIPE_H
 #define CLIENT_RECIPE_H

@@ -380,6 +380,21 @@ static void an_expired_token_is_renewed_even_for_writes(void **state)
     stop_client();
 }
 
+static void a_later_login_may_take_as_long_as_the_call(void **state)
+{
+    (void)state;
+    struct outcome outcome = {0};
+    start_with_user();
+    start_put(&outcome);
+    send_token("t1");
+    fake_close(fake_open_call(PUT), GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token");
+    for (int i = 0; i < 10; i++) fake_advance(loop, SECOND);
+    assert_int_equal(outcome.times, 0);
+    send_token("t2");
+    assert_string_equal(fake_call_metadata(fake_open_call(PUT), "token"), "t2");
+    stop_client();
+}
+
 static void repeated_logins_are_limited(void **state)
 {
     (void)state;
@@ -742,6 +757,7 @@ int main(void)
         cmocka_unit_test(a_pinned_call_goes_to_its_endpoint_only),
         cmocka_unit_test(calls_log_in_first_and_carry_the_token),
         cmocka_unit_test(an_expired_token_is_renewed_even_for_writes),
+        cmocka_unit_test(a_later_login_may_take_as_long_as_the_call),
         cmocka_unit_test(repeated_logins_are_limited),
         cmocka_unit_test(calls_that_fail_together_share_one_login),
         cmocka_unit_test(a_late_refusal_of_the_old_token_keeps_the_new_one),
