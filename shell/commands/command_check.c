@@ -88,8 +88,11 @@ static int clean_up(struct shell *shell, const struct invocation *line, const ch
     request.key = message_binary(bytes_from_string(prefix));
     request.range_end = message_binary(key_prefix_end(bytes_from_string(prefix), shell->arena));
     ProtobufCMessage *message;
-    struct client_error *error =
-        shell_call(shell, CLIENT_DELETE_RANGE, &request.base, SHELL_PATIENT, NULL, &message);
+    bool is_hurried = shell->interrupted != 0;
+    if (is_hurried) blocking_hold_interrupts(shell->client);
+    struct client_error *error = shell_call(shell, CLIENT_DELETE_RANGE, &request.base,
+                                            is_hurried ? SHELL_BOUNDED : SHELL_PATIENT, NULL, &message);
+    if (is_hurried) blocking_release_interrupts(shell->client);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     const Etcdserverpb__DeleteRangeResponse *response = (const Etcdserverpb__DeleteRangeResponse *)message;
     if (flag_bool(&line->flags, "auto-compact")) {
@@ -246,14 +249,16 @@ static const struct command check_perf = {.name = "perf",
                                           .summary =
                                               "Writes keys for a minute and checks throughput and latency",
                                           .flags = perf_flags,
-                                          .run = run_perf};
+                                          .run = run_perf,
+                                          .properties = COMMAND_HANDLES_SIGNALS};
 static const struct command check_data_scale = {
     .name = "datascale",
     .usage = "[options]",
     .summary = "Writes many keys and reports how much memory they use on a member",
     .description = "Memory use is read from the first endpoint's metrics.",
     .flags = data_scale_flags,
-    .run = run_data_scale};
+    .run = run_data_scale,
+    .properties = COMMAND_HANDLES_SIGNALS};
 static const struct command *const check_children[] = {&check_data_scale, &check_perf, NULL};
 
 const struct command command_check = {

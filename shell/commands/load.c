@@ -126,6 +126,9 @@ static void work(struct load *load, struct loop *loop, bool (*stop)(void *contex
         }
         loop_run_once(loop, NAP);
     }
+    /* After a stop, a put on its way would outlast the cleanup. */
+    for (int64_t end = client_now() + SECOND; load->finished < load->sent && client_now() < end;)
+        loop_run_once(loop, NAP);
     finish(load);
 }
 

@@ -20,9 +20,8 @@ static void on_broken_pipe(int number)
 
 bool standard_streams_ensure(void)
 {
-    struct sigaction before, broken = {.sa_handler = on_broken_pipe, .sa_flags = SA_RESTART};
-    if (sigaction(SIGPIPE, NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-        sigaction(SIGPIPE, &broken, NULL);
+    const struct sigaction broken = {.sa_handler = on_broken_pipe, .sa_flags = SA_RESTART};
+    sigaction(SIGPIPE, &broken, NULL); /* also if it was ignored, as under systemd */
     /* open returns the lowest free number. */
     for (int descriptor = STDIN_FILENO; descriptor <= STDERR_FILENO; descriptor++) {
         if (fcntl(descriptor, F_GETFD) >= 0 || open("/dev/null", O_RDWR) == descriptor) continue;

@@ -1,11 +1,12 @@
 """Signals to the one-shot commands that clean up after themselves, and watches that the server ends."""
 import signal
 import socket
+import subprocess
 import time
 
 import pytest
 from harness.programs import ETCD35, OURS
-from harness.waiting import LIMIT
+from harness.waiting import LIMIT, wait_for
 
 
 @pytest.mark.parametrize("command", [("lock", "name"), ("elect", "name", "value")], ids=lambda command: command[0])
@@ -29,6 +30,24 @@ def test_a_signal_ends_the_process_while_it_connects(sandbox, command):
             with silent.accept()[0]:
                 waiting.process.send_signal(signal.SIGINT)
                 assert waiting.process.wait(LIMIT) == -signal.SIGINT
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize("kind", ["perf", "datascale"])
+def test_an_interrupted_check_deletes_its_keys(sandbox, member, kind):
+    check = sandbox.spawn(*member.ctl_command("check", kind, "--load=m"))
+    wait_for("it writes", lambda: member.client.everything(count_only=True).count)
+    check.process.send_signal(signal.SIGINT)
+    check.ended()
+    assert member.client.everything(count_only=True).count == 0
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_watch_ends_with_its_reader_even_if_sigpipe_was_ignored(sandbox, member, release):
+    watch = sandbox.spawn(*member.ctl_command("watch", "key", "--rev=1", release=release), stdout=subprocess.PIPE, restore_signals=False)
+    watch.process.stdout.close()
+    member.client.put(b"key")
+    assert watch.ended() == -signal.SIGPIPE
 
 
 @pytest.mark.parametrize("form", ["json", "protobuf", "simple"])
