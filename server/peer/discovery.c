@@ -259,6 +259,7 @@ struct dns_search {
     struct buf cluster;
     unsigned others;
     bool found_self;
+    const char *mismatch; /* why a record with our address was skipped; NULL: none was */
 };
 
 static bool is_own(struct dns_search *search, const char *scheme, const char *address, const char **mismatch)
@@ -277,21 +278,24 @@ static bool is_own(struct dns_search *search, const char *scheme, const char *ad
     return false;
 }
 
-static struct error *take_record(struct dns_search *search, const char *scheme,
-                                 const struct dns_server *record, const struct logger *logger)
+static void take_record(struct dns_search *search, const char *scheme, const struct dns_server *record,
+                        const struct logger *logger)
 {
     const char *port = arena_printf(search->memory, "%u", record->port), *mismatch = NULL;
     const char *host = arena_string(search->memory, bytes_of(record->target, strlen(record->target) - 1));
     const char *address = resolve(search->memory, host, port);
     if (*address == '\0') {
         log_warn(logger, "failed to resolve a member found in DNS", LOG_STRING("host", host));
-        return NULL;
+        return;
     }
     bool own = is_own(search, scheme, address, &mismatch);
-    if (mismatch != NULL)
-        return error_new(ERROR_INVALID,
+    if (mismatch != NULL) {
+        search->mismatch =
+            arena_printf(search->memory,
                          "bootstrap at %s from DNS for %s has scheme mismatch with expected peer %s", address,
                          search->options->discovery_srv, mismatch);
+        return;
+    }
     buf_append_string(&search->cluster, search->cluster.size == 0 ? "" : ",");
     if (own)
         buf_append_string(&search->cluster, search->options->name);
@@ -301,26 +305,25 @@ static struct error *take_record(struct dns_search *search, const char *scheme,
     search->found_self = search->found_self || own;
     log_info(logger, "got bootstrap from DNS for etcd-server", LOG_STRING("node", host),
              LOG_STRING("address", address));
-    return NULL;
 }
 
-static struct error *take_records(struct dns_search *search, const char *scheme,
-                                  const struct dns_servers *records, const struct logger *logger)
+static void take_records(struct dns_search *search, const char *scheme, const struct dns_servers *records,
+                         const struct logger *logger)
 {
-    for (size_t i = 0; i < records->count; i++) TRY(take_record(search, scheme, &records->items[i], logger));
-    return NULL;
+    for (size_t i = 0; i < records->count; i++) take_record(search, scheme, &records->items[i], logger);
 }
 
 static struct error *take_service(struct dns_search *search, const struct dns_service *records,
                                   const struct logger *logger)
 {
-    TRY(take_records(search, "https", &records->secure, logger));
-    TRY(take_records(search, "http", &records->plain, logger));
+    take_records(search, "https", &records->secure, logger);
+    take_records(search, "http", &records->plain, logger);
     if (records->secure_error != NULL && records->plain_error != NULL)
         return error_new(ERROR_NOT_FOUND,
                          "error querying DNS SRV records for _etcd-server-ssl and _etcd-server: %s; %s",
                          records->secure_error->text, records->plain_error->text);
     if (search->found_self) return NULL;
+    if (search->mismatch != NULL) return error_new(ERROR_INVALID, "%s", search->mismatch);
     return error_new(ERROR_INVALID, "cannot find local etcd member \"%s\" in SRV records",
                      search->options->name);
 }

@@ -69,6 +69,14 @@ def test_three_members_find_each_other_by_srv_records(sandbox, dns):
         member.stop()
 
 
+def test_a_record_with_the_wrong_scheme_is_skipped(sandbox, dns):
+    member = seeker(sandbox, f"--discovery-srv={DOMAIN}", wrapper=dns.wrapper)
+    dns.announce("etcd-server-ssl", [member.peer_port])
+    assert_gives_up(member.spawn(), "scheme mismatch")
+    dns.announce("etcd-server", [member.peer_port])
+    member.start().stop()
+
+
 @pytest.mark.parametrize(("domain", "reason"), [(DOMAIN, "cannot find local etcd member"), ("no.such.example", "no such host")])
 def test_a_member_that_is_in_no_record_gives_up(sandbox, dns, domain, reason):
     dns.announce("etcd-server", [sandbox.port()])
