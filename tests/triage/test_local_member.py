@@ -447,7 +447,8 @@ def test_twins_and_a_port_without_tls(sandbox):
             until grep -q "ready to serve" $n.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
         done
         for ends in 127.0.0.1:1,127.0.0.1:2 127.0.0.1:1,127.0.0.2:1 https://127.0.0.1:1; do
-            etcdtop --once -d 200ms -o json --endpoints=$ends || true; echo ===
+            # To decode the system's authorities can take a busy machine longer than etcdtop waits for an answer.
+            SSL_CERT_FILE=/dev/null etcdtop --once -d 200ms -o json --endpoints=$ends || true; echo ===
         done""")
     twins, aliases, secure = (json.loads(text)["findings"] for text in done.stdout.split("===")[:3])
     assert twins[0]["id"] == "twins"
