@@ -230,9 +230,10 @@ static struct error *set_tls(struct command *command)
     bool has_files = *tls.certificate_file != '\0' || *tls.key_file != '\0' || *tls.authorities_file != '\0';
     if (!has_files && !flag_bool(command->flags, "auto-tls")) {
         if (*tls.crl_file != '\0' || *tls.cipher_suites != '\0')
-            return error_new(ERROR_INVALID,
-                             "--client-crl-file and --listen-cipher-suites need --cert-file and "
-                             "--key-file, or --auto-tls");
+            log_warn(tls.logger,
+                     "--client-crl-file and --listen-cipher-suites have no effect without --cert-file and "
+                     "--key-file, or --auto-tls",
+                     LOG_STRING("address", command->config.listen_address));
         if (strncasecmp(command->config.listen_address, "unixs:", strlen("unixs:")) == 0)
             return error_new(ERROR_INVALID, "--listen-addr %s needs --cert-file and --key-file",
                              command->config.listen_address);

@@ -17,7 +17,7 @@ quick = pytest.mark.quick
 @pytest.mark.parametrize(("flags", "reason"), [
     ("--nope", "Error: unknown flag: --nope\nUsage:\n  etcd grpc-proxy start"), ("--resolver-prefix=a", "invalid resolver-ttl 0"),
     ("--resolver-ttl=5", "invalid resolver-prefix"), ("--auto-tls --self-signed-cert-validity=0", "selfSignedCertValidity"),
-    ("--listen-cipher-suites=TLS_AES_128_GCM_SHA256", "need --cert-file"), ("--metrics-addr=nonsense", "cannot parse"),
+    ("--metrics-addr=nonsense", "cannot parse"),
     ("--cacert=/nowhere", "/nowhere"), ("--endpoints=", "no available endpoints")], ids=lambda text: text.split()[0])
 def test_bad_flags_prevent_the_start(sandbox, flags, reason):
     proxy = sandbox.proxy([] if flags == "--endpoints=" else [f"127.0.0.1:{sandbox.port()}"], *flags.split())
@@ -119,3 +119,10 @@ def test_ordered_serializable_reads_never_go_back(sandbox):
     wait_for("reads of both members", lambda: revisions(plain) == {newest, 1})
     wait_for("the newest revision", lambda: newest in revisions(ordered))
     assert revisions(ordered) == {newest}
+
+
+@pytest.mark.parametrize("flag", ["--client-crl-file=revoked.crl", "--listen-cipher-suites=TLS_AES_128_GCM_SHA256"])
+def test_details_of_tls_are_ignored_without_it_as_by_etcd_but_not_in_silence(sandbox, member, flag):
+    proxy = sandbox.proxy([member.endpoint], flag).start()
+    assert "have no effect" in proxy.log()
+    proxy.client.put(b"key")
