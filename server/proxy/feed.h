@@ -9,7 +9,7 @@
  * this revision yet. Otherwise it gets a feed of its own that replays the missing revisions. Two feeds of a
  * range are merged when they reach the same revision. So each reader receives every event exactly once and in
  * order, also when streams break and members die, and the members serve one watch per range except while a
- * reader catches up.
+ * reader catches up. Readers that require a leader and readers that wait for one have separate feeds and streams.
  *
  * Feeds with the same token share a stream, on which a member answers no progress request while one watch
  * starts in the future. A feed therefore starts in the present at the latest, and its readers skip the events
