@@ -16,7 +16,6 @@ import os
 import queue
 import random
 import shutil
-import socket
 import tempfile
 import threading
 import time
@@ -24,6 +23,7 @@ import types
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from floor import start_floor
 from servers import Failure, Sandbox, Steps, end_on_signal
 from tail import PROGRAMS
 
@@ -156,15 +156,11 @@ def measure_cluster(path: str, sync: int, seconds: int) -> Results:
 
 
 def measure_floor(sync: int, seconds: int) -> Results:
-    with Sandbox() as work, socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as near:
-        with listener.accept()[0] as far:
-            pids = [work.spawn(*slow_syncs(sync), os.path.join(PROGRAMS, "bench_floor"), work.path("log"), stdin=far).pid]
+    with start_floor(*slow_syncs(sync)) as floor:
+        pids = [floor.pid]
 
         def send(size: int) -> None:
-            near.sendall(b"x" * size)
-            if not near.recv(1):
-                raise Failure("bench_floor has ended")
-        send(1)
+            floor.step(size, logged=size == VALUE_BYTES)
         turns = itertools.cycle([1, 1, VALUE_BYTES])
         return {IDLE: measure(pids, lambda: send(1), 10, seconds), FEW_PUTS: measure(pids, lambda: send(next(turns)), 15, seconds),
                 PUTS: measure(pids, lambda: send(VALUE_BYTES), RATE, seconds)}
