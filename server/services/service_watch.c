@@ -7,6 +7,10 @@
  * reports sent bytes to reopen the window. It delays these reports while the call has much unsent data, so a
  * client that does not read pauses only its own stream.
  *
+ * While a report is outstanding, the node merges the revisions of busy watchers (watch/watch.h). Go clients accept
+ * megabytes before they have decoded them, so flow control does not show that they are behind. The session therefore
+ * also delays its report while many watchers flood the stream with responses, by at most REPORT_DELAY.
+ *
  * Events that are read from the store, for watchers that are behind, are paid from the client's allowance and wait
  * for it (rate_limit.h). New events cost nothing.
  *
@@ -33,7 +37,12 @@ enum {
     REQUEST_BYTES = 16,        /* of a short request, to estimate how many wait */
     REQUEST_ARENA_BYTES = 448, /* enough for its task and its decoded form */
     FEW_PARTS = 8,
+    SMALL_EVENT = 256, /* bytes */
 };
+
+#define RESPONSE_TIME (200 * MICROSECOND) /* the pace of a flood */
+#define FLOOD_AFTER   (50 * MILLISECOND)  /* responses that add up to less are only a burst */
+#define REPORT_DELAY  (10 * MILLISECOND)
 
 struct sent {
     size_t bytes;
@@ -43,12 +52,15 @@ struct sent {
 struct session {
     struct engine *engine;
     struct loop *loop;
-    struct grpc_call *call; /* loop thread; NULL once the call has ended */
-    struct sent unreported; /* loop thread; not reported to the node yet */
-    bool reporting;         /* loop thread; a report is on its way */
-    struct sent report;     /* what that report says */
-    int64_t full_since;     /* loop thread; when the connection became full; 0: it is not */
-    uint64_t full_events;   /* number of events in the response that filled it */
+    struct grpc_call *call;         /* loop thread; NULL once the call has ended */
+    struct sent unreported;         /* loop thread; not reported to the node yet */
+    bool reporting;                 /* loop thread; a report is on its way */
+    struct sent report;             /* what that report says */
+    int64_t reported_at;            /* loop thread; when the last report left */
+    int64_t flooded_until;          /* loop thread; each response of a flood adds RESPONSE_TIME */
+    struct loop_timer report_timer; /* loop thread */
+    int64_t full_since;             /* loop thread; when the connection became full; 0: it is not */
+    uint64_t full_events;           /* number of events in the response that filled it */
 
     struct watch_stream *stream; /* node thread */
     struct accounting_stream account;
@@ -152,14 +164,42 @@ void service_watch_on_message(void *context, struct watch_message *message)
 
 /* ---- loop thread ---- */
 
+static void count_flood(struct session *session, int64_t now)
+{
+    if (session->flooded_until < now - FLOOD_AFTER) session->flooded_until = now - FLOOD_AFTER;
+    if (session->flooded_until + RESPONSE_TIME <= now + REPORT_DELAY) session->flooded_until += RESPONSE_TIME;
+}
+
+/* Nothing waits for the report of a few bytes, so it need not cost a run of the node each time. Many bytes are
+ * reported at once, before the window is full. */
+static int64_t report_time(const struct session *session)
+{
+    int64_t latest = session->reported_at + REPORT_DELAY;
+    if (session->unreported.bytes < WATCH_BACKLOG_BYTES) return latest;
+    if (session->unreported.bytes >= GRPC_SEND_HIGH) return 0;
+    return session->flooded_until < latest ? session->flooded_until : latest;
+}
+
 static void report_when_sent(struct session *session)
 {
     if (session->unreported.bytes == 0 || session->reporting || session->call == NULL) return;
     if (grpc_call_pending(session->call) >= GRPC_SEND_HIGH) return; /* on_writable will call this again */
+    if (report_time(session) > loop_now(session->loop)) {
+        loop_timer_set(session->loop, &session->report_timer, report_time(session));
+        return;
+    }
+    loop_timer_clear(session->loop, &session->report_timer);
+    session->reported_at = loop_now(session->loop);
     session->report = session->unreported;
     session->unreported = (struct sent){0};
     session->reporting = true;
     engine_post_from(session->engine, session->loop, &session->delivered);
+}
+
+static void on_report_time(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    report_when_sent(CONTAINER(timer, struct session, report_timer));
 }
 
 static void reported(struct loop *loop, struct loop_task *task)
@@ -199,9 +239,18 @@ static void observe(struct session *session, enum watch_message_kind kind, int64
     }
 }
 
-static void send_message(struct session *session, struct watch_message *message)
+/* Small events are copied behind the head, which costs less than passing each on by itself. */
+static void send_joined(struct grpc_call *call, const struct watch_message *message)
 {
-    int64_t began = clock_monotonic();
+    struct blob *whole = blob_new(message->size);
+    uint8_t *at = mempcpy(whole->data, message->head, message->head_size);
+    for (size_t i = 0; i < message->part_count; i++)
+        at = mempcpy(at, message->parts[i]->data, message->parts[i]->size);
+    grpc_call_send_blob(call, whole);
+}
+
+static void send_shared(struct grpc_call *call, struct watch_message *message)
+{
     struct grpc_part few[FEW_PARTS];
     struct grpc_part *parts =
         message->part_count < FEW_PARTS ? few : mem_alloc((message->part_count + 1) * sizeof(*parts));
@@ -211,8 +260,18 @@ static void send_message(struct session *session, struct watch_message *message)
         parts[i + 1] = grpc_part_of_blob(message->parts[i]);
         message->parts[i] = NULL; /* the reference has moved to the part */
     }
-    grpc_call_send(session->call, parts, message->part_count + 1);
+    grpc_call_send(call, parts, message->part_count + 1);
     if (parts != few) free(parts);
+}
+
+static void send_message(struct session *session, struct watch_message *message)
+{
+    int64_t began = clock_monotonic();
+    if (message->kind == WATCH_EVENTS && session->taken != NULL) count_flood(session, began);
+    if (message->size <= SMALL_EVENT * message->part_count && message->size < GRPC_SEND_HIGH)
+        send_joined(session->call, message);
+    else
+        send_shared(session->call, message);
     session->unreported.bytes += message->size;
     session->unreported.events += events_in(message);
     observe(session, message->kind, began, message->part_count);
@@ -287,6 +346,7 @@ static void closed(struct loop *loop, struct loop_task *task)
     take_messages(loop, &session->wake);
     message_budget_cancel(&session->waiter);
     loop_timer_clear(loop, &session->delay);
+    loop_timer_clear(loop, &session->report_timer);
     while (session->taken != NULL && pay_first(session)) send_first(session);
     accounting_stream_deinit(&session->account);
     arena_free(session->arena);
@@ -309,6 +369,7 @@ static void on_open(struct grpc_call *call)
     session->reported.run = reported;
     session->closed.run = closed;
     session->delay.run = on_delay_over;
+    session->report_timer.run = on_report_time;
     accounting_stream_init(&session->account, context->accounting, call);
     rate_limit_init(&session->rate_limit, context->limiter, call, 0);
     if (context->limiter != NULL) {

@@ -20,6 +20,9 @@ static const struct watch_options defaults = {
 };
 
 enum { FREED_AT_ONCE = 100 }; /* watchers of a closed stream */
+enum {
+    MERGED_BYTES = 32 * 1024
+}; /* a response of a synced watcher that has so many gets no further revision */
 
 static void free_some(struct watch_stream *stream);
 
@@ -108,17 +111,58 @@ static void uncount_unsent(struct watch_stream *stream, size_t bytes)
     stream->hub->unsent_bytes -= bytes;
 }
 
+static void set_ready(struct watch_stream *stream, bool is_ready)
+{
+    if (is_ready && !stream->is_ready) TAILQ_INSERT_TAIL(&stream->hub->ready, stream, ready_link);
+    if (!is_ready && stream->is_ready) TAILQ_REMOVE(&stream->hub->ready, stream, ready_link);
+    stream->is_ready = is_ready;
+}
+
+static void wait_in(struct watcher *watcher, struct watcher_list *list)
+{
+    if (watcher->waits_in != NULL) TAILQ_REMOVE(watcher->waits_in, watcher, waiting_link);
+    if (list != NULL) TAILQ_INSERT_TAIL(list, watcher, waiting_link);
+    if (list == &watcher->stream->due) set_ready(watcher->stream, true);
+    watcher->waits_in = list;
+}
+
+/* Whether a response would only queue up behind the watcher's previous one. */
+static bool is_backed_up(const struct watcher *watcher)
+{
+    const struct watch_stream *stream = watcher->stream;
+    uint64_t backlog = stream->queued_position - stream->delivered_position;
+    return watcher->sent_position > stream->delivered_position &&
+           (backlog >= WATCH_BACKLOG_BYTES || backlog >= stream->hub->options.window_bytes / 4);
+}
+
+static void send_waiting_batch(struct watcher *watcher)
+{
+    wait_in(watcher, NULL);
+    watch_batch_send(watcher, watcher->complete_to);
+    watcher->sent_position = watcher->stream->queued_position;
+}
+
+static void send_batches_in(struct watcher_list *list)
+{
+    while (!TAILQ_EMPTY(list)) send_waiting_batch(TAILQ_FIRST(list));
+}
+
+static void send_waiting_batches(struct watch_stream *stream)
+{
+    send_batches_in(&stream->held);
+    send_batches_in(&stream->due);
+}
+
 /* Adds a message to the stream's queue. Its bytes are already counted as unsent. */
 static void enqueue(struct watch_stream *stream, struct watch_message *message)
 {
     message->owner = stream->owner;
     message->mail.next = NULL;
-    if (stream->first == NULL) {
+    set_ready(stream, true);
+    if (stream->first == NULL)
         stream->first = &message->mail;
-        TAILQ_INSERT_TAIL(&stream->hub->ready, stream, ready_link);
-    } else {
+    else
         stream->last->next = &message->mail;
-    }
     stream->last = &message->mail;
     stream->queued_bytes += message->size;
     stream->hub->queued_bytes += message->size;
@@ -129,8 +173,7 @@ static void enqueue(struct watch_stream *stream, struct watch_message *message)
 static struct mail *dequeue_all(struct watch_stream *stream)
 {
     struct mail *first = stream->first;
-    if (first == NULL) return NULL;
-    TAILQ_REMOVE(&stream->hub->ready, stream, ready_link);
+    set_ready(stream, false);
     stream->hub->queued_bytes -= stream->queued_bytes;
     stream->queued_bytes = 0;
     stream->first = stream->last = NULL;
@@ -142,9 +185,10 @@ struct mail *watch_hub_take(struct watch_hub *hub)
     struct mail *all = NULL, **end = &all;
     struct watch_stream *stream;
     while ((stream = TAILQ_FIRST(&hub->ready)) != NULL) {
+        send_batches_in(&stream->due);
         struct mail *last = stream->last;
         *end = dequeue_all(stream);
-        end = &last->next;
+        if (last != NULL) end = &last->next;
     }
     return all;
 }
@@ -186,6 +230,7 @@ static void send_control(struct watch_stream *stream, enum watch_message_kind ki
                          const struct watch_head *head, const char *reason)
 {
     if (stream->overflowed) return;
+    send_waiting_batches(stream); /* events are not overtaken */
     if (undelivered_control(stream) >= stream->hub->options.control_bytes) {
         overflow(stream);
         return;
@@ -343,10 +388,12 @@ static struct error *encoded(struct watch_hub *hub, struct watch_event *event, b
 
 static void batch_open(struct watcher *watcher, struct watcher_list *batches)
 {
-    watcher->batch_capacity = 1;
-    watcher->batch = watch_message_new(1);
-    watcher->batch_revisions = 0;
-    watcher->batch_last = 0;
+    if (watcher->batch == NULL) {
+        watcher->batch_capacity = 4;
+        watcher->batch = watch_message_new(watcher->batch_capacity);
+        watcher->batch_revisions = 0;
+        watcher->batch_last = 0;
+    }
     watcher->batch_is_open = true;
     watcher->stream->batch_count++;
     TAILQ_INSERT_TAIL(batches, watcher, batch_link);
@@ -418,7 +465,7 @@ struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event
     }
     struct blob *part;
     TRY(encoded(watcher->stream->hub, event, watcher->prev_kv, &part));
-    if (watcher->batch == NULL) batch_open(watcher, batches);
+    if (!watcher->batch_is_open) batch_open(watcher, batches);
     batch_append(watcher, event->revision, part);
     *added = WATCH_ADDED;
     return NULL;
@@ -497,10 +544,23 @@ static void notify_group(void *context, struct watch_group *group)
         notification->error = watch_batch_add(watcher, event, &notification->batches, &added);
         if (added != WATCH_FULL) continue;
         /* The watcher has received everything before this revision and still needs this one. */
+        send_waiting_batch(watcher);
         watcher->min_revision = event->revision;
         watcher->left_out = 0;
         watcher_set_state(watcher, WATCHER_BLOCKED);
     }
+}
+
+/* Lets a small batch wait for later revisions, until it could be sent. */
+static void end_revision(struct watcher *watcher, int64_t revision)
+{
+    batch_close(watcher);
+    watcher->had_events = true;
+    watcher->complete_to = revision;
+    if (watcher->batch->size >= MERGED_BYTES || watcher->batch_revisions == WATCH_CATCH_UP_REVISIONS)
+        send_waiting_batch(watcher);
+    else if (watcher->waits_in == NULL)
+        wait_in(watcher, is_backed_up(watcher) ? &watcher->stream->held : &watcher->stream->due);
 }
 
 struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *changes, size_t count)
@@ -529,7 +589,7 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
     struct watcher *watcher;
     while ((watcher = TAILQ_FIRST(&notification.batches)) != NULL) {
         TAILQ_REMOVE(&notification.batches, watcher, batch_link);
-        watch_batch_send(watcher, revision);
+        if (watcher->batch != NULL) end_revision(watcher, revision);
     }
     return notification.error;
 }
@@ -569,6 +629,7 @@ void watch_hub_restore(struct watch_hub *hub, struct mvcc_store *store)
     hub->revision = mvcc_revision(store);
     struct watch_stream *stream;
     TAILQ_FOREACH (stream, &hub->streams, link) {
+        send_waiting_batches(stream);
         struct watcher *watcher, *next;
         HASH_ITER (hh, stream->watchers, watcher, next) {
             if (watcher->state != WATCHER_SYNCED) continue;
@@ -588,6 +649,8 @@ struct watch_stream *watch_stream_open(struct watch_hub *hub, void *owner, int64
     stream->hub = hub;
     stream->owner = owner;
     TAILQ_INIT(&stream->blocked);
+    TAILQ_INIT(&stream->due);
+    TAILQ_INIT(&stream->held);
     TAILQ_INSERT_TAIL(&hub->streams, stream, link);
     hub->stream_count++;
     /* Spread the progress responses of streams that were opened together. */
@@ -609,6 +672,7 @@ static void free_some(struct watch_stream *stream)
 void watch_stream_close(struct watch_stream *stream)
 {
     struct watch_hub *hub = stream->hub;
+    send_waiting_batches(stream);
     stream->overflowed = true; /* so nothing more is queued for it */
     struct mail *next;
     for (struct mail *mail = dequeue_all(stream); mail != NULL; mail = next) {
@@ -628,6 +692,7 @@ void watch_delivered(struct watch_stream *stream, size_t bytes)
     assert(bytes <= stream->unsent_bytes - stream->queued_bytes);
     uncount_unsent(stream, bytes);
     stream->delivered_position += bytes;
+    while (!TAILQ_EMPTY(&stream->held)) wait_in(TAILQ_FIRST(&stream->held), &stream->due);
     if (stream->delivered_position >= stream->mark_position) {
         stream->control_before =
             stream->delivered_position == stream->queued_position ? 0 : stream->control_since;
@@ -725,6 +790,7 @@ void watch_cancel(struct watch_stream *stream, int64_t id)
 {
     struct watcher *watcher = find_watcher(stream, id);
     if (watcher == NULL) return;
+    send_waiting_batches(stream);
     watcher_free(watcher);
     struct watch_head head = head_of(stream->hub, id, stream->hub->revision);
     head.canceled = true;

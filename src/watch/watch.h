@@ -13,6 +13,10 @@
  * is encoded once, as field 11 of WatchResponse, and all its receivers share it by reference. A second form,
  * with the previous value, is made only if a watcher asks for it.
  *
+ * Merging. A response costs a client much more than an event. So the revisions that a watcher gets between two calls
+ * of watch_hub_take share a response. If its previous response is not delivered yet, nor WATCH_BACKLOG_BYTES of the
+ * stream, they are also held until the next watch_delivered. The event of a watcher that was quiet is never held.
+ *
  * Back-pressure. Each stream has a window: a limit on the bytes of responses that are not yet reported by
  * watch_delivered. When the window is full, the stream's watchers become unsynced and remember the revision
  * that they need next. They catch up from the store when half of the window is free again, so a slow client
@@ -44,7 +48,7 @@ struct watch_stream;
 
 /* ---- responses ---- */
 
-enum { WATCH_HEAD_MAX = 80 };
+enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG_BYTES = 4096 };
 
 /* An encoded WatchResponse: `head` followed by the parts. */
 enum watch_message_kind { WATCH_EVENTS, WATCH_ANSWER, WATCH_PROGRESS };

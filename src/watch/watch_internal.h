@@ -50,10 +50,16 @@ struct watcher {
     size_t batch_last_bytes;
     int64_t left_out; /* first revision that did not fit; 0: none */
 
+    /* The batch of a synced watcher may wait for later revisions. */
+    struct watcher_list *waits_in; /* stream->due or stream->held; NULL: it does not wait */
+    int64_t complete_to;           /* the last revision of the waiting batch */
+    uint64_t sent_position;        /* where the watcher's previous response ends in the stream */
+
     TAILQ_ENTRY(watcher) group_link; /* group->synced or group->catching */
     TAILQ_ENTRY(watcher) queue_link; /* hub->unsynced, stream->blocked or the list of a slice */
     TAILQ_ENTRY(watcher) batch_link; /* list of watchers with a batch, while events are distributed */
-    UT_hash_handle hh;               /* stream->watchers */
+    TAILQ_ENTRY(watcher) waiting_link;
+    UT_hash_handle hh; /* stream->watchers */
 };
 
 struct watch_stream {
@@ -66,8 +72,10 @@ struct watch_stream {
     int64_t latest_start; /* latest start revision that any watcher asked for */
     size_t batch_count;   /* watchers whose batch can still grow */
     struct watcher_list blocked;
-    bool is_throttled;  /* the full window has held a watcher back, and not all are synced again */
-    bool owes_progress; /* the client asked for progress during that time */
+    struct watcher_list due;  /* their batches wait for watch_hub_take */
+    struct watcher_list held; /* their batches wait for watch_delivered */
+    bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
+    bool owes_progress;       /* the client asked for progress during that time */
 
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
@@ -83,7 +91,8 @@ struct watch_stream {
     struct heap_node progress; /* hub->progress */
 
     TAILQ_ENTRY(watch_stream) link;
-    TAILQ_ENTRY(watch_stream) ready_link; /* hub->ready, while it has responses */
+    TAILQ_ENTRY(watch_stream) ready_link; /* hub->ready, if is_ready */
+    bool is_ready;                        /* the next watch_hub_take looks at it */
 };
 
 TAILQ_HEAD(watch_stream_list, watch_stream);

@@ -462,6 +462,7 @@ static void an_event_is_encoded_once_and_shared(void **state)
     (void)state;
     struct world world;
     struct client *first = one_client(&world, &plain), *second = client_open(&world);
+    world.merges = true;
     watch(first, "a", "", 0);
     watch(second, "a", "b", 0);
     run(&world);
@@ -531,6 +532,7 @@ static void responses_are_not_split_if_not_asked_or_small_or_single(void **state
     client->next = client->count;
     put_large(&world, 2, 400);  /* too small to split */
     put_large(&world, 1, 4000); /* a single event cannot be split */
+    deliver(client);
     put_large(&world, 3, 4000); /* watch 1 gets three fragments with one event each */
     run(&world);
     static const struct {
@@ -629,9 +631,61 @@ static void a_stream_with_many_watchers_is_freed_in_portions(void **state)
     world_deinit(&world);
 }
 
+/* ---- merging ---- */
+
+static void revisions_of_one_run_share_a_response_that_nothing_overtakes(void **state)
+{
+    (void)state;
+    struct world world;
+    struct client *client = one_client(&world, &plain);
+    watch(client, "a", "", 0);
+    world.merges = true;
+    put_one(&world, "a", "1");
+    put_one(&world, "a", "2");
+    put_one(&world, "b", "3");
+    watch_progress(client->stream);
+    put_one(&world, "a", "4");
+    watch_cancel(client->stream, 0);
+    run(&world);
+
+    expect(client, "#0 created rev=1");
+    expect(client, "#0 rev=3 PUT a=1@2 PUT a=2@3");
+    expect(client, "#-1 rev=4");
+    expect(client, "#0 rev=5 PUT a=4@5");
+    expect(client, "#0 canceled rev=5");
+    client_free(client);
+    world_deinit(&world);
+}
+
+static void a_backlog_holds_the_events_of_a_busy_watcher_but_not_of_a_quiet_one(void **state)
+{
+    (void)state;
+    struct world world;
+    struct client *client = one_client(&world, &plain);
+    char large[WATCH_BACKLOG_BYTES + 1] = {0};
+    watch(client, "busy", "", 0);
+    watch(client, "quiet", "", 0);
+    put_one(&world, "busy", memset(large, 'v', WATCH_BACKLOG_BYTES));
+    client->next = client->count;
+
+    put_one(&world, "busy", "1");
+    put_one(&world, "quiet", "2");
+    put_one(&world, "busy", "3");
+    expect(client, "#1 rev=4 PUT quiet=2@4");
+    expect_nothing(client);
+
+    deliver(client);
+    take(&world);
+    expect(client, "#0 rev=5 PUT busy=1@3 PUT busy=3@5");
+    client_free(client);
+    world_deinit(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(revisions_of_one_run_share_a_response_that_nothing_overtakes),
+        cmocka_unit_test(a_backlog_holds_the_events_of_a_busy_watcher_but_not_of_a_quiet_one),
         cmocka_unit_test(every_create_is_answered_once_before_its_events),
         cmocka_unit_test(a_negative_start_is_refused_as_compacted),
         cmocka_unit_test(an_empty_range_is_refused),

@@ -342,6 +342,7 @@ static void events_are_ordered_unique_reliable_atomic_resumable(void **state)
                                         .seed = seed};
         rng_init(&model.rng, seed);
         world_init(&model.world, &options);
+        model.world.merges = true;
         for (size_t c = 0; c < MODEL_CLIENTS; c++) model.clients[c] = client_open(&model.world);
         for (int step = 0; step < 3000; step++) model_step(&model);
         model_finish(&model);

@@ -68,6 +68,7 @@ void txn_end(struct world *world)
     size_t count;
     const struct mvcc_change *changes = mvcc_txn_end(world->store, &count);
     if (count > 0) must(watch_hub_notify(world->hub, changes, count));
+    if (!world->merges) take(world);
 }
 
 void put_one(struct world *world, const char *key, const char *value)

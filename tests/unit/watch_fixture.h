@@ -16,6 +16,7 @@ struct world {
     struct watch_hub *hub;
     struct arena *arena; /* decoded responses */
     int64_t now;
+    bool merges; /* responses are not taken after each transaction */
 };
 
 /* A client and the responses that it has received. */
