@@ -6,7 +6,7 @@
 
 enum record_type { RECORD_ALIVE = 0, RECORD_ENTRIES = 1, RECORD_MESSAGE = 2 };
 
-enum { NUMBER_SIZE = 8 };
+enum { NUMBER_SIZE = 8, PARTIAL_KEPT = 2 << 20 };
 
 void peer_codec_init(struct peer_codec *codec, enum peer_stream stream, uint64_t from, uint64_t to)
 {
@@ -238,6 +238,6 @@ struct error *peer_codec_decode(struct peer_codec *codec, struct bytes input,
     buf_append_bytes(&codec->partial, input);
     TRY(decode_records(codec, buf_bytes(&codec->partial), &used, found, context));
     buf_consume(&codec->partial, used);
-    if (codec->partial.size == 0) buf_deinit(&codec->partial);
+    if (codec->partial.size == 0 && codec->partial.capacity > PARTIAL_KEPT) buf_deinit(&codec->partial);
     return NULL;
 }

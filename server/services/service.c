@@ -192,7 +192,7 @@ void *service_decode_canonical(struct grpc_call *call, const void *descriptor, s
 {
     const uint8_t *received = message->data;
     void *decoded = decode(call, grpc_call_arena(call), descriptor, message);
-    if (decoded != NULL && message->data == received) *message = arena_copy(grpc_call_arena(call), *message);
+    if (decoded != NULL && message->data == received) *message = grpc_call_keep_message(call, *message);
     return decoded;
 }
 

@@ -68,24 +68,27 @@ void arena_adopt(struct arena *arena, struct arena *child)
     arena->footprint += child->footprint;
 }
 
-static void add_chunk(struct arena *arena, size_t least)
+static uint8_t *add_chunk(struct arena *arena, size_t capacity)
 {
     const size_t head = alignof(max_align_t);
-    size_t capacity = arena->capacity < ARENA_LARGEST_CHUNK / 2 ? arena->capacity * 2 : ARENA_LARGEST_CHUNK;
-    if (capacity < least) capacity = least;
     struct chunk *chunk = mem_alloc(head + capacity);
     chunk->next = arena->chunks;
     arena->chunks = chunk;
-    arena->unused = (uint8_t *)chunk + head;
-    arena->left = arena->capacity = capacity;
     arena->footprint += head + capacity;
+    return (uint8_t *)chunk + head;
 }
 
 void *arena_alloc(struct arena *arena, size_t size)
 {
     const size_t mask = alignof(max_align_t) - 1;
     size_t rounded = (size + mask) & ~mask;
-    if (rounded > arena->left) add_chunk(arena, rounded);
+    if (rounded > arena->left) {
+        /* A large block gets a chunk of its own, so that the next small one does not cause a still larger chunk. */
+        if (rounded > arena->capacity) return add_chunk(arena, rounded);
+        if (arena->capacity <= ARENA_LARGEST_CHUNK / 2) arena->capacity *= 2;
+        arena->unused = add_chunk(arena, arena->capacity);
+        arena->left = arena->capacity;
+    }
     void *memory = arena->unused;
     arena->unused += rounded;
     arena->left -= rounded;

@@ -62,6 +62,15 @@ struct arena *grpc_call_arena(struct grpc_call *call)
     return call->arena;
 }
 
+struct bytes grpc_call_keep_message(struct grpc_call *call, struct bytes message)
+{
+    if (message.data != call->reader.body.data || call->kept.data != NULL)
+        return arena_copy(grpc_call_arena(call), message);
+    call->kept = call->reader.body;
+    call->reader.body = (struct buf){0};
+    return message;
+}
+
 void *grpc_call_context(const struct grpc_call *call)
 {
     return call->context;

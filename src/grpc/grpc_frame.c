@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <zlib.h>
 
-/* FIRST_RESERVE limits the memory reserved for an announced length; the buffer then grows as data arrives. */
-enum { FIRST_RESERVE = 64 * 1024, KEPT_CAPACITY = 16 * 1024, GZIP_WINDOW = 15 + 16, GZIP_STEP = 32 * 1024 };
+/* An announced length is trusted up to TRUST times the bytes that have arrived: one full frame is enough for 1 MiB. */
+enum { TRUST = 65, KEPT_CAPACITY = 16 * 1024, GZIP_WINDOW = 15 + 16, GZIP_STEP = 32 * 1024 };
 
 void grpc_frame_reader_deinit(struct grpc_frame_reader *reader)
 {
@@ -60,9 +60,7 @@ enum grpc_frame_result grpc_frame_next(struct grpc_frame_reader *reader, struct 
     assert(reader->body.size <= length);
     size_t missing = length - reader->body.size;
     if (input->size < missing) {
-        if (reader->body.size == 0 && input->size > 0) {
-            buf_reserve(&reader->body, length < FIRST_RESERVE ? length : FIRST_RESERVE);
-        }
+        if (length / TRUST < reader->body.size + input->size) buf_reserve(&reader->body, missing);
         buf_append_bytes(&reader->body, *input);
         *input = skip(*input, input->size);
         return GRPC_FRAME_MORE;

@@ -123,9 +123,12 @@ struct grpc_connection {
     struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
     struct loop_timer full;   /* runs while the client may open no further stream */
     int64_t last_read;
-    int64_t preface_limit; /* deadline for the client's SETTINGS */
-    int64_t ping_sent;     /* 0: no ping is pending */
-    int64_t client_ping;   /* time of the last ping from the client; 0: none yet */
+    int64_t preface_limit;      /* deadline for the client's SETTINGS */
+    int64_t ping_sent;          /* 0: no ping is pending */
+    int64_t client_ping;        /* time of the last ping from the client; 0: none yet */
+    int64_t ping_acknowledged;  /* when the last of them was answered */
+    struct loop_timer ping_ack; /* set while an answer waits */
+    uint8_t ping_data[8];       /* of that answer */
     unsigned ping_strikes;
     bool answered; /* we have sent HEADERS or DATA since the client's last ping */
     bool settings_sent, settings_received;
@@ -235,6 +238,7 @@ struct grpc_call {
     int64_t deadline, started;
     struct loop_timer timer;
     struct grpc_frame_reader reader;
+    struct buf kept;   /* taken from the reader by grpc_call_keep_message */
     struct buf held;   /* received while paused */
     size_t unconsumed; /* bytes not yet returned to the flow-control window */
     struct chain output;

@@ -269,6 +269,7 @@ void server_recycle_call(struct grpc_server *server, struct grpc_call *call)
            !call->in_work);
     server->calls_out--;
     server_connection_gone(server);
+    buf_deinit(&call->kept);
     grpc_frame_reader_reset(&call->reader);
     if (call->held.capacity > KEPT_BUFFER)
         buf_deinit(&call->held);

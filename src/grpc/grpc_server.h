@@ -132,6 +132,8 @@ struct loop *grpc_call_loop(const struct grpc_call *call);
 void *grpc_call_server_context(const struct grpc_call *call);
 /* Created on first use and freed with the call. */
 struct arena *grpc_call_arena(struct grpc_call *call) __attribute__((returns_nonnull));
+/* For on_message: returns the message in memory that lasts as long as the arena. A large one is not copied. */
+struct bytes grpc_call_keep_message(struct grpc_call *call, struct bytes message);
 /* A pointer for the handler's own use, initially NULL. */
 void *grpc_call_context(const struct grpc_call *call);
 void grpc_call_set_context(struct grpc_call *call, void *context);

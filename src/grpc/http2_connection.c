@@ -18,6 +18,7 @@
 
 #define FULL_WAIT   (2 * SECOND)
 #define GOAWAY_WAIT SECOND
+#define PING_PACE   (10 * MILLISECOND)
 #define TWO_HOURS   (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
@@ -68,9 +69,33 @@ bool connection_allow(struct grpc_connection *connection, enum abuse kind)
     return false;
 }
 
+static void send_ping_ack(struct loop *loop, struct loop_timer *timer)
+{
+    struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, ping_ack);
+    loop_timer_clear(loop, timer);
+    connection->ping_acknowledged = loop_now(loop);
+    if (nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_ACK, connection->ping_data) != 0)
+        reject_excess(connection, allowances[ABUSE_PING].what);
+    connection_flush_later(connection);
+}
+
+/* A busy Go client sends a ping after each response, as soon as its previous one is answered. That would double the
+ * packets in both directions, so such pings are answered at a pace. */
+static void acknowledge_ping(struct grpc_connection *connection, const uint8_t *data)
+{
+    struct loop *loop = connection->server->loop;
+    if (loop_timer_is_set(&connection->ping_ack)) send_ping_ack(loop, &connection->ping_ack);
+
+    memcpy(connection->ping_data, data, sizeof(connection->ping_data));
+    int64_t due = connection->ping_acknowledged + PING_PACE;
+    if (connection->answered && due > loop_now(loop))
+        loop_timer_set(loop, &connection->ping_ack, due);
+    else
+        send_ping_ack(loop, &connection->ping_ack);
+}
+
 /* Handles a ping from the client. Pings that follow a response are not counted, because they cost less than
- * the response. Clients send them to measure bandwidth: etcd's Go client sends up to 1,500 a second at 10,000
- * puts a second on one connection, and 2,700 a second at 10,000 single keep-alives.
+ * the response. Clients send them to measure bandwidth.
  *
  * On ports that serve only gRPC, every other ping that comes too early is a strike, as in grpc-go's keepalive
  * enforcement. Sending a response clears the strikes.
@@ -364,6 +389,7 @@ static void on_transport_close(void *context, const struct error *error)
     loop_defer_cancel(server->loop, &connection->flush);
     loop_timer_clear(server->loop, &connection->keepalive);
     loop_timer_clear(server->loop, &connection->goaway);
+    loop_timer_clear(server->loop, &connection->ping_ack);
     loop_timer_clear(server->loop, &connection->full);
     LIST_REMOVE(connection, link);
     bump_gauge(&server->metrics->connections, -1);
@@ -519,6 +545,7 @@ static void on_control_frame(struct grpc_connection *connection, const nghttp2_f
         break;
     case NGHTTP2_PING:
         if (ack && connection->announced) final_goaway(connection);
+        if (!ack) acknowledge_ping(connection, frame->ping.opaque_data);
         if (!ack) on_client_ping(connection);
         break;
     case NGHTTP2_PRIORITY:
@@ -642,6 +669,7 @@ nghttp2_option *connection_option_new(void)
     assert(status == 0);
     (void)status;
     nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_no_auto_ping_ack(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_http_messaging(option, 1); /* see request_header */
 #if HAVE_DECL_NGHTTP2_OPTION_SET_STREAM_RESET_RATE_LIMIT
@@ -668,6 +696,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     connection->flush.run = connection_write;
     connection->keepalive.run = on_keepalive;
     connection->goaway.run = on_goaway_time;
+    connection->ping_ack.run = send_ping_ack;
     TAILQ_INIT(&connection->work);
     TAILQ_INIT(&connection->crowded_out);
     LIST_INSERT_HEAD(&server->connections, connection, link);

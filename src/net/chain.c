@@ -32,15 +32,31 @@ static struct chain_segment *segment_add(struct chain *chain)
     return &chain->segments[chain->first + chain->count++];
 }
 
-/* Returns the last segment if it is a block, and stores the space left in it. */
-static struct chain_segment *open_block(const struct chain *chain, size_t *room)
+static size_t room_behind(const struct chain_segment *segment)
 {
+    return (size_t)(segment->blob->data + segment->blob->size - (segment->data + segment->size));
+}
+
+/* Returns a last segment that lies in a block, and stores the space left in it. The rest of a block is also used
+ * behind linked pieces. Otherwise the header of each large frame would need a block of its own. */
+static struct chain_segment *open_block(struct chain *chain, size_t *room)
+{
+    enum { LOOK_BACK = 4 };
     *room = 0;
-    if (chain->count == 0) return NULL;
-    struct chain_segment *last = &chain->segments[chain->first + chain->count - 1];
-    if (!last->block) return NULL;
-    *room = (size_t)(last->blob->data + last->blob->size - (last->data + last->size));
-    return last;
+    for (size_t back = 1; back <= LOOK_BACK && back <= chain->count; back++) {
+        struct chain_segment *segment = &chain->segments[chain->first + chain->count - back];
+        if (!segment->block) continue;
+        *room = room_behind(segment);
+        if (back == 1 || *room == 0) return segment;
+
+        struct chain_segment rest = {.data = segment->data + segment->size,
+                                     .blob = blob_ref(segment->blob),
+                                     .block = true};
+        segment = segment_add(chain);
+        *segment = rest;
+        return segment;
+    }
+    return NULL;
 }
 
 static struct chain_segment *new_block(struct chain *chain)

@@ -863,9 +863,27 @@ static void an_early_http_answer_leaves_time_for_a_short_body(void **state)
     peer_end(&peer);
 }
 
+static void every_ping_of_a_busy_client_is_answered_but_at_a_pace(void **state)
+{
+    (void)state;
+    struct peer peer;
+    peer_connect(&peer, (struct grpc_server_config){0}, NULL);
+    int64_t began = clock_monotonic();
+    for (unsigned pings = 1; pings <= 6; pings++) {
+        struct upload upload = {.rest = MESSAGE_ABC};
+        request(&peer, "/test.T/Echo", grpc_headers, &upload);
+        send_frames(&peer, ping_frame, sizeof(ping_frame), 1);
+        while (peer.pings_acked < pings && clock_monotonic() < began + MINUTE) turn(&peer);
+        assert_int_equal(peer.pings_acked, pings);
+    }
+    assert_true(clock_monotonic() - began >= 50 * MILLISECOND);
+    peer_end(&peer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_ping_of_a_busy_client_is_answered_but_at_a_pace),
         cmocka_unit_test(requests_that_are_not_grpc_get_grpc_gos_answers),
         cmocka_unit_test(a_malformed_header_resets_its_stream_and_no_other),
         cmocka_unit_test(a_call_without_te_is_accepted_and_its_content_type_is_echoed),
