@@ -6,12 +6,17 @@
 
 static uint32_t table[8][256];
 
+static uint32_t shift_bit(uint32_t crc)
+{
+    return (crc & 1) != 0 ? crc >> 1 ^ CASTAGNOLI_REFLECTED : crc >> 1;
+}
+
 /* Tables for slicing-by-8: table[k][b] is the checksum of byte b followed by k zero bytes. */
 static void __attribute__((constructor)) table_fill(void)
 {
     for (uint32_t byte = 0; byte < 256; byte++) {
         uint32_t crc = byte;
-        for (int bit = 0; bit < 8; bit++) crc = (crc & 1) != 0 ? crc >> 1 ^ CASTAGNOLI_REFLECTED : crc >> 1;
+        for (int bit = 0; bit < 8; bit++) crc = shift_bit(crc);
         table[0][byte] = crc;
     }
     for (int k = 1; k < 8; k++)
@@ -55,9 +60,46 @@ static uint32_t update_portable(uint32_t crc, const uint8_t *at, size_t size)
 #endif
 
 #ifdef CRC_TARGET
+enum { LANE = 256, THREE_LANES = 3 * LANE };
+
+/* after_lane[k][b]: what a checksum with b as its byte k becomes after LANE zero bytes. */
+static uint32_t after_lane[4][256];
+
+static void __attribute__((constructor)) after_lane_fill(void)
+{
+    uint32_t crc = UINT32_C(1) << 31;
+    for (int step = 0; step < 8 * LANE; step++) crc = shift_bit(crc);
+    for (int bit = 31; bit >= 0; bit--, crc = shift_bit(crc))
+        for (int byte = 0; byte < 256; byte++)
+            if ((byte >> bit % 8 & 1) != 0) after_lane[bit / 8][byte] ^= crc;
+}
+
+static uint32_t skip_lane(uint32_t crc)
+{
+    return after_lane[0][crc & 255] ^ after_lane[1][crc >> 8 & 255] ^ after_lane[2][crc >> 16 & 255] ^
+           after_lane[3][crc >> 24];
+}
+
+/* The instruction takes three cycles, but a new one can begin in each. So three parts are summed side by side. */
+__attribute__((target(CRC_TARGET))) static uint32_t update_lanes(uint32_t crc, const uint8_t *at)
+{
+    __typeof__(CRC_WORD(0, 0)) lanes[3] = {crc, 0, 0};
+#pragma GCC unroll 4
+    for (size_t offset = 0; offset < LANE; offset += 8) {
+#pragma GCC unroll 3
+        for (size_t i = 0; i < 3; i++) {
+            uint64_t word;
+            memcpy(&word, at + i * LANE + offset, 8);
+            lanes[i] = CRC_WORD(lanes[i], word);
+        }
+    }
+    return skip_lane(skip_lane((uint32_t)lanes[0]) ^ (uint32_t)lanes[1]) ^ (uint32_t)lanes[2];
+}
+
 __attribute__((target(CRC_TARGET))) static uint32_t update_native(uint32_t crc, const uint8_t *at,
                                                                   size_t size)
 {
+    for (; size >= THREE_LANES; at += THREE_LANES, size -= THREE_LANES) crc = update_lanes(crc, at);
     __typeof__(CRC_WORD(0, 0)) wide = crc;
 #pragma GCC unroll 8
     for (size_t words = size / 8; words > 0; words--, at += 8) {

@@ -389,11 +389,11 @@ static void crc32c_has_its_known_values(void **state)
 static void crc32c_paths_agree_at_every_length_and_alignment(void **state)
 {
     (void)state;
-    uint8_t data[160];
+    uint8_t data[1700];
     struct rng rng;
     rng_init(&rng, 1);
     for (size_t i = 0; i < sizeof(data); i++) data[i] = (uint8_t)rng_next(&rng);
-    for (size_t size = 0; size <= 144; size++) {
+    for (size_t size = 0; size <= 1600; size++) {
         for (size_t start = 0; start < 8; start++) {
             uint32_t previous = (uint32_t)rng_next(&rng);
             uint32_t expected = crc32c_by_bits(previous, data + start, size);
