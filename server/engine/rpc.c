@@ -1,5 +1,6 @@
 #include "server/engine/rpc.h"
 
+#include "backend/backend_copy.h"
 #include "base/container.h"
 #include "base/prefetch.h"
 
@@ -43,6 +44,7 @@ static void deliver(struct loop *loop, struct loop_task *task)
     const struct loop_task *next = (const struct loop_task *)task->mail.next;
     (void)loop;
     if (next != NULL && next->run == deliver) prefetch_rpc(CONTAINER(next, struct rpc, deliver));
+    backend_copies_run(&rpc->request.copies);
     rpc->delivered = true;
     if (!rpc->cancelling) rpc->done(rpc);
 }
@@ -71,6 +73,7 @@ static void cancel(struct engine *engine, struct node *node, struct engine_task 
 void rpc_start(struct rpc *rpc, struct engine *engine)
 {
     rpc->engine = engine;
+    rpc->request.runs_copies = true;
     rpc->submit = (struct engine_task){.run = submit, .stand_in = refer};
     rpc->cancel = (struct engine_task){.run = cancel};
     rpc->deliver.run = deliver;

@@ -117,6 +117,11 @@ void bolt_limit_resident(void);
 struct error *bolt_begin_read(struct bolt *db, struct bolt_tx **tx) __attribute__((warn_unused_result));
 /* Ends the transaction. Everything it returned becomes invalid. Accepts NULL. */
 void bolt_end_read(struct bolt_tx *tx);
+/* Another read transaction on the same state and map. What was read in `original` stays valid until both have ended. */
+struct bolt_tx *bolt_duplicate_read(struct bolt_tx *original)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Whether the bytes lie in the transaction's pages. */
+bool bolt_is_mapped(const struct bolt_tx *tx, struct bytes bytes);
 
 /* There must be no other write transaction. */
 struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **tx) __attribute__((warn_unused_result));

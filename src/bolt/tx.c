@@ -22,6 +22,26 @@ struct error *bolt_begin_read(struct bolt *db, struct bolt_tx **result)
     return NULL;
 }
 
+struct bolt_tx *bolt_duplicate_read(struct bolt_tx *original)
+{
+    assert(!original->writable);
+    struct bolt *db = original->db;
+    struct bolt_tx *tx = mem_alloc(sizeof(*tx));
+    *tx = (struct bolt_tx){.db = db, .meta = original->meta, .map = original->map};
+
+    pthread_mutex_lock(&db->mutex);
+    tx->map->references++;
+    TAILQ_INSERT_AFTER(&db->readers, original, tx, link);
+    db->open_readers++;
+    pthread_mutex_unlock(&db->mutex);
+    return tx;
+}
+
+bool bolt_is_mapped(const struct bolt_tx *tx, struct bytes bytes)
+{
+    return (uintptr_t)bytes.data - (uintptr_t)tx->map->data < bolt_size(tx);
+}
+
 void bolt_end_read(struct bolt_tx *tx)
 {
     if (tx == NULL) return;

@@ -17,6 +17,7 @@
 #define MVCC_KV_H
 
 #include "api/errors.h"
+#include "backend/backend_copy.h"
 #include "base/blob.h"
 #include "base/buf.h"
 #include "mvcc/store.h"
@@ -84,6 +85,8 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
 /* Sets the total number of keys, so that keys beyond the limit need not be visited; 0 omits it. Call it before
  * the first step. */
 void kv_range_set_count(struct kv_range_job *job, uint64_t count);
+/* Lets the job leave pieces of its response unfilled, and add them to this list. The caller runs or drops the list. */
+void kv_range_copy_later(struct kv_range_job *job, struct backend_copy **later);
 /* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped
  * until it is done. */
 void kv_range_cut(struct kv_range_job *job);

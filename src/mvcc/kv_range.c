@@ -1,6 +1,7 @@
 #include "base/arena.h"
 #include "base/memory.h"
 #include "mvcc/kv_state.h"
+#include "mvcc/store_state.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -48,9 +49,20 @@ struct kv_range_job {
     struct buf out;          /* written, but not yet in `pieces` */
     struct blob_list pieces; /* used if in_slices is set */
     bool in_slices;          /* a step ends after SLICE_SIZE bytes */
+
+    /* Large rows of this step. They bypass `out`, so that they are copied only once. */
+    struct backend_splice *splices;
+    size_t splice_count, splice_bytes;
+    struct backend_copy **later; /* NULL: the job fills its pieces itself */
 };
 
 enum { SLICE_SIZE = 128 * 1024 }; /* a slice ends early when it has copied this much */
+enum {
+    SPLICED_ROW_MIN = 512,
+    SPLICES_MAX = SLICE_SIZE / SPLICED_ROW_MIN,
+    SPLICED_FROM = 8 * 1024,   /* smaller responses stay in one piece */
+    LATER_BYTES_MAX = 4 << 20, /* of a response; whoever fills the pieces does it in one go */
+};
 
 enum api_error kv_error_of(enum mvcc_status status)
 {
@@ -129,15 +141,42 @@ static void heap_pop(struct kv_range_job *job)
 
 /* ---- writing keys ---- */
 
+static size_t response_size(const struct kv_range_job *job)
+{
+    return job->pieces.size + job->out.size + job->splice_bytes;
+}
+
 static void close_piece(struct kv_range_job *job)
 {
-    blob_list_add(&job->pieces, blob_from(buf_bytes(&job->out)));
+    struct bytes frame = buf_bytes(&job->out);
+    struct backend_copy **later = response_size(job) <= LATER_BYTES_MAX ? job->later : NULL;
+    if (job->splice_count > 0)
+        blob_list_add(&job->pieces,
+                      backend_splice(job->kv->store->backend, frame, job->splices, job->splice_count, later));
+    else if (frame.size > 0)
+        blob_list_add(&job->pieces, blob_from(frame));
+    job->splice_count = job->splice_bytes = 0;
     buf_clear(&job->out);
 }
 
 static void close_full_piece(struct kv_range_job *job)
 {
     if (job->in_slices && job->out.size >= PIECE_SIZE) close_piece(job);
+}
+
+static void write_row(struct kv_range_job *job, struct bytes row)
+{
+    if (!job->in_slices || row.size < SPLICED_ROW_MIN || response_size(job) < SPLICED_FROM) {
+        wire_bytes_field(&job->out, RANGE_KVS, row);
+        return;
+    }
+    wire_tag(&job->out, RANGE_KVS, WIRE_LENGTH);
+    wire_varint(&job->out, row.size);
+
+    if (job->splices == NULL) job->splices = mem_alloc(SPLICES_MAX * sizeof(*job->splices));
+    assert(job->splice_count < SPLICES_MAX);
+    job->splices[job->splice_count++] = (struct backend_splice){job->out.size, row};
+    job->splice_bytes += row.size;
 }
 
 static void write_parsed(struct buf *out, const struct mvcc_key_value *key_value)
@@ -185,7 +224,7 @@ static struct error *write_item(struct kv_range_job *job, const struct item *ite
     } else {
         struct bytes row = item->row;
         if (row.data == NULL) TRY(mvcc_read(job->kv->store, item->entry.modified, &row));
-        wire_bytes_field(&job->out, RANGE_KVS, row);
+        write_row(job, row);
     }
     job->written++;
     return NULL;
@@ -246,7 +285,7 @@ static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entr
 /* The number of bytes copied so far. */
 static size_t bytes_taken(const struct kv_range_job *job)
 {
-    return job->pieces.size + job->out.size + (job->sorted ? arena_footprint(job->arena) : 0);
+    return response_size(job) + (job->sorted ? arena_footprint(job->arena) : 0);
 }
 
 static bool slice_is_large(const struct kv_range_job *job, size_t before)
@@ -340,6 +379,7 @@ static void job_deinit(struct kv_range_job *job)
     buf_deinit(&job->last_key);
     buf_deinit(&job->out);
     blob_list_deinit(&job->pieces);
+    free(job->splices);
     arena_free(job->arena);
     mem_release(job->heap, job->heap_capacity * sizeof(*job->heap));
 }
@@ -387,6 +427,11 @@ void kv_range_set_count(struct kv_range_job *job, uint64_t count)
     job->count = count;
 }
 
+void kv_range_copy_later(struct kv_range_job *job, struct backend_copy **later)
+{
+    job->later = later;
+}
+
 void kv_range_cut(struct kv_range_job *job)
 {
     assert(!job->sorted);
@@ -397,6 +442,7 @@ struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *don
 {
     assert(max_keys > 0);
     struct error *error = job_step(job, max_keys);
+    if (job->splice_count > 0) close_piece(job); /* the rows are only borrowed */
     *done = job->phase == PHASE_DONE;
     return error;
 }
@@ -410,7 +456,7 @@ struct kv_progress kv_range_progress(const struct kv_range_job *job)
 {
     return (struct kv_progress){.work = job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES,
                                 .keys = keys_found(job),
-                                .bytes = job->pieces.size + job->out.size};
+                                .bytes = response_size(job)};
 }
 
 uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response)

@@ -27,6 +27,7 @@ static struct error *begin_range(struct node *node, struct node_request *request
     metric_add(&node->metrics.ranges, 1);
     request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
     if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_set_count(request->node.job, 0);
+    if (*status == API_OK && request->runs_copies) kv_range_copy_later(request->node.job, &request->copies);
     return NULL;
 }
 
@@ -242,6 +243,7 @@ static void count_work(struct node *node, struct node_request *request, uint64_t
 void node_job_abandon(struct node *node, struct node_request *request)
 {
     kinds[request->operation].cancel(request->node.job, &node->unwanted);
+    backend_copies_drop(&request->copies);
     request->node.job = NULL;
     if (node->quantum_holder == request) node->quantum_holder = NULL;
 }

@@ -1,7 +1,8 @@
 /* Decides how much of the log stays in memory. A member that needs older entries is sent a snapshot.
  *
  *     situation                                      entries that stay           at most
- *     always                                         the last catch_up_entries   log_memory_bytes
+ *     usually                                        the last catch_up_entries   log_memory_bytes
+ *     a leader knows that all members have them      the same                    replicated_log_bytes
  *     a member is behind and the database is large   all that it lacks           log_memory_bytes
  *     a member catches up by snapshot                all that it may lack        half of a large database
  *
@@ -52,6 +53,18 @@ static uint64_t slowest_member_has(const struct node *node)
     return least;
 }
 
+/* The last entry that every member is known to have. */
+static uint64_t replicated_index(const struct node *node)
+{
+    if (raft_status(node->raft).soft_state.role != RAFT_LEADER) return 0;
+    uint64_t least = node->applied;
+    for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
+        uint64_t match = raft_progress_at(node->raft, i).match;
+        if (match < least) least = match;
+    }
+    return least;
+}
+
 static struct retention usual_retention(const struct node *node)
 {
     uint64_t count = node->config.catch_up_entries, after = node->applied > count ? node->applied - count : 0;
@@ -94,9 +107,11 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
     uint64_t most = node->applied < durable ? node->applied : durable;
     uint64_t bytes = node->log->payload, index = first;
     bool is_enough = false;
-    while (!is_enough && index <= most &&
-           (index <= node->unreadable_index ||
-            (!retains(usual, index, bytes) && !retains(for_members, index, bytes)))) {
+    uint64_t replicated = replicated_index(node);
+    while (!is_enough && index <= most) {
+        bool is_unneeded = index <= replicated && bytes > node->config.limits.replicated_log_bytes;
+        bool stays = (retains(usual, index, bytes) && !is_unneeded) || retains(for_members, index, bytes);
+        if (stays && index > node->unreadable_index) break;
         bytes -= blob_bytes(node->log->entries.items[index++ - first].data).size;
         is_enough = index - first == ENTRIES_PER_RUN || node->log->payload - bytes >= BYTES_PER_RUN;
     }
@@ -147,7 +162,8 @@ void node_compact_log(struct node *node)
     const struct node_limits *limits = &node->config.limits;
     bool is_due = node->applied >= node->log_compacted_at + limits->log_compact_step ||
                   node->snapshot_index > node->log_compacted_at || node->log_has_surplus ||
-                  node->log->payload > limits->log_memory_bytes;
+                  node->log->payload > limits->log_memory_bytes ||
+                  node->log->payload > limits->replicated_log_bytes * 5 / 4;
     if (node_is_installing(node) || !is_due) return;
     uint64_t slowest = slowest_member_has(node);
     node->log_compacted_at = node->applied;

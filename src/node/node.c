@@ -14,11 +14,13 @@ struct node_limits node_limits_default(void)
         .max_txn_operations = KV_MAX_TXN_OPERATIONS_DEFAULT,
         .quota_bytes = UINT64_C(2) << 30,
         .log_memory_bytes = 64 << 20,
+        .replicated_log_bytes = 4 << 20,
         .log_backlog_bytes = 256 << 20,
         .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
         .backend_memory_bytes = 64 << 20,
+        .batch_bytes = 4 << 20,
         .compaction_rows = 1000,
         .compaction_pause = 10 * MILLISECOND,
         .range_slice = 250,
@@ -55,6 +57,18 @@ static bool dozes(const struct node *node)
            status.election_elapsed == 0;
 }
 
+/* Also for the members whose heartbeat raft has spared, so that their next one does not count as late. */
+static void observe_beat(struct node *node)
+{
+    if (!node->config.shortcuts || raft_status(node->raft).soft_state.role != RAFT_LEADER ||
+        node->soft.role != RAFT_LEADER)
+        return;
+    for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
+        uint64_t id = raft_progress_at(node->raft, i).id;
+        if (id != node->config.member_id) node_observe_heartbeat(node, id);
+    }
+}
+
 void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
 {
     assert(now >= node->now);
@@ -77,6 +91,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
         raft_campaign(node->raft);
     else
         raft_tick(node->raft);
+    observe_beat(node);
 }
 
 void node_peer_unreachable(struct node *node, uint64_t id)
@@ -290,6 +305,7 @@ void node_free(struct node *node)
     if (node == NULL) return;
     drop_peer_messages(node->peer_messages.oldest);
     node_drop_kept_readies(node);
+    raft_message_deinit(&node->commit_append);
     while (!STAILQ_EMPTY(&node->apply_queue)) {
         struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
         STAILQ_REMOVE_HEAD(&node->apply_queue, link);

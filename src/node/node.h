@@ -156,7 +156,8 @@ struct node_request {
     struct node_identity identity;      /* borrowed, like the message */
     struct node_rate_limit *rate_limit; /* borrowed; NULL: the client is not limited */
     enum node_part part;                /* for ranges */
-    bool is_trial; /* a transaction of the ranges in a write, which may be more than max_txn_operations */
+    bool is_trial;    /* a transaction of the ranges in a write, which may be more than max_txn_operations */
+    bool runs_copies; /* the caller takes `copies`, which spares the node most of the work of a large range */
 
     enum api_error error; /* API_OK: response is valid */
     /* If not NULL, an error that is not in the table: code Unknown with this static text. */
@@ -164,9 +165,10 @@ struct node_request {
     struct blob *response; /* the encoded response message; the caller releases it */
     /* The rest of a large response to a read. The caller releases it too. */
     struct blob_list response_rest;
-    bool for_leader;        /* set with an error: only the leader can answer, so ask `leader` */
-    uint64_t leader;        /* 0: there is no leader */
-    uint64_t auth_revision; /* revision of users and roles when the request was answered */
+    struct backend_copy *copies; /* the response is complete only after backend_copies_run */
+    bool for_leader;             /* set with an error: only the leader can answer, so ask `leader` */
+    uint64_t leader;             /* 0: there is no leader */
+    uint64_t auth_revision;      /* revision of users and roles when the request was answered */
     struct node_roll_call roll_call;
 
     /* For slow-request warnings and statistics. */
@@ -220,15 +222,17 @@ static inline size_t node_response_size(const struct node_request *request)
 struct node_limits {
     uint64_t max_request_bytes; /* larger proposals are refused; default 1.5 MiB */
     uint64_t max_txn_operations;
-    uint64_t quota_bytes;       /* limit for the backend's size; 0: none */
-    uint64_t log_memory_bytes;  /* usual limit of the in-memory log (log_memory.c) */
-    uint64_t log_backlog_bytes; /* entries are refused while the log holds this much more than that */
-    uint64_t snapshot_bytes;    /* applied bytes between two snapshots on disk, beside snapshot_count */
-    uint64_t log_compact_step;  /* applied entries between two compactions of the in-memory log */
+    uint64_t quota_bytes;          /* limit for the backend's size; 0: none */
+    uint64_t log_memory_bytes;     /* usual limit of the in-memory log (log_memory.c) */
+    uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */
+    uint64_t log_backlog_bytes;    /* entries are refused while the log holds this much more than that */
+    uint64_t snapshot_bytes;       /* applied bytes between two snapshots on disk, beside snapshot_count */
+    uint64_t log_compact_step;     /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */
-    uint64_t compaction_rows;      /* rows examined per batch */
-    int64_t compaction_pause;      /* nanoseconds between batches */
+    size_t batch_bytes;       /* a larger batch is committed early, so that its memory is soon used again */
+    uint64_t compaction_rows; /* rows examined per batch */
+    int64_t compaction_pause; /* nanoseconds between batches */
     uint64_t max_range_keys, max_range_bytes; /* limits for the response to one read; 0: none */
     uint64_t range_slice;        /* keys read per run; a large one counts as several (mvcc_row_work) */
     int64_t residency_time;      /* nanoseconds for which a page is believed to stay in the page cache */

@@ -375,7 +375,9 @@ struct node {
     int64_t log_synced_from,
         log_synced_at;       /* the latest sync: when its oldest write was handed out, and its end */
     int64_t commit_write_at; /* when the commit index gets a write of its own; 0: it is written */
-    int64_t leave_again_at;  /* when to hand over the leadership again if nobody took it */
+    /* A RAFT_STORAGE_APPEND with only a commit index, which waits for the pending writes; term 0: none. */
+    struct raft_message commit_append;
+    int64_t leave_again_at; /* when to hand over the leadership again if nobody took it */
 
     /* Backend */
     struct backend_batch *sealed; /* handed out by node_collect and not yet committed; at most one exists */

@@ -12,8 +12,16 @@
 
 enum { HUNG_ELECTIONS = 3 }; /* election timeouts without progress */
 
+static void begin_write(struct node *node, struct raft_message *message);
+
+static void write_commit_append(struct node *node)
+{
+    if (node->commit_append.term != 0) begin_write(node, &node->commit_append);
+}
+
 void node_write_log(struct node *node, struct node_log_write *write)
 {
+    write_commit_append(node);
     if (node->commit_write_at != 0 && raft_hard_state_is_empty(write->hard_state))
         write->hard_state = node->log->hard_state;
     node->commit_write_at = 0;
@@ -123,19 +131,25 @@ static void take_write(struct node *node, struct raft_message *message)
     node_deliver(node, &message->responses);
 }
 
-/* Whether all that its responses promise is durable already. */
+/* Whether all that its responses promise is durable once the pending writes are. */
 static bool needs_no_disk(const struct node *node, const struct raft_message *message)
 {
     const struct raft_hard_state *stored = &node->log->hard_state;
-    if (node->log_writes_pending > 0 || message->entries.count > 0 || message->snapshot != NULL) return false;
+    if (message->entries.count > 0 || message->snapshot != NULL) return false;
     return message->term == 0 || (message->term == stored->term && message->vote == stored->vote);
 }
 
 /* A commit index alone is not worth waking a thread and writing, so it waits for the next write. */
 void node_storage_append(struct node *node, struct raft_message *message)
 {
-    if (!node->config.shortcuts || !needs_no_disk(node, message)) {
+    bool is_next = node->log_writes_pending == 0;
+    bool may_wait = message->term != 0 && node->commit_append.term == 0;
+    if (!node->config.shortcuts || !needs_no_disk(node, message) || !(is_next || may_wait)) {
         begin_write(node, message);
+        return;
+    }
+    if (!is_next) {
+        node->commit_append = raft_message_take(message);
         return;
     }
     if (message->term != 0 && node->commit_write_at == 0)
@@ -148,6 +162,7 @@ void node_storage_append(struct node *node, struct raft_message *message)
 void node_write_commit_when_due(struct node *node)
 {
     bool has_sealed = node->sealed != NULL && !node->batch_collected;
+    if (has_sealed || node->stopped) write_commit_append(node);
     if (node->commit_write_at != 0 && (node->now >= node->commit_write_at || has_sealed || node->stopped))
         node_write_log(node, mem_zalloc(1, sizeof(struct node_log_write)));
 }
@@ -171,6 +186,10 @@ void node_log_persisted(struct node *node, struct node_log_write *write)
         node_healing_fenced(node);
     }
     free(write);
+    if (node->log_writes_pending > 0 || node->commit_append.term == 0) return;
+    struct raft_message waiting = raft_message_take(&node->commit_append);
+    node_storage_append(node, &waiting);
+    raft_message_deinit(&waiting);
 }
 
 void node_storage_apply(struct node *node, struct raft_message *message)
@@ -213,8 +232,10 @@ void node_seal_when_due(struct node *node)
     if (node_is_installing(node) || backend_in_flight(node->backend) || node->config.is_offline) return;
     size_t pending = backend_pending_operations(node->backend);
     bool index_moved = backend_consistent_index(node->backend) > node->backend_durable;
+    bool is_large = backend_pending_bytes(node->backend) > node->config.limits.batch_bytes ||
+                    node_backend_is_behind(node);
     bool due = pending >= node->config.backend_batch_limit ||
-               (pending > 0 && (node->now >= node_seal_time(node) || node_backend_is_behind(node))) ||
+               (pending > 0 && (node->now >= node_seal_time(node) || is_large)) ||
                (node->seal_now && (pending > 0 || index_moved)) || node_snapshot_wants_seal(node);
     if (!due) return;
     node->seal_now = false;

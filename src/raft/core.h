@@ -138,7 +138,8 @@ void raft_broadcast_append(struct raft *raft);
 /* The same, when only the commit index has moved. */
 void raft_send_commit(struct raft *raft, struct raft_progress *progress);
 void raft_broadcast_commit(struct raft *raft);
-void raft_broadcast_heartbeat(struct raft *raft);
+/* `is_periodic`: it is only due by the clock, and no read waits for it. */
+void raft_broadcast_heartbeat(struct raft *raft, bool is_periodic);
 
 /* ---- step_*.c ---- */
 
@@ -170,6 +171,10 @@ bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *
 uint64_t raft_shortcuts_read_index(const struct raft *raft);
 /* Leader: it has appended this proposal, or received this request for a read index. */
 void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message);
+/* Leader: the member has answered a heartbeat. */
+void raft_shortcuts_answered(const struct raft *raft, struct raft_progress *progress);
+/* Leader: a periodic heartbeat is due. Returns true if the appends since the last one replace it. */
+bool raft_shortcuts_spare_heartbeat(const struct raft *raft, struct raft_progress *progress);
 /* Leader: adds the offer and the member's epoch to a heartbeat. */
 void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, struct raft_message *heartbeat);
 /* Leader: whether this proposal is of an epoch that has ended, and must be dropped. */

@@ -29,6 +29,8 @@ struct raft_progress {
     struct raft_epoch epoch; /* of its bound proposals (shortcuts.c) */
     uint32_t epoch_pause;    /* ticks until another one may begin */
     bool has_reconnected;    /* since the epoch began */
+    uint64_t match_at_beat;  /* `match` when the previous heartbeat was due (shortcuts.c) */
+    uint8_t beats_to_spare;  /* heartbeats that appends may still replace */
     struct raft_inflights inflights;
 };
 

@@ -113,12 +113,13 @@ void raft_broadcast_append(struct raft *raft)
     }
 }
 
-void raft_broadcast_heartbeat(struct raft *raft)
+void raft_broadcast_heartbeat(struct raft *raft, bool is_periodic)
 {
     struct blob *context = raft_read_only_heartbeat_context(&raft->read_only);
     for (size_t i = 0; i < raft->members.count; i++) {
         struct raft_progress *progress = &raft->members.items[i];
         if (progress->id == raft->id) continue;
+        if (is_periodic && raft_shortcuts_spare_heartbeat(raft, progress)) continue;
         /* Never send a commit index that is beyond the entries the peer is known to have. */
         uint64_t commit = progress->match < raft->log.committed ? progress->match : raft->log.committed;
         struct raft_message heartbeat = {.to = progress->id,

@@ -22,6 +22,10 @@
  * it is refused. etcd and earlier releases ignore that field, and answer. A lost acknowledgement is made up for after
  * the next heartbeat, whose answer causes an ordinary append.
  *
+ * Spared heartbeats. An append resets a follower's election timer, and its answer counts for the leader's quorum
+ * check. So a follower that has acknowledged new entries since the last heartbeat was due, and lacks none, does not
+ * get the next one. It still gets every fifth, for what only heartbeats carry.
+ *
  * With at most three voters, the leader and one follower are a majority. Then two round trips become one:
  *
  * Reads. A bound request says what the answer to a heartbeat would say: at a time after the read began, the follower
@@ -39,7 +43,7 @@
  */
 #include "raft/core.h"
 
-enum { HELD_BYTES_MAX = 64 << 20 };
+enum { HELD_BYTES_MAX = 64 << 20, SPARED_BEATS_MAX = 4 };
 
 static bool is_majority_with(const struct raft *raft, uint64_t follower)
 {
@@ -74,6 +78,24 @@ void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, str
     heartbeat->reject = !raft->config.fast_election;
     heartbeat->reject_hint = progress->epoch.number;
     heartbeat->vote = progress->epoch.after;
+}
+
+/* A follower may now hear nothing for two intervals, which must be a small part of its timeout. */
+void raft_shortcuts_answered(const struct raft *raft, struct raft_progress *progress)
+{
+    bool has_margin = raft->config.election_tick >= 10 * raft->config.heartbeat_tick;
+    if (raft->config.shortcuts && has_margin) progress->beats_to_spare = SPARED_BEATS_MAX;
+}
+
+bool raft_shortcuts_spare_heartbeat(const struct raft *raft, struct raft_progress *progress)
+{
+    bool keeps_up = progress->state == RAFT_REPLICATE && progress->match > progress->match_at_beat &&
+                    progress->match == raft_log_last_index(&raft->log);
+    bool is_spared = keeps_up && progress->beats_to_spare > 0 && progress->recent_active &&
+                     !progress->has_reconnected && raft->read_only.count == 0;
+    progress->match_at_beat = progress->match;
+    progress->beats_to_spare = is_spared ? progress->beats_to_spare - 1 : 0;
+    return is_spared;
 }
 
 bool raft_shortcuts_is_late(struct raft *raft, const struct raft_message *proposal)

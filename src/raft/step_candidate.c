@@ -11,7 +11,7 @@ static void handle_vote_response(struct raft *raft, const struct raft_message *m
             raft_start_campaign(raft, RAFT_CAMPAIGN_ELECTION);
         } else {
             raft_become_leader(raft);
-            if (raft->config.shortcuts) raft_broadcast_heartbeat(raft); /* offers them */
+            if (raft->config.shortcuts) raft_broadcast_heartbeat(raft, false); /* offers them */
             raft_broadcast_append(raft);
         }
         break;

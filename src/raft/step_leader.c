@@ -142,7 +142,7 @@ static void start_read(struct raft *raft, const struct raft_message *request)
     struct raft_progress *own = raft_members_find(&raft->members, raft->id);
     if (position == 0) return;
     if (own != NULL) own->read_position = position;
-    raft_broadcast_heartbeat(raft);
+    raft_broadcast_heartbeat(raft, false);
 }
 
 static enum raft_result handle_read_index(struct raft *raft, const struct raft_message *message)
@@ -288,6 +288,7 @@ static enum raft_result handle_heartbeat_response(struct raft *raft, const struc
                                                   struct raft_progress *progress)
 {
     progress->recent_active = true;
+    raft_shortcuts_answered(raft, progress);
     if (progress->state == RAFT_PROBE && raft->config.pace_probes) {
         if (progress->probed_in_tick) return confirm_reads(raft, message, progress);
         progress->probed_in_tick = true;
@@ -409,7 +410,7 @@ enum raft_result raft_step_leader(struct raft *raft, const struct raft_message *
 {
     switch (message->type) {
     case RAFT_BEAT:
-        raft_broadcast_heartbeat(raft);
+        raft_broadcast_heartbeat(raft, true);
         return RAFT_OK;
     case RAFT_CHECK_QUORUM:
         check_quorum(raft);

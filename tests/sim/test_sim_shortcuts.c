@@ -480,9 +480,28 @@ static void a_follower_counts_the_ticks_of_a_silence_in_time(void **state)
     }
 }
 
+static void appends_replace_most_heartbeats(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    arrived[RAFT_HEARTBEAT] = 0;
+    for (int64_t end = now(&distant) + 10 * SECOND; now(&distant) < end;) {
+        story_put(distant.story, distant.leader, "key", "new", 0);
+        story_run(distant.story, 3 * ROUND_TRIP);
+    }
+    assert_in_range(arrived[RAFT_HEARTBEAT], 2 * 100 / 5, 2 * 100 / 2);
+    assert_int_equal(node_metrics(story_node(distant.story, distant.leader))->heartbeat_send_failures, 0);
+
+    arrived[RAFT_HEARTBEAT] = 0;
+    story_run(distant.story, SECOND);
+    assert_in_range(arrived[RAFT_HEARTBEAT], 2 * 9, 2 * 10);
+    story_free(distant.story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(appends_replace_most_heartbeats),
         cmocka_unit_test(a_follower_of_three_needs_one_round_trip_and_one_of_five_two),
         cmocka_unit_test(a_read_does_not_wait_for_the_round_before_it),
         cmocka_unit_test(a_write_outlives_its_leader_and_takes_effect_once),

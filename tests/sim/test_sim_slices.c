@@ -28,7 +28,7 @@ struct world {
 struct call {
     struct node_request request;
     struct buf raw;
-    bool answered;
+    bool answered, runs_copies;
     uint32_t checksum; /* of the response */
 };
 
@@ -38,6 +38,7 @@ static void on_reply(void *context, struct node_request *request)
     (void)context;
     assert_true(request->error == API_OK || request->error == API_ERROR_CANCELED);
     call->answered = true;
+    if (request->copies != NULL) return; /* the test runs them, and calls this again */
     if (request->response != NULL)
         call->checksum = crc32c(0, request->response->data, request->response->size);
     for (size_t i = 0; i < request->response_rest.count; i++) {
@@ -58,11 +59,12 @@ static void run_once(struct world *world)
 static void submit(struct world *world, struct call *call, enum node_operation operation,
                    const ProtobufCMessage *message)
 {
-    *call = (struct call){.raw = call->raw};
+    *call = (struct call){.raw = call->raw, .runs_copies = call->runs_copies};
     buf_clear(&call->raw);
     message_pack(&call->raw, message);
     call->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&call->raw)};
+    call->request.runs_copies = call->runs_copies;
     sim_member_submit(world->member, &call->request);
 }
 
@@ -457,9 +459,48 @@ static void the_log_does_not_wait_for_the_file_of_a_snapshot(void **state)
     assert_true(node->snapshot_index > applied + 50);
 }
 
+static void rows_that_are_copied_later_outlast_their_compaction(void **state)
+{
+    struct world *world = *state;
+    const Etcdserverpb__RangeRequest range = all_keys();
+    struct node *node = sim_member_node(world->member);
+    struct kv_header header = node_kv_header(node);
+    struct buf at_once = {0};
+    enum api_error status;
+    put_keys(world, 20, VALUE_SIZE); /* some rows are still in a batch */
+    must(kv_range(&node->kv, &range, &header, &at_once, NULL, &status));
+
+    struct call call = {.runs_copies = true};
+    submit(world, &call, NODE_RANGE, &range.base);
+    complete(world, &call);
+    assert_non_null(call.request.copies);
+    for (int round = 0; round < 2; round++) {
+        put_keys(world, KEYS, VALUE_SIZE);
+        largest_removal(world);
+    }
+
+    backend_copies_run(&call.request.copies);
+    on_reply(NULL, &call.request);
+    assert_int_equal(call.checksum, crc32c(0, at_once.data, at_once.size));
+    assert_int_equal(backend_open_read_transactions(node->backend), 1);
+    buf_deinit(&at_once);
+}
+
+static void a_leader_keeps_little_of_a_log_that_all_members_have(void **state)
+{
+    struct world *world = *state;
+    const struct node *node = sim_member_node(world->member);
+    put_keys(world, 40, LARGE_SIZE);
+    assert_true(node->log->payload < 2 * node->config.limits.replicated_log_bytes);
+    put_keys(world, 40, VALUE_SIZE);
+    largest_removal(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rows_that_are_copied_later_outlast_their_compaction),
+        cmocka_unit_test(a_leader_keeps_little_of_a_log_that_all_members_have),
         cmocka_unit_test(a_large_range_is_read_in_small_slices),
         cmocka_unit_test(a_get_is_answered_before_the_next_slice),
         cmocka_unit_test(a_canceled_range_is_freed_in_small_slices),

@@ -223,6 +223,8 @@ static void choose_limits(struct world *world, struct rng *rng)
     /* Members that fall behind get snapshots, some while they are still installing one. */
     world->limits.log_compact_step = 1 + rng_below(rng, 40);
     if (rng_chance(rng, 1, 3)) world->limits.log_memory_bytes = 500 + rng_below(rng, 10000);
+    if (world->limits.range_slice % 4 == 0)
+        world->limits.replicated_log_bytes = 100 * world->limits.range_slice;
 }
 
 static void tell_options(const struct world *world, const struct sim_cluster_options *options)

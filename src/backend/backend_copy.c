@@ -1,0 +1,90 @@
+#include "backend/backend_copy.h"
+
+#include "backend/backend_internal.h"
+#include "base/memory.h"
+#include "base/prefetch.h"
+
+#include <stdlib.h>
+
+struct part {
+    uint8_t *to;
+    struct bytes from;
+};
+
+struct backend_copy {
+    struct backend_copy *next;
+    struct backend_reader reader;
+    struct blob *piece;
+    size_t count;
+    struct part parts[]; /* followed by a copy of the frame */
+};
+
+static uint8_t *add_part(struct backend_copy *copy, uint8_t *to, struct bytes from)
+{
+    copy->parts[copy->count++] = (struct part){to, from};
+    return to + from.size;
+}
+
+struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
+                            size_t count, struct backend_copy **later)
+{
+    size_t size = frame.size, parts_max = 2 * count + 1;
+    for (size_t i = 0; i < count; i++) size += splices[i].row.size;
+    struct blob *piece = blob_new(size);
+
+    struct backend_copy *copy = mem_alloc(sizeof(*copy) + parts_max * sizeof(struct part) + frame.size);
+    *copy = (struct backend_copy){.piece = blob_ref(piece)};
+    uint8_t *own_frame = (uint8_t *)&copy->parts[parts_max], *to = piece->data;
+    bytes_copy(own_frame, frame);
+
+    size_t offset = 0;
+    for (const struct backend_splice *splice = splices; splice < splices + count; splice++) {
+        to = add_part(copy, to, bytes_of(own_frame + offset, splice->offset - offset));
+        offset = splice->offset;
+        if (bolt_is_mapped(backend->view.tx, splice->row))
+            add_part(copy, to, splice->row);
+        else
+            bytes_copy(to, splice->row); /* it is in a batch, which may be freed soon */
+        to += splice->row.size;
+    }
+    add_part(copy, to, bytes_of(own_frame + offset, frame.size - offset));
+
+    if (later == NULL) {
+        backend_copies_run(&copy);
+        return piece;
+    }
+    atomic_fetch_add(&backend->view.file->users, 1);
+    copy->reader = (struct backend_reader){bolt_duplicate_read(backend->view.tx), backend->view.file};
+    copy->next = *later;
+    *later = copy;
+    return piece;
+}
+
+static void fill(const struct backend_copy *copy)
+{
+    enum { PARTS_AHEAD = 4, BYTES_AHEAD = 2048 };
+    for (size_t i = 0; i < copy->count; i++) {
+        if (i + PARTS_AHEAD < copy->count) {
+            struct bytes next = copy->parts[i + PARTS_AHEAD].from;
+            prefetch(next.data, next.size < BYTES_AHEAD ? next.size : BYTES_AHEAD);
+        }
+        bytes_copy(copy->parts[i].to, copy->parts[i].from);
+    }
+}
+
+void backend_copies_run(struct backend_copy **list)
+{
+    for (const struct backend_copy *copy = *list; copy != NULL; copy = copy->next) fill(copy);
+    backend_copies_drop(list);
+}
+
+void backend_copies_drop(struct backend_copy **list)
+{
+    while (*list != NULL) {
+        struct backend_copy *copy = *list;
+        *list = copy->next;
+        backend_read_end(&copy->reader);
+        blob_unref(copy->piece);
+        free(copy);
+    }
+}

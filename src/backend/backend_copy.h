@@ -1,0 +1,36 @@
+/* backend_copy: puts rows into a response later, on another thread.
+ *
+ * Most of the work of a large read is copying values out of the database's map. Only one thread can run the node, so it
+ * only notes which bytes go where, and the thread that sends the response copies them:
+ *
+ *     frame   [ header  tag size ↓ tag size ↓ ]        what the node has written; ↓ is a splice
+ *     piece   [ header  tag size  row  tag size  row ]  filled by backend_copies_run
+ *
+ * Until then, a read transaction keeps the rows' pages from being reused.
+ */
+#ifndef BACKEND_BACKEND_COPY_H
+#define BACKEND_BACKEND_COPY_H
+
+#include "base/blob.h"
+
+struct backend;
+struct backend_copy; /* a list of pieces that are not filled yet; NULL: empty */
+
+/* A row that belongs before the byte at `offset` of a frame. */
+struct backend_splice {
+    size_t offset;
+    struct bytes row;
+};
+
+/* Returns a piece that consists of the frame and the rows. These must be in order, and must come from backend_get since
+ * the node side last changed. If `later` is not NULL, the piece is added to that list, and may not be read until the
+ * list has been run. Belongs to the node side. */
+struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
+                            size_t count, struct backend_copy **later)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+/* Both empty the list, on any thread, before the backend is closed. Only the first fills the pieces. */
+void backend_copies_run(struct backend_copy **list);
+void backend_copies_drop(struct backend_copy **list);
+
+#endif
