@@ -41,6 +41,7 @@ static void upkeep_run(uv_work_t *work)
     if (clock_monotonic() < server->chores_at) return;
     server->chores_at = clock_monotonic() + UPKEEP_INTERVAL;
     backend_forget_pages(server->member.backend); /* what large ranges have read */
+    backend_close_replaced(server->member.backend);
     descriptors_check(server->logger);
     error = startup_check_locked_memory();
     if (error != NULL)

@@ -16,10 +16,13 @@ static void end(struct defragmentation *defragmentation)
     defragmentation->done(defragmentation, error);
 }
 
-/* The old file is no longer used, unless a snapshot is still being sent. Runs on a helper thread. */
+/* Waits briefly for lists that still read the old file. After a longer reader, such as a snapshot, the next commit or
+ * the periodic cleanup closes it. Runs on a helper thread. */
 static void close_old_file(uv_work_t *work)
 {
-    backend_close_replaced(CONTAINER(work, struct defragmentation, work)->backend);
+    enum { PAUSE_MS = 10, PAUSES_MAX = 200 };
+    struct backend *backend = CONTAINER(work, struct defragmentation, work)->backend;
+    for (int i = 0; !backend_close_replaced(backend) && i < PAUSES_MAX; i++) uv_sleep(PAUSE_MS);
 }
 
 static void old_file_is_closed(uv_work_t *work, int status)

@@ -352,16 +352,17 @@ static void hand_out(struct engine *engine, struct node_ready *ready)
     if (ready->membership_changed && config->on_membership != NULL)
         config->on_membership(config->context, node_cluster(engine->node));
     loop_post_begin();
+    /* As in etcd, an event leaves before the answer to its write. */
+    for (struct mail *mail = ready->watch_messages; mail != NULL;) {
+        struct watch_message *message = (struct watch_message *)mail;
+        mail = mail->next;
+        config->on_watch(config->context, message);
+    }
     for (struct mail *mail = ready->replies; mail != NULL;) {
         struct node_request *request = (struct node_request *)mail;
         mail = mail->next;
         prefetch(mail, sizeof(*request));
         config->on_reply(config->context, request);
-    }
-    for (struct mail *mail = ready->watch_messages; mail != NULL;) {
-        struct watch_message *message = (struct watch_message *)mail;
-        mail = mail->next;
-        config->on_watch(config->context, message);
     }
     loop_post_end();
     hand_out_peer_messages(engine, ready->peer_messages);

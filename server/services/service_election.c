@@ -249,6 +249,7 @@ static void leader_changed(struct contest *contest, const void *response)
             restart_observation(contest);
             return;
         }
+        watch->header->revision = watch->events[i]->kv->mod_revision; /* a response may have several */
         send_leader(contest, watch->header, watch->events[i]->kv);
     }
 }

@@ -40,9 +40,9 @@ enum {
     SMALL_EVENT = 256, /* bytes */
 };
 
-#define RESPONSE_TIME (200 * MICROSECOND) /* the pace of a flood */
-#define FLOOD_AFTER   (50 * MILLISECOND)  /* responses that add up to less are only a burst */
-#define REPORT_DELAY  (10 * MILLISECOND)
+#define RESPONSE_TIME (400 * MICROSECOND) /* the pace of a flood */
+#define FLOOD_AFTER   (100 * MILLISECOND) /* responses that add up to less are only a burst */
+#define REPORT_DELAY  (20 * MILLISECOND)
 
 struct sent {
     size_t bytes;
@@ -170,12 +170,13 @@ static void count_flood(struct session *session, int64_t now)
     if (session->flooded_until + RESPONSE_TIME <= now + REPORT_DELAY) session->flooded_until += RESPONSE_TIME;
 }
 
-/* Nothing waits for the report of a few bytes, so it need not cost a run of the node each time. Many bytes are
+/* Nothing waits for the report of a few events, so it need not cost a run of the node each time. Many bytes are
  * reported at once, before the window is full. */
 static int64_t report_time(const struct session *session)
 {
     int64_t latest = session->reported_at + REPORT_DELAY;
-    if (session->unreported.bytes < WATCH_BACKLOG_BYTES) return latest;
+    if (session->unreported.events < WATCH_BACKLOG / 4 && session->unreported.bytes < GRPC_SEND_LOW)
+        return latest;
     if (session->unreported.bytes >= GRPC_SEND_HIGH) return 0;
     return session->flooded_until < latest ? session->flooded_until : latest;
 }

@@ -309,6 +309,7 @@ struct backend_file *backend_file_new(struct backend *backend, struct bolt *bolt
     file->backend = backend;
     file->bolt = bolt;
     atomic_init(&file->users, 1);
+    atomic_fetch_add(&backend->open_files, 1);
     return file;
 }
 
@@ -323,7 +324,7 @@ void backend_file_unref(struct backend_file *file)
     pthread_mutex_unlock(&backend->file_lock);
 }
 
-void backend_close_replaced(struct backend *backend)
+bool backend_close_replaced(struct backend *backend)
 {
     pthread_mutex_lock(&backend->file_lock);
     struct backend_file *file = backend->replaced;
@@ -334,8 +335,10 @@ void backend_close_replaced(struct backend *backend)
         /* errors do not matter: the file is no longer used */
         error_free(file->lost_its_name ? bolt_discard(file->bolt) : bolt_close(file->bolt));
         free(file);
+        atomic_fetch_sub(&backend->open_files, 1);
         file = next;
     }
+    return atomic_load(&backend->open_files) == 1;
 }
 
 static struct backend_file *current_file(struct backend *backend)

@@ -201,8 +201,8 @@ struct error *backend_read_begin(struct backend *backend, struct backend_reader 
     __attribute__((warn_unused_result));
 void backend_read_end(struct backend_reader *reader);
 /* Closes replaced files that nobody reads any more and so frees their disk space. This can take a second for
- * a large file, so do not call it on the node's thread. Every commit also does it. */
-void backend_close_replaced(struct backend *backend);
+ * a large file, so do not call it on the node's thread. Every commit also does it. Returns false if one is left. */
+bool backend_close_replaced(struct backend *backend);
 /* The consistent index of the state that the reader sees. */
 struct error *backend_reader_index(const struct backend_reader *reader, uint64_t *index)
     __attribute__((warn_unused_result));

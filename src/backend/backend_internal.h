@@ -74,6 +74,7 @@ struct backend {
     struct backend_file *file;     /* written with both locks held, read with either */
     pthread_mutex_t file_lock;     /* held only briefly */
     struct backend_file *replaced; /* files without readers, to be closed; under file_lock */
+    atomic_uint open_files;        /* `file`, and the replaced ones with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
     bool is_ending;             /* no further defragmentation; under write_lock */

@@ -84,10 +84,11 @@ void *arena_alloc(struct arena *arena, size_t size)
     size_t rounded = (size + mask) & ~mask;
     if (rounded > arena->left) {
         /* A large block gets a chunk of its own, so that the next small one does not cause a still larger chunk. */
-        if (rounded > arena->capacity) return add_chunk(arena, rounded);
-        if (arena->capacity <= ARENA_LARGEST_CHUNK / 2) arena->capacity *= 2;
-        arena->unused = add_chunk(arena, arena->capacity);
-        arena->left = arena->capacity;
+        size_t capacity =
+            arena->capacity < ARENA_LARGEST_CHUNK / 2 ? arena->capacity * 2 : ARENA_LARGEST_CHUNK;
+        if (rounded > capacity) return add_chunk(arena, rounded);
+        arena->unused = add_chunk(arena, capacity);
+        arena->left = arena->capacity = capacity;
     }
     void *memory = arena->unused;
     arena->unused += rounded;

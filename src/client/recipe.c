@@ -430,6 +430,14 @@ struct leader_key {
     int64_t revision; /* where a watch of the key must start */
 };
 
+/* A response may have several revisions, and each value is reported with its own. */
+static void report_event(struct observation *observation, Etcdserverpb__ResponseHeader *header,
+                         Mvccpb__KeyValue *kv)
+{
+    if (header != NULL) header->revision = kv->mod_revision;
+    report_leader(observation, header, kv);
+}
+
 /* Without a leader: the first put under the prefix is the new leader. */
 static bool on_first_put(struct observation *observation, void *context,
                          Etcdserverpb__WatchResponse *response)
@@ -440,7 +448,7 @@ static bool on_first_put(struct observation *observation, void *context,
         if (response->events[i]->type != MVCCPB__EVENT__EVENT_TYPE__PUT || kv == NULL) continue;
         buf_append_bytes(&leader->key, message_bytes(kv->key));
         leader->revision = kv->mod_revision + 1;
-        report_leader(observation, response->header, kv);
+        report_event(observation, response->header, kv);
         return true;
     }
     return false;
@@ -454,7 +462,7 @@ static bool on_leader_change(struct observation *observation, void *context,
     for (size_t i = 0; i < response->n_events; i++) {
         if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) return true;
         if (response->events[i]->kv != NULL)
-            report_leader(observation, response->header, response->events[i]->kv);
+            report_event(observation, response->header, response->events[i]->kv);
         if (observation->stop) return true;
     }
     return false;

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <zlib.h>
 
-/* An announced length is trusted up to TRUST times the bytes that have arrived: one full frame is enough for 1 MiB. */
-enum { TRUST = 65, KEPT_CAPACITY = 16 * 1024, GZIP_WINDOW = 15 + 16, GZIP_STEP = 32 * 1024 };
+/* An announced length is trusted up to TRUST times the bytes that have arrived: one full frame is enough for 500 kB. */
+enum { TRUST = 32, KEPT_CAPACITY = 16 * 1024, GZIP_WINDOW = 15 + 16, GZIP_STEP = 32 * 1024 };
 
 void grpc_frame_reader_deinit(struct grpc_frame_reader *reader)
 {

@@ -126,13 +126,11 @@ static void wait_in(struct watcher *watcher, struct watcher_list *list)
     watcher->waits_in = list;
 }
 
-/* Whether a response would only queue up behind the watcher's previous one. */
-static bool is_backed_up(const struct watcher *watcher)
+static bool is_backed_up(const struct watch_stream *stream)
 {
-    const struct watch_stream *stream = watcher->stream;
-    uint64_t backlog = stream->queued_position - stream->delivered_position;
-    return watcher->sent_position > stream->delivered_position &&
-           (backlog >= WATCH_BACKLOG_BYTES || backlog >= stream->hub->options.window_bytes / 4);
+    enum { RESPONSE_BYTES = 256 }; /* a small window holds fewer */
+    return stream->backlog >= WATCH_BACKLOG ||
+           stream->backlog > stream->hub->options.window_bytes / RESPONSE_BYTES;
 }
 
 static void send_waiting_batch(struct watcher *watcher)
@@ -531,6 +529,21 @@ struct notification {
     struct error *error;
 };
 
+/* Sends the waiting batches that the watcher's next revision must neither join nor overtake. */
+static void begin_revision(struct watcher *watcher)
+{
+    struct watch_stream *stream = watcher->stream;
+    bool is_first = stream->batch_count == 0; /* of the stream's watchers that get this revision */
+    bool waits_alone = TAILQ_FIRST(&stream->due) == watcher && TAILQ_NEXT(watcher, waiting_link) == NULL;
+    if (is_first && !waits_alone && !is_backed_up(stream)) send_waiting_batches(stream);
+    if (is_first && stream->unsent_bytes > stream->hub->options.window_bytes / 2)
+        send_batches_in(&stream->held);
+
+    if (watcher->batch != NULL &&
+        (watcher->batch->size >= MERGED_BYTES || watcher->batch_revisions == WATCH_CATCH_UP_REVISIONS))
+        send_waiting_batch(watcher);
+}
+
 static void notify_group(void *context, struct watch_group *group)
 {
     struct notification *notification = context;
@@ -540,6 +553,7 @@ static void notify_group(void *context, struct watch_group *group)
          watcher != NULL && notification->error == NULL; watcher = next) {
         next = TAILQ_NEXT(watcher, group_link);
         if (event->revision < watcher->min_revision) continue;
+        if (!watcher->batch_is_open) begin_revision(watcher);
         enum watch_added added = WATCH_FILTERED;
         notification->error = watch_batch_add(watcher, event, &notification->batches, &added);
         if (added != WATCH_FULL) continue;
@@ -551,16 +565,16 @@ static void notify_group(void *context, struct watch_group *group)
     }
 }
 
-/* Lets a small batch wait for later revisions, until it could be sent. */
+/* Lets the batch wait for later revisions, until it could be sent. */
 static void end_revision(struct watcher *watcher, int64_t revision)
 {
+    struct watch_stream *stream = watcher->stream;
     batch_close(watcher);
     watcher->had_events = true;
     watcher->complete_to = revision;
-    if (watcher->batch->size >= MERGED_BYTES || watcher->batch_revisions == WATCH_CATCH_UP_REVISIONS)
-        send_waiting_batch(watcher);
-    else if (watcher->waits_in == NULL)
-        wait_in(watcher, is_backed_up(watcher) ? &watcher->stream->held : &watcher->stream->due);
+    bool is_held = is_backed_up(stream) && watcher->sent_position > stream->delivered_position;
+    if (watcher->waits_in == NULL) wait_in(watcher, is_held ? &stream->held : &stream->due);
+    stream->backlog++;
 }
 
 struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *changes, size_t count)
@@ -690,6 +704,7 @@ void watch_stream_close(struct watch_stream *stream)
 void watch_delivered(struct watch_stream *stream, size_t bytes)
 {
     assert(bytes <= stream->unsent_bytes - stream->queued_bytes);
+    if (bytes > 0) stream->backlog = stream->backlog * (stream->unsent_bytes - bytes) / stream->unsent_bytes;
     uncount_unsent(stream, bytes);
     stream->delivered_position += bytes;
     while (!TAILQ_EMPTY(&stream->held)) wait_in(TAILQ_FIRST(&stream->held), &stream->due);

@@ -14,8 +14,9 @@
  * with the previous value, is made only if a watcher asks for it.
  *
  * Merging. A response costs a client much more than an event. So the revisions that a watcher gets between two calls
- * of watch_hub_take share a response. If its previous response is not delivered yet, nor WATCH_BACKLOG_BYTES of the
- * stream, they are also held until the next watch_delivered. The event of a watcher that was quiet is never held.
+ * of watch_hub_take share a response, as long as the stream's events stay in the order of their revisions. Like etcd,
+ * a stream gives up that order among its watchers when WATCH_BACKLOG responses are not delivered. The events of a
+ * watcher that still has a response among those are then held until the next watch_delivered.
  *
  * Back-pressure. Each stream has a window: a limit on the bytes of responses that are not yet reported by
  * watch_delivered. When the window is full, the stream's watchers become unsynced and remember the revision
@@ -48,7 +49,7 @@ struct watch_stream;
 
 /* ---- responses ---- */
 
-enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG_BYTES = 4096 };
+enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG = 128 };
 
 /* An encoded WatchResponse: `head` followed by the parts. */
 enum watch_message_kind { WATCH_EVENTS, WATCH_ANSWER, WATCH_PROGRESS };

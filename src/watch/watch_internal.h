@@ -80,6 +80,7 @@ struct watch_stream {
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
     size_t unsent_bytes; /* bytes queued, taken but not delivered, or in open batches */
+    uint64_t backlog;    /* about how many responses that would be without merging, for synced watchers */
     bool overflowed;
 
     /* An upper bound for undelivered responses to requests: bytes queued before the mark, and after it.

@@ -532,7 +532,6 @@ static void responses_are_not_split_if_not_asked_or_small_or_single(void **state
     client->next = client->count;
     put_large(&world, 2, 400);  /* too small to split */
     put_large(&world, 1, 4000); /* a single event cannot be split */
-    deliver(client);
     put_large(&world, 3, 4000); /* watch 1 gets three fragments with one event each */
     run(&world);
     static const struct {
@@ -662,21 +661,50 @@ static void a_backlog_holds_the_events_of_a_busy_watcher_but_not_of_a_quiet_one(
     (void)state;
     struct world world;
     struct client *client = one_client(&world, &plain);
-    char large[WATCH_BACKLOG_BYTES + 1] = {0};
     watch(client, "busy", "", 0);
     watch(client, "quiet", "", 0);
-    put_one(&world, "busy", memset(large, 'v', WATCH_BACKLOG_BYTES));
+    for (int i = 0; i < WATCH_BACKLOG; i++) put_one(&world, "busy", "0");
     client->next = client->count;
 
     put_one(&world, "busy", "1");
     put_one(&world, "quiet", "2");
     put_one(&world, "busy", "3");
-    expect(client, "#1 rev=4 PUT quiet=2@4");
+    expect(client, "#1 rev=131 PUT quiet=2@131");
     expect_nothing(client);
 
     deliver(client);
     take(&world);
-    expect(client, "#0 rev=5 PUT busy=1@3 PUT busy=3@5");
+    expect(client, "#0 rev=132 PUT busy=1@130 PUT busy=3@132");
+    client_free(client);
+    world_deinit(&world);
+}
+
+static void a_stream_that_keeps_up_has_the_events_of_all_watchers_in_order(void **state)
+{
+    (void)state;
+    struct world world;
+    struct rng rng;
+    struct client *client = one_client(&world, &plain);
+    rng_init(&rng, 1);
+    watch(client, "a", "", 0);
+    watch(client, "a", "c", 0);
+    watch(client, "c", "", 0);
+    world.merges = true;
+    for (int round = 0; round < 100; round++) {
+        for (uint64_t puts = rng_below(&rng, WATCH_BACKLOG / 2); puts > 0; puts--)
+            put_one(&world, (const char[]){(char)('a' + rng_below(&rng, 3)), 0}, "v");
+        take(&world);
+        deliver(client);
+    }
+
+    int64_t last = 0;
+    for (size_t i = 0; i < client->count; i++)
+        for (size_t j = 0; j < client->responses[i]->n_events; j++) {
+            int64_t revision = client->responses[i]->events[j]->kv->mod_revision;
+            assert_true(revision >= last);
+            last = revision;
+        }
+    assert_int_equal(last, mvcc_revision(world.store));
     client_free(client);
     world_deinit(&world);
 }
@@ -684,6 +712,7 @@ static void a_backlog_holds_the_events_of_a_busy_watcher_but_not_of_a_quiet_one(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stream_that_keeps_up_has_the_events_of_all_watchers_in_order),
         cmocka_unit_test(revisions_of_one_run_share_a_response_that_nothing_overtakes),
         cmocka_unit_test(a_backlog_holds_the_events_of_a_busy_watcher_but_not_of_a_quiet_one),
         cmocka_unit_test(every_create_is_answered_once_before_its_events),

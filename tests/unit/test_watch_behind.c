@@ -270,12 +270,11 @@ static void a_slow_stream_overtaken_by_compaction_is_canceled(void **state)
     run(&world);
     compact(&world, 90);
     settle(&world, &client, 1);
-    int64_t last = 0;
-    for (size_t i = 1; i + 1 < client->count; i++) {
-        assert_int_equal(client->responses[i]->events[0]->kv->mod_revision, i + 1);
-        last = (int64_t)i + 1;
-    }
-    assert_true(last > 0 && last < 90);
+    int64_t last = 1;
+    for (size_t i = 1; i + 1 < client->count; i++)
+        for (size_t j = 0; j < client->responses[i]->n_events; j++)
+            assert_int_equal(client->responses[i]->events[j]->kv->mod_revision, ++last);
+    assert_true(last > 1 && last < 90);
     client->next = client->count - 1;
     expect(client, "#0 canceled compact=90 rev=0");
     client_free(client);
