@@ -9,7 +9,7 @@
  *
  * While a report is outstanding, the node merges the revisions of busy watchers (watch/watch.h). Go clients accept
  * megabytes before they have decoded them, so flow control does not show that they are behind. The session therefore
- * also delays its report while many watchers flood the stream with responses, by at most REPORT_DELAY.
+ * also delays its report while writes outrun many of its watchers, by at most REPORT_DELAY.
  *
  * Events that are read from the store, for watchers that are behind, are paid from the client's allowance and wait
  * for it (rate_limit.h). New events cost nothing.
@@ -40,13 +40,13 @@ enum {
     SMALL_EVENT = 256, /* bytes */
 };
 
-#define RESPONSE_TIME (400 * MICROSECOND) /* the pace of a flood */
-#define FLOOD_AFTER   (100 * MILLISECOND) /* responses that add up to less are only a burst */
+#define RESPONSE_TIME MILLISECOND /* by which each merged response delays the report */
 #define REPORT_DELAY  (20 * MILLISECOND)
 
 struct sent {
     size_t bytes;
     int64_t events;
+    int64_t merged; /* responses with several revisions that did not come alone */
 };
 
 struct session {
@@ -57,7 +57,6 @@ struct session {
     bool reporting;                 /* loop thread; a report is on its way */
     struct sent report;             /* what that report says */
     int64_t reported_at;            /* loop thread; when the last report left */
-    int64_t flooded_until;          /* loop thread; each response of a flood adds RESPONSE_TIME */
     struct loop_timer report_timer; /* loop thread */
     int64_t full_since;             /* loop thread; when the connection became full; 0: it is not */
     uint64_t full_events;           /* number of events in the response that filled it */
@@ -164,12 +163,6 @@ void service_watch_on_message(void *context, struct watch_message *message)
 
 /* ---- loop thread ---- */
 
-static void count_flood(struct session *session, int64_t now)
-{
-    if (session->flooded_until < now - FLOOD_AFTER) session->flooded_until = now - FLOOD_AFTER;
-    if (session->flooded_until + RESPONSE_TIME <= now + REPORT_DELAY) session->flooded_until += RESPONSE_TIME;
-}
-
 /* Nothing waits for the report of a few events, so it need not cost a run of the node each time. Many bytes are
  * reported at once, before the window is full. */
 static int64_t report_time(const struct session *session)
@@ -178,7 +171,8 @@ static int64_t report_time(const struct session *session)
     if (session->unreported.events < WATCH_BACKLOG / 4 && session->unreported.bytes < GRPC_SEND_LOW)
         return latest;
     if (session->unreported.bytes >= GRPC_SEND_HIGH) return 0;
-    return session->flooded_until < latest ? session->flooded_until : latest;
+    int64_t paced = session->reported_at + session->unreported.merged * RESPONSE_TIME;
+    return paced < latest ? paced : latest;
 }
 
 static void report_when_sent(struct session *session)
@@ -268,7 +262,7 @@ static void send_shared(struct grpc_call *call, struct watch_message *message)
 static void send_message(struct session *session, struct watch_message *message)
 {
     int64_t began = clock_monotonic();
-    if (message->kind == WATCH_EVENTS && session->taken != NULL) count_flood(session, began);
+    session->unreported.merged += message->is_merged && session->taken != NULL;
     if (message->size <= SMALL_EVENT * message->part_count && message->size < GRPC_SEND_HIGH)
         send_joined(session->call, message);
     else

@@ -72,19 +72,28 @@ static void fill(const struct backend_copy *copy)
     }
 }
 
+static void drop_first(struct backend_copy **list)
+{
+    struct backend_copy *copy = *list;
+    *list = copy->next;
+    backend_read_end(&copy->reader);
+    blob_unref(copy->piece);
+    free(copy);
+}
+
+void backend_copies_run_one(struct backend_copy **list)
+{
+    if (*list == NULL) return;
+    fill(*list);
+    drop_first(list);
+}
+
 void backend_copies_run(struct backend_copy **list)
 {
-    for (const struct backend_copy *copy = *list; copy != NULL; copy = copy->next) fill(copy);
-    backend_copies_drop(list);
+    while (*list != NULL) backend_copies_run_one(list);
 }
 
 void backend_copies_drop(struct backend_copy **list)
 {
-    while (*list != NULL) {
-        struct backend_copy *copy = *list;
-        *list = copy->next;
-        backend_read_end(&copy->reader);
-        blob_unref(copy->piece);
-        free(copy);
-    }
+    while (*list != NULL) drop_first(list);
 }

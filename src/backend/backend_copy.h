@@ -32,5 +32,7 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
 /* Both empty the list, on any thread, before the backend is closed. Only the first fills the pieces. */
 void backend_copies_run(struct backend_copy **list);
 void backend_copies_drop(struct backend_copy **list);
+/* Fills one piece, if there is any, and takes it off the list. */
+void backend_copies_run_one(struct backend_copy **list);
 
 #endif

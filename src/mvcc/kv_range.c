@@ -149,7 +149,11 @@ static size_t response_size(const struct kv_range_job *job)
 static void close_piece(struct kv_range_job *job)
 {
     struct bytes frame = buf_bytes(&job->out);
-    struct backend_copy **later = response_size(job) <= LATER_BYTES_MAX ? job->later : NULL;
+    struct backend_copy **later = job->later;
+    if (later != NULL && response_size(job) > LATER_BYTES_MAX) {
+        backend_copies_run_one(later); /* a long job takes its copies back, and so lets go of their pages */
+        later = NULL;
+    }
     if (job->splice_count > 0)
         blob_list_add(&job->pieces,
                       backend_splice(job->kv->store->backend, frame, job->splices, job->splice_count, later));

@@ -387,7 +387,7 @@ static struct error *encoded(struct watch_hub *hub, struct watch_event *event, b
 static void batch_open(struct watcher *watcher, struct watcher_list *batches)
 {
     if (watcher->batch == NULL) {
-        watcher->batch_capacity = 4;
+        watcher->batch_capacity = 1;
         watcher->batch = watch_message_new(watcher->batch_capacity);
         watcher->batch_revisions = 0;
         watcher->batch_last = 0;
@@ -437,7 +437,7 @@ static void batch_append(struct watcher *watcher, int64_t revision, struct blob 
         watcher->batch_last_bytes = batch->size;
     }
     if (batch->part_count == watcher->batch_capacity) {
-        watcher->batch_capacity *= 2;
+        watcher->batch_capacity = 2 * watcher->batch_capacity + 14;
         size_t size = sizeof(*batch) + watcher->batch_capacity * sizeof(batch->parts[0]);
         batch = watcher->batch = mem_realloc(batch, size);
     }
@@ -572,6 +572,7 @@ static void end_revision(struct watcher *watcher, int64_t revision)
     batch_close(watcher);
     watcher->had_events = true;
     watcher->complete_to = revision;
+    watcher->batch->is_merged = watcher->batch_revisions > 1;
     bool is_held = is_backed_up(stream) && watcher->sent_position > stream->delivered_position;
     if (watcher->waits_in == NULL) wait_in(watcher, is_held ? &stream->held : &stream->due);
     stream->backlog++;

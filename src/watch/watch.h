@@ -63,6 +63,7 @@ struct watch_message {
      * Close the stream. */
     bool overflow;
     bool is_history;   /* its events were read from the store, for a watcher that was behind */
+    bool is_merged;    /* it has several revisions of a synced watcher */
     bool is_compacted; /* it ends a watcher whose revision is compacted */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
