@@ -40,15 +40,9 @@ enum fs_lock {
     FS_LOCK_SEGMENT,   /* write lock on a whole WAL segment (F_OFD_SETLK) */
 };
 
-enum { FS_BLOCK = 4096 };
-
 enum fs_advice {
     FS_WILL_NEED, /* begin to read it into the page cache */
     FS_DONT_NEED, /* remove it from the page cache, as far as it is synced and not mapped */
-    /* For the whole file: writes go straight to the disk if their memory, size and offset are multiples of FS_BLOCK.
-     * It cannot be read until FS_USE_CACHE. */
-    FS_BYPASS_CACHE,
-    FS_USE_CACHE,
 };
 
 /* Whether the flags can be combined: creating and truncating require writing, the others require creating. */

@@ -109,14 +109,6 @@ static struct error *real_pread(struct fs_file *file, void *data, size_t size, u
     return NULL;
 }
 
-/* Returns whether it has changed the mode. Not all file systems have direct I/O. */
-static bool set_direct(const struct real_file *real, bool is_direct)
-{
-    int flags = fcntl(real->descriptor, F_GETFL);
-    return flags >= 0 && ((flags & O_DIRECT) != 0) != is_direct &&
-           fcntl(real->descriptor, F_SETFL, flags ^ O_DIRECT) == 0;
-}
-
 static struct error *real_pwrite(struct fs_file *file, const void *data, size_t size, uint64_t offset)
 {
     struct real_file *real = real_of(file);
@@ -126,7 +118,6 @@ static struct error *real_pwrite(struct fs_file *file, const void *data, size_t 
         ssize_t put = pwrite(real->descriptor, (const uint8_t *)data + written, size - written,
                              (off_t)(offset + written));
         if (put < 0 && errno == EINTR) continue;
-        if (put < 0 && errno == EINVAL && set_direct(real, false)) continue;
         if (put < 0) return error_system(errno, "write %s", real->path);
         if (put == 0) return error_system(EIO, "write %s", real->path);
         written += (size_t)put;
@@ -295,10 +286,6 @@ static bool real_is_cached(struct fs_file *file, uint64_t offset)
 
 static void real_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice)
 {
-    if (advice == FS_BYPASS_CACHE || advice == FS_USE_CACHE) {
-        (void)set_direct(real_of(file), advice == FS_BYPASS_CACHE);
-        return;
-    }
     uint64_t most = advice == FS_WILL_NEED ? READ_AHEAD_BYTES : size;
     for (uint64_t at = 0; at < size; at += most)
         (void)OPTIONAL_CALL(OPTIONAL_FADVISE, posix_fadvise(real_of(file)->descriptor, (off_t)(offset + at),

@@ -16,6 +16,7 @@
 enum {
     PENDING_KEEP = 8 << 20, /* a larger buffer is freed after use */
     IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
+    BLOCK = 4096,           /* of usual file systems */
 };
 
 /* Warn if an fdatasync takes longer. */
@@ -100,7 +101,7 @@ static void observe(const struct wal *wal, struct metric_histogram *histogram, u
  * block from the disk. So it goes on to the block's end, with the zeros that are there anyway. */
 static size_t pad_pending(struct wal *wal)
 {
-    size_t padding = wal->is_filled ? (FS_BLOCK - wal_offset(wal) % FS_BLOCK) % FS_BLOCK : 0;
+    size_t padding = wal->is_filled ? (BLOCK - wal_offset(wal) % BLOCK) % BLOCK : 0;
     memset(buf_reserve(&wal->pending, padding), 0, padding);
     return wal->pending.size + padding;
 }

@@ -36,9 +36,7 @@ struct error *wal_make_segment(struct fs *fs, const char *path, uint64_t size, s
 static struct error *fill(const struct wal_spare *spare, const atomic_bool *give_up)
 {
     struct fs_output output = {.file = spare->file, .is_uncached = true};
-    uint8_t *memory = mem_zalloc(1, CHUNK + FS_BLOCK),
-            *zeros = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK;
-    fs_file_advise(spare->file, 0, 0, FS_BYPASS_CACHE);
+    uint8_t *zeros = mem_zalloc(1, CHUNK);
     struct error *error = NULL;
     while (error == NULL && output.offset < spare->size) {
         uint64_t left = spare->size - output.offset;
@@ -48,8 +46,7 @@ static struct error *fill(const struct wal_spare *spare, const atomic_bool *give
             error = fs_output_write(&output, zeros, left < CHUNK ? (size_t)left : CHUNK);
         if (spare->rest != NULL) spare->rest(spare->context);
     }
-    fs_file_advise(spare->file, 0, 0, FS_USE_CACHE);
-    free(memory);
+    free(zeros);
     return error == NULL ? fs_file_sync(spare->file) : error;
 }
 
