@@ -5,7 +5,7 @@ ACLOCAL_AMFLAGS = -I m4
 AM_CFLAGS = -std=gnu17 $(WARNING_CFLAGS) $(HARDENING_CFLAGS) $(SANITIZER_CFLAGS) -pthread
 AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir)/src -I$(top_srcdir) -I$(top_builddir) \
 	$(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(LLHTTP_CFLAGS) $(ZLIB_CFLAGS) $(PROTOBUF_C_CFLAGS) $(OPENSSL_CFLAGS) $(JANSSON_CFLAGS) $(CRYPT_CFLAGS) $(YAML_CFLAGS) \
-	$(ZSTD_CFLAGS) $(SECCOMP_CFLAGS) $(JEMALLOC_CFLAGS) $(NCURSESW_CFLAGS) $(CMOCKA_CFLAGS)
+	$(ZSTD_CFLAGS) $(SODIUM_CFLAGS) $(SECCOMP_CFLAGS) $(JEMALLOC_CFLAGS) $(NCURSESW_CFLAGS) $(CMOCKA_CFLAGS)
 AM_LDFLAGS = $(HARDENING_LDFLAGS) $(SANITIZER_CFLAGS) $(SANITIZER_LDFLAGS) -pthread
 
 noinst_LIBRARIES =
@@ -34,7 +34,6 @@ PROTO_LIBS = libproto.a $(PROTOBUF_C_LIBS)
 include proto/module.am
 include src/base/module.am
 include src/api/module.am
-include src/value/module.am
 include src/raft/module.am
 include src/fs/module.am
 include src/wal/module.am
@@ -57,12 +56,14 @@ include src/password/module.am
 include src/archive/module.am
 include src/sim/module.am
 include src/client/module.am
-include src/source/module.am
-include src/logs/module.am
-include src/triage/module.am
 include src/flight/module.am
-include src/incident/module.am
-include src/host/module.am
+include src/tools/value/module.am
+include src/tools/source/module.am
+include src/tools/logs/module.am
+include src/tools/triage/module.am
+include src/tools/playback/module.am
+include src/tools/incident/module.am
+include src/tools/host/module.am
 include server/module.am
 include shell/module.am
 include tui/lab/module.am

@@ -4,7 +4,7 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "cluster/cluster.h"
-#include "flight/format/sample.h"
+#include "flight/sample.h"
 #include "server/conditions/conditions.h"
 #include "server/recorder/flight_recorder.h"
 #include "server/server_internal.h"
@@ -195,7 +195,7 @@ static void add_numbers(const struct sampler *sampler, Cetcdpb__FlightSample *sa
 #define OF_NODE(name, scraped, field) numbers[SAMPLE_##name] = (int64_t)node->field;
 #define MEASURED(...)
 #define EXTRA(...)
-#include "flight/format/numbers.def"
+#include "flight/numbers.def"
 
     for (size_t kind = 0; kind < NODE_APPLY_KINDS; kind++)
         numbers[SAMPLE_APPLY_TIME] +=

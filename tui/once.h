@@ -1,8 +1,8 @@
-/* once: the overview as text, without a terminal. Scripts should use triage/report/report.h. */
+/* once: the overview as text, without a terminal. Scripts should use tools/triage/report/report.h. */
 #ifndef TUI_ONCE_H
 #define TUI_ONCE_H
 
-#include "triage/collect/model.h"
+#include "tools/triage/collect/model.h"
 #include "tui/screen/glyphs.h"
 
 /* Writes the overview and all findings in `width` columns. */

@@ -9,7 +9,7 @@
 #include "base/utf8_locale.h"
 #include "shell/base/environment.h"
 #include "shell/base/help.h"
-#include "triage/collect/collect.h"
+#include "tools/triage/collect/collect.h"
 #include "tui/app/app.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "client/client.h"
 #include "shell/base/shell.h"
-#include "triage/report/report.h"
+#include "tools/triage/report/report.h"
 #include "tui/app/settings.h"
 #include "tui/screen/glyphs.h"
 #include "tui/screen/theme.h"

@@ -1,9 +1,9 @@
 #include "tui/replay.h"
 
 #include "base/container.h"
-#include "flight/flights.h"
-#include "incident/incident.h"
-#include "triage/units.h"
+#include "tools/incident/incident.h"
+#include "tools/playback/flights.h"
+#include "tools/triage/units.h"
 #include "tui/data/recording.h"
 #include "tui/frontend.h"
 #include "tui/rewind.h"

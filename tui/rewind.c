@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 #include "base/moment.h"
-#include "flight/fetch.h"
-#include "flight/playback.h"
 #include "net/loop.h"
+#include "tools/playback/fetch.h"
+#include "tools/playback/playback.h"
 #include "tui/data/timeline_job.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* rewind: takes the app back in time, with what the members' flight recorders have kept (flight/flights.h). That comes
+/* rewind: takes the app back in time, with what the members' flight recorders have kept (tools/playback/flights.h). That comes
  * from files, or is fetched from the cluster as far as it is needed. Times are nanoseconds since 1970. */
 #ifndef TUI_REWIND_H
 #define TUI_REWIND_H

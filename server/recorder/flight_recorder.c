@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/thread.h"
-#include "flight/format/allowance.h"
-#include "flight/format/chunk.h"
+#include "flight/allowance.h"
+#include "flight/chunk.h"
 #include "net/loop.h"
 #include "server/recorder/log_events.h"
 

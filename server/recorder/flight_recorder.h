@@ -1,7 +1,7 @@
-/* flight_recorder: the member's flight recorder. src/flight reads what it keeps.
+/* flight_recorder: the member's flight recorder. src/tools/playback reads what it keeps.
  *
  *     server/sampler.h ───────┐
- *     the log (log_events.h) ─┴─▶ queue ─▶ the recorder's thread ─▶ flight/format/writer.h ─▶ member/flight/
+ *     the log (log_events.h) ─┴─▶ queue ─▶ the recorder's thread ─▶ flight/writer.h ─▶ member/flight/
  *
  * Only that thread touches the disk, also for readers. While the disk hangs, the queue keeps every second for some
  * minutes, and then fewer. A process has one recorder, as it has one log. Any thread. */
@@ -9,7 +9,7 @@
 #define SERVER_RECORDER_FLIGHT_RECORDER_H
 
 #include "base/log.h"
-#include "flight/format/writer.h"
+#include "flight/writer.h"
 
 #include <sys/queue.h>
 

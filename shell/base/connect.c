@@ -9,7 +9,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/values.h"
-#include "source/source.h"
+#include "tools/source/source.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -5,10 +5,10 @@
 #include "base/visible.h"
 #include "base/yaml_document.h"
 #include "fs/replacement.h"
-#include "host/host.h"
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
 #include "shell/base/text_file.h"
+#include "tools/host/host.h"
 
 #include <errno.h>
 #include <stdlib.h>

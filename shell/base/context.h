@@ -1,5 +1,5 @@
 /* context: which cluster a command line means if it names no endpoints: a named context, or the member on this
- * host (host/host.h).
+ * host (tools/host/host.h).
  *
  * Contexts are kept in $XDG_CONFIG_HOME/etcdctl/contexts.yaml, or below ~/.config:
  *

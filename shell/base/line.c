@@ -1,8 +1,8 @@
 #include "shell/base/line.h"
 
 #include "api/json.h"
+#include "base/array.h"
 #include "base/text.h"
-#include "shell/base/array.h"
 
 #include <ctype.h>
 #include <strings.h>

@@ -5,7 +5,7 @@
 #include "base/visible.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
-#include "source/source.h"
+#include "tools/source/source.h"
 
 #include <assert.h>
 #include <ctype.h>

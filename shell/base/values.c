@@ -1,6 +1,6 @@
 #include "shell/base/values.h"
 
-#include "value/keyring.h"
+#include "tools/value/keyring.h"
 
 struct shell_keyring {
     const char *path;

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/visible.h"
 #include "shell/base/survey.h"
-#include "triage/load_text.h"
+#include "tools/triage/load_text.h"
 
 #include <inttypes.h>
 

@@ -2,12 +2,12 @@
 #include "base/duration.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "flight/flights.h"
-#include "host/member_log.h"
 #include "shell/base/archive.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
-#include "triage/report/timeline_report.h"
+#include "tools/host/member_log.h"
+#include "tools/playback/flights.h"
+#include "tools/triage/report/timeline_report.h"
 
 #include <inttypes.h>
 #include <stdio.h>

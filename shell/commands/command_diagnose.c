@@ -1,12 +1,12 @@
 /* diagnose: names what is wrong with the cluster, by etcdtop's rules, and tells what has happened to it. */
 #include "base/duration.h"
-#include "logs/log_reader.h"
 #include "shell/base/environment.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
-#include "triage/report/manual.h"
-#include "triage/report/timeline_report.h"
+#include "tools/logs/log_reader.h"
+#include "tools/triage/report/manual.h"
+#include "tools/triage/report/timeline_report.h"
 
 #include <fcntl.h>
 #include <jansson.h>

@@ -9,7 +9,7 @@
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/keys.h"
-#include "source/source.h"
+#include "tools/source/source.h"
 
 #include <errno.h>
 

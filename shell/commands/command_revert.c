@@ -8,7 +8,7 @@
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/keys.h"
-#include "source/source.h"
+#include "tools/source/source.h"
 
 #include "rpc.pb-c.h"
 

@@ -2,11 +2,11 @@
 #ifndef SHELL_COMMANDS_INSPECTION_H
 #define SHELL_COMMANDS_INSPECTION_H
 
-#include "host/postmortem.h"
-#include "incident/incident.h"
 #include "shell/base/shell.h"
-#include "triage/judge/examine.h"
-#include "triage/report/report.h"
+#include "tools/host/postmortem.h"
+#include "tools/incident/incident.h"
+#include "tools/triage/judge/examine.h"
+#include "tools/triage/report/report.h"
 
 struct inspection {
     struct postmortem postmortem; /* first, so that both hooks have one context */

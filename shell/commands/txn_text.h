@@ -5,7 +5,7 @@
 
 #include "shell/base/line.h"
 #include "shell/transfer/record.h"
-#include "value/value.h"
+#include "tools/value/value.h"
 
 /* Quotes the word if it needs that. Variables in it are not replaced when it is read. */
 void txn_text_word(struct buf *out, struct bytes word);

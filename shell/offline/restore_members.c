@@ -3,7 +3,7 @@
 #include "backend/backend.h"
 #include "base/shell_word.h"
 #include "fs/fs.h"
-#include "host/host.h"
+#include "tools/host/host.h"
 
 #include <inttypes.h>
 

@@ -2,8 +2,8 @@
 
 #include "archive/rows.h"
 #include "base/shell_word.h"
-#include "host/installer.h"
 #include "shell/offline/etcdutl.h"
+#include "tools/host/installer.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #ifndef SHELL_PRESENT_DIFFERENCE_H
 #define SHELL_PRESENT_DIFFERENCE_H
 
-#include "value/value.h"
+#include "tools/value/value.h"
 
 struct difference_line {
     char sign;         /* ' ' in both texts, '-' only before, '+' only after, '@' for common lines left out */
@@ -25,7 +25,7 @@ enum { DIFFERENCE_CONTEXT = 2 };
  * lines are only written near a change. Writes nothing if the texts are equal, and only a note if they have
  * millions of lines. */
 void difference_lines(struct buf *out, struct bytes before, struct bytes after);
-/* The same for two values of a key. Those with fields (value/value.h) get a line for each changed field, such as
+/* The same for two values of a key. Those with fields (tools/value/value.h) get a line for each changed field, such as
  * "spec.replicas 3 → 5" with the given arrow. JSON is formatted first, with one member per line. Of values that
  * cannot be read, only the sizes are written. */
 void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,

@@ -1,4 +1,4 @@
-/* present_value: prints decoded values (value/value.h) in the places where the shell has values. */
+/* present_value: prints decoded values (tools/value/value.h) in the places where the shell has values. */
 #ifndef SHELL_PRESENT_PRESENT_VALUE_H
 #define SHELL_PRESENT_PRESENT_VALUE_H
 

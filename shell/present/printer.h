@@ -6,7 +6,7 @@
 #define SHELL_PRESENT_PRINTER_H
 
 #include "base/buf.h"
-#include "value/value.h"
+#include "tools/value/value.h"
 
 #include "kv.pb-c.h"
 #include "rpc.pb-c.h"

@@ -1,4 +1,4 @@
-/* value_text: the bytes of a key or value on one line, to be read or edited. value/value.h tells what a value
+/* value_text: the bytes of a key or value on one line, to be read or edited. tools/value/value.h tells what a value
  * says. */
 #ifndef SHELL_PRESENT_VALUE_TEXT_H
 #define SHELL_PRESENT_VALUE_TEXT_H

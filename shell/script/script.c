@@ -1,7 +1,7 @@
 #include "shell/script/script_internal.h"
 
+#include "base/array.h"
 #include "shell/base/advice.h"
-#include "shell/base/array.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"

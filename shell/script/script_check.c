@@ -1,10 +1,10 @@
 /* Checks a statement against the command table, without running it. */
 #include "shell/script/script_internal.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "mvcc/kv_check.h"
 #include "shell/base/advice.h"
-#include "shell/base/array.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"

@@ -1,8 +1,8 @@
 #include "shell/transfer/journal.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/list.h"
-#include "shell/base/array.h"
 #include "shell/transfer/keys.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Making and showing a plan. plan_apply.c applies it. */
 #include "shell/transfer/plan.h"
 
-#include "shell/base/array.h"
+#include "base/array.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"

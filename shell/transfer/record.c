@@ -1,8 +1,8 @@
 #include "shell/transfer/record.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/text.h"
-#include "shell/base/array.h"
 #include "shell/present/difference.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "shell/transfer/record_file.h"
 
 #include "api/json_scan.h"
+#include "base/array.h"
 #include "base/text.h"
-#include "shell/base/array.h"
 #include "shell/base/text_file.h"
 #include "shell/base/typo.h"
 

@@ -10,7 +10,7 @@
 #define SHELL_TXN_EDITOR_H
 
 #include "shell/txn/draft.h"
-#include "value/value.h"
+#include "tools/value/value.h"
 
 struct txn_completion;
 

@@ -4,7 +4,7 @@
 
 #include "shell/present/colour.h"
 #include "shell/txn/draft.h"
-#include "value/value.h"
+#include "tools/value/value.h"
 
 /* "✔ holds now", "was \"blue\"", "37 keys"; nothing if the line's keys have not been read. */
 void txn_note_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,

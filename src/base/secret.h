@@ -1,5 +1,5 @@
 /* secret: the one rule by which passwords and their like are kept out of logs, reports and histories. Kubernetes' Secrets
- * in values are the business of value/value.h.
+ * in values are the business of tools/value/value.h.
  *
  * A secret is the login in a URL, what follows the colon in --user or -u, and the value of a flag, variable or field whose
  * name says so: it has "passw" or "passphrase" in it, or a word such as PASS, PW, SECRET, TOKEN or CREDENTIALS, or is a

@@ -60,7 +60,7 @@ struct client_options {
     bool is_authority_found; /* the user has not chosen it, so a certificate proves nothing */
     const char *const *named;
     size_t named_count;
-    /* Connects to the only endpoint if that is a file (source/source.h). Such a client reaches no
+    /* Connects to the only endpoint if that is a file (tools/source/source.h). Such a client reaches no
      * server, so a command for all members of a backup does not go to the live ones. */
     struct error *(*dial_file)(const char *path, int *descriptor);
     int64_t dial_timeout;    /* limits the login; 2 s */

@@ -1,8 +1,8 @@
 #include "rescue/doubts.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/list.h"
-#include "rescue/array.h"
 
 #include <stdlib.h>
 
@@ -57,7 +57,8 @@ bool doubts_is_guessed(const struct doubts *doubts, struct bytes key)
 
 void doubts_add_loss(struct doubts *doubts, enum rescue_loss_kind kind, uint64_t first, uint64_t last)
 {
-    ARRAY_ADD(&doubts->outcome->losses, ((struct rescue_loss){kind, first, last}));
+    ARRAY_ADD(doubts->outcome->losses.items, doubts->outcome->losses.count,
+              ((struct rescue_loss){kind, first, last}));
 }
 
 void doubts_note(struct doubts *doubts, const char *format, ...)
@@ -68,7 +69,7 @@ void doubts_note(struct doubts *doubts, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     const char *note = arena_string(doubts->outcome->arena, buf_bytes(&text));
-    ARRAY_ADD(&doubts->outcome->notes, note);
+    ARRAY_ADD(doubts->outcome->notes.items, doubts->outcome->notes.count, note);
     buf_deinit(&text);
 }
 
@@ -147,11 +148,12 @@ void doubts_list(struct doubts *doubts, const struct mvcc_store *store)
         enum rescue_doubt doubt = alive == 1 ? doubt_about(doubts, &entry) : SETTLED;
         if (doubt == SETTLED) continue;
         const struct rescue_key listed = {arena_copy(outcome->arena, entry.key), doubt};
-        ARRAY_ADD(&outcome->keys, listed);
+        ARRAY_ADD(outcome->keys.items, outcome->keys.count, listed);
     }
     for (const struct doubts_key *marked = doubts->keys; marked != NULL; marked = marked->hh.next)
         if (!marked->is_alive && marked->doubt != SETTLED)
-            ARRAY_ADD(&outcome->keys, ((struct rescue_key){marked->key, RESCUE_KEY_MISSING}));
+            ARRAY_ADD(outcome->keys.items, outcome->keys.count,
+                      ((struct rescue_key){marked->key, RESCUE_KEY_MISSING}));
     if (outcome->keys.count > 0)
         qsort(outcome->keys.items, outcome->keys.count, sizeof(outcome->keys.items[0]), compare_keys);
 }

@@ -4,8 +4,8 @@
 #include "rescue/mend.h"
 
 #include "api/keys.h"
+#include "base/array.h"
 #include "base/list.h"
-#include "rescue/array.h"
 
 #include <stdlib.h>
 
@@ -70,7 +70,7 @@ static struct write_span span_of(const struct guessing *guessing, const struct s
 
 static void watch(struct guessing *guessing, struct key *key, uint64_t index)
 {
-    if (key->watched_from == 0) ARRAY_ADD(&guessing->watched, key);
+    if (key->watched_from == 0) ARRAY_ADD(guessing->watched.items, guessing->watched.count, key);
     key->watched_from = index + 1;
 }
 
@@ -250,11 +250,11 @@ static void add_rows(struct guessing *guessing)
                 .lease = write->lease,
             };
         const struct state_row row = state_row_of(&change, UINT8_MAX, guessing->mending->arena);
-        ARRAY_ADD(&added, row);
+        ARRAY_ADD(added.items, added.count, row);
         doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
         next.sub++;
     }
-    for (size_t i = 0; i < added.count; i++) ARRAY_ADD(rows, added.items[i]);
+    for (size_t i = 0; i < added.count; i++) ARRAY_ADD(rows->items, rows->count, added.items[i]);
     free(added.items);
 }
 

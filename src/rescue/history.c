@@ -1,9 +1,9 @@
 #include "rescue/history.h"
 
+#include "base/array.h"
 #include "base/search.h"
 #include "base/wire.h"
 #include "cluster/cluster.h"
-#include "rescue/array.h"
 #include "wal/names.h"
 #include "wal/wal_salvage.h"
 
@@ -119,11 +119,12 @@ static void take_entry(struct reading *reading, const struct wal_salvaged *recor
     if (reading->follows_fault) doubt_uncommitted(history, reading->commit_at_fault, record->term);
     reading->follows_fault = false;
     reading->log->has_sound_end = true;
-    ARRAY_ADD(history, ((struct history_entry){.index = record->index,
-                                               .term = record->term,
-                                               .type = record->entry_type,
-                                               .is_sure = record->is_checked,
-                                               .data = record->data}));
+    ARRAY_ADD(history->items, history->count,
+              ((struct history_entry){.index = record->index,
+                                      .term = record->term,
+                                      .type = record->entry_type,
+                                      .is_sure = record->is_checked,
+                                      .data = record->data}));
 }
 
 /* Only a restore writes a vote or a snapshot in the founders' term. */
@@ -170,7 +171,7 @@ static struct error *read_segment(struct reading *reading, struct fs *fs, const 
 {
     struct fs_content content;
     TRY(fs_content_open(fs, path, false, &content));
-    ARRAY_ADD(&reading->log->segments, content);
+    ARRAY_ADD(reading->log->segments.items, reading->log->segments.count, content);
     *has_room = wal_salvage(content.bytes, &(const struct wal_salvage_visitor){on_record, on_fault, reading});
     return NULL;
 }
@@ -245,16 +246,16 @@ bool history_merge(struct history *history, const struct history *other)
     for (size_t i = 0; i < other->count; i++) {
         const struct history_entry *lent = &other->items[i];
         for (; own < history->count && history->items[own].index < lent->index; own++)
-            ARRAY_ADD(&merged, history->items[own]);
+            ARRAY_ADD(merged.items, merged.count, history->items[own]);
         const struct history_entry *next = own < history->count ? &history->items[own] : NULL;
         bool is_there = next != NULL && next->index == lent->index;
         bool is_right =
             history->count == 0 || lent->index <= other->commit || (next != NULL && next->term == lent->term);
         if (!is_right || (is_there && (next->is_sure || !lent->is_sure))) continue;
-        ARRAY_ADD(&merged, *lent);
+        ARRAY_ADD(merged.items, merged.count, *lent);
         own += is_there;
     }
-    for (; own < history->count; own++) ARRAY_ADD(&merged, history->items[own]);
+    for (; own < history->count; own++) ARRAY_ADD(merged.items, merged.count, history->items[own]);
     if (other->commit > merged.commit) merged.commit = other->commit;
     if (other->snapshot_index > merged.snapshot_index) merged.snapshot_index = other->snapshot_index;
     if (merged.restored_index == 0) merged.restored_index = other->restored_index;

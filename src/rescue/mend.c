@@ -1,9 +1,9 @@
 #include "rescue/mend.h"
 
 #include "api/version.h"
+#include "base/array.h"
 #include "base/list.h"
 #include "bolt/salvage.h"
-#include "rescue/array.h"
 
 #include <stdlib.h>
 
@@ -68,7 +68,7 @@ static void borrow_keys(const struct mending *mending, const struct state_holes 
             struct mvcc_revision revision = revision_of(&row);
             row.lender = rank_of(i);
             if (bsearch(&revision, holes->items, holes->count, sizeof(holes->items[0]), compare_with_hole))
-                ARRAY_ADD(rows, row);
+                ARRAY_ADD(rows->items, rows->count, row);
         }
     }
     settle_rows(rows, MVCC_REVISION_SIZE);
@@ -82,7 +82,7 @@ static void borrow_bucket(const struct mending *mending, enum backend_bucket buc
         for (size_t k = 0; k < lender->buckets[bucket].count; k++) {
             struct state_row row = lender->buckets[bucket].items[k];
             row.lender = rank_of(i);
-            ARRAY_ADD(rows, row);
+            ARRAY_ADD(rows->items, rows->count, row);
         }
         settle_rows(rows, 0);
         return;
@@ -267,7 +267,7 @@ static void find_open_parts(const struct mending *mending, const struct state *s
         if (continues)
             open->items[open->count - 1].before = part.before;
         else if (!is_closed || (!is_refilled && mvcc_revision_compare(part.before, hole.before) >= 0))
-            ARRAY_ADD(open, part);
+            ARRAY_ADD(open->items, open->count, part);
         if (mvcc_revision_compare(part.before, hole.before) >= 0) break;
     }
     if (is_refilled) add_loss(mending, RESCUE_REFILLED_REVISIONS, hole);
@@ -304,7 +304,7 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     if (is_incomplete[BUCKET_LEASE] || damaged->caveat != NULL) mending->doubts->has_lost_leases = true;
     for (size_t i = 0; i < damaged->holes.count; i++)
         find_open_parts(mending, mended, damaged->holes.items[i], &at, &open);
-    if (!is_located) ARRAY_ADD(&open, ((struct state_hole){.before = STATE_END}));
+    if (!is_located) ARRAY_ADD(open.items, open.count, ((struct state_hole){.before = STATE_END}));
     mend_guess(mending, &open, is_located, mended);
     free(open.items);
     bool had_alarms = is_incomplete[BUCKET_ALARM] || mended->buckets[BUCKET_ALARM].count > 0;

@@ -2,10 +2,10 @@
 
 #include "api/message.h"
 #include "auth/store.h"
+#include "base/array.h"
 #include "base/list.h"
 #include "lease/lessor.h"
 #include "node/replay.h"
-#include "rescue/array.h"
 
 #include "raft_internal.pb-c.h"
 
@@ -35,7 +35,7 @@ static bool collect_key(void *context, struct bytes key, struct bytes value)
     struct row_keys *keys = context;
     const struct bytes copy = arena_copy(keys->arena, key);
     (void)value;
-    ARRAY_ADD(keys, copy);
+    ARRAY_ADD(keys->items, keys->count, copy);
     return true;
 }
 
@@ -115,7 +115,8 @@ static void find_used_leases(const struct replay *replay, struct lease_ids *ids)
         seen = arena_zalloc(arena, sizeof(*seen));
         seen->id = write->lease;
         HASH_ADD(hh, leases, id, sizeof(seen->id), seen);
-        if (write->index > known_until && write->kind != WRITE_GRANT) ARRAY_ADD(ids, write->lease);
+        if (write->index > known_until && write->kind != WRITE_GRANT)
+            ARRAY_ADD(ids->items, ids->count, write->lease);
     }
     HASH_CLEAR(hh, leases);
     arena_free(arena);
@@ -134,7 +135,7 @@ static struct error *find_attached_leases(struct mvcc_store *store, struct lease
         TRY(mvcc_read(store, entry.modified, &row));
         if (mvcc_key_value_parse(row, &key_value) && key_value.lease != 0 &&
             !leases->exists(leases->context, key_value.lease))
-            ARRAY_ADD(ids, key_value.lease);
+            ARRAY_ADD(ids->items, ids->count, key_value.lease);
     }
     return NULL;
 }

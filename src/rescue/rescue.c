@@ -1,6 +1,6 @@
 #include "rescue/rescue.h"
 
-#include "rescue/array.h"
+#include "base/array.h"
 #include "rescue/mend.h"
 #include "rescue/replay.h"
 #include "rescue/resets.h"
@@ -212,7 +212,7 @@ static struct error *build_rewound(struct rebuild *rebuild, const struct state *
     struct state start;
     state_copy(&start, &moment);
     const struct state_row row = state_row_of(&mark, 0, rebuild->arena); /* its own rows may be lost */
-    ARRAY_ADD(&start.buckets[BUCKET_KEY], row);
+    ARRAY_ADD(start.buckets[BUCKET_KEY].items, start.buckets[BUCKET_KEY].count, row);
     struct error *error = write_state(rebuild, &start);
     state_deinit(&start);
     struct replay replay = replay_of(rebuild, 0);
@@ -238,7 +238,7 @@ struct lenders {
 static void add_lender(struct lenders *lenders, const struct state *state, bool lends_all)
 {
     const struct mend_lender lender = {&state->buckets[BUCKET_KEY], lends_all ? state : NULL};
-    ARRAY_ADD(lenders, lender);
+    ARRAY_ADD(lenders->items, lenders->count, lender);
 }
 
 static void mend(struct rebuild *rebuild, const struct state *damaged, struct state *mended)
@@ -249,7 +249,7 @@ static void mend(struct rebuild *rebuild, const struct state *damaged, struct st
     for (size_t i = 0; i < selection->states.count; i++)
         if (&selection->states.items[i] != damaged) add_lender(&lenders, &selection->states.items[i], true);
     for (size_t i = 0; i < selection->loose.count; i++)
-        ARRAY_ADD(&lenders, ((struct mend_lender){.keys = selection->loose.items[i]}));
+        ARRAY_ADD(lenders.items, lenders.count, ((struct mend_lender){.keys = selection->loose.items[i]}));
     if (rebuild->rewound.state_count > 0) add_lender(&lenders, &rebuild->rewound.states[0], false);
     const struct mending mending = {
         .damaged = damaged,

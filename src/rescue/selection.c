@@ -1,6 +1,6 @@
 #include "rescue/selection.h"
 
-#include "rescue/array.h"
+#include "base/array.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -212,7 +212,7 @@ static bool is_ahead_of_restored_log(const struct selection *selection, const st
 
 static void add_unplaced(struct selection *selection, const struct state *state)
 {
-    ARRAY_ADD(&selection->loose, &state->buckets[BUCKET_KEY]);
+    ARRAY_ADD(selection->loose.items, selection->loose.count, &state->buckets[BUCKET_KEY]);
     if (selection->unplaced == NULL || state->revision > selection->unplaced->revision)
         selection->unplaced = state;
 }
@@ -226,13 +226,13 @@ static void add_file(struct selection *selection, const struct state_file *file,
         if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
             state.index = selection->history.restored_index;
             state.term = CLUSTER_FIRST_TERM;
-            ARRAY_ADD(&selection->states, state);
+            ARRAY_ADD(selection->states.items, selection->states.count, state);
             return;
         }
         if (!is_own && i == 0 && selection->history.restored_index > 0 && state_is_whole(&state) &&
             state.revision + 1 < selection->leading->origin && !has_other_rows(selection, &state)) {
             state = raise_to_origin(selection, &state, doubts->outcome->arena);
-            ARRAY_ADD(&selection->states, state);
+            ARRAY_ADD(selection->states.items, selection->states.count, state);
             return;
         }
         const char *misfit = is_own || i > 0 ? NULL : find_misfit(selection, &state);
@@ -249,9 +249,9 @@ static void add_file(struct selection *selection, const struct state_file *file,
         if (state.is_unplaced)
             add_unplaced(selection, &file->states[i]);
         else if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))
-            ARRAY_ADD(&selection->states, state);
+            ARRAY_ADD(selection->states.items, selection->states.count, state);
     }
-    if (file->loose.count > 0) ARRAY_ADD(&selection->loose, &file->loose);
+    if (file->loose.count > 0) ARRAY_ADD(selection->loose.items, selection->loose.count, &file->loose);
 }
 
 /* In a folder of backups, only the newest is the source's own. */

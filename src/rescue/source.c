@@ -2,12 +2,12 @@
 
 #include "archive/restore.h"
 #include "archive/series.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "member/backup.h"
 #include "member/member.h"
 #include "member/membership.h"
 #include "member/past.h"
-#include "rescue/array.h"
 #include "wal/names.h"
 #include "wal/snap.h"
 
@@ -48,7 +48,7 @@ static struct error *read_file(struct examination *examination, const char *path
     struct rescue_source *source = examination->source;
     *file = arena_alloc(source->arena, sizeof(**file));
     TRY(state_file_read(examination->fs, path, source->arena, *file));
-    ARRAY_ADD(&source->files, *file);
+    ARRAY_ADD(source->files.items, source->files.count, *file);
     return NULL;
 }
 
@@ -66,7 +66,7 @@ static void add_file_part(struct rescue_source *source, enum rescue_part_kind ki
         part.index = file->states[i].index;
         part.revision = file->states[i].revision;
     }
-    ARRAY_ADD(&source->parts, part);
+    ARRAY_ADD(source->parts.items, source->parts.count, part);
 }
 
 static struct error *read_snapshot(struct examination *examination, const char *path,
@@ -123,7 +123,7 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     part.detail = keep_text(source, error);
     error = part.detail == NULL ? read_restored(examination, &restored, &part) : NULL;
     error_free(fs_remove_tree(examination->fs, examination->scratch));
-    ARRAY_ADD(&source->parts, part);
+    ARRAY_ADD(source->parts.items, source->parts.count, part);
     *time = restored.time;
     return error;
 }
@@ -180,7 +180,7 @@ static struct error *read_database(struct examination *examination)
         part.detail = arena_printf(source->arena,
                                    "it is a link to %s: if that volume is not mounted, mount it", target);
     free(target);
-    ARRAY_ADD(&source->parts, part);
+    ARRAY_ADD(source->parts.items, source->parts.count, part);
     /* A repair may have been interrupted between its two renames. */
     path = arena_printf(source->arena, "%s" RESCUE_DAMAGED_SUFFIX, path);
     return exists(examination->fs, path) ? read_file(examination, path, &file) : NULL;
@@ -200,7 +200,7 @@ static bool read_snap_file(struct examination *examination, const char *path, ui
                                      .path = path,
                                      .detail = keep_text(examination->source, error),
                                      .index = index};
-    ARRAY_ADD(&examination->source->parts, part);
+    ARRAY_ADD(examination->source->parts.items, examination->source->parts.count, part);
     raft_snapshot_deinit(&snapshot);
     buf_deinit(&content);
     return part.condition == RESCUE_INTACT;
@@ -254,7 +254,7 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     struct buf urls = {0};
     if (source->log.member_id == 0 && cluster_member_count(cluster) == 1) own = cluster_member_at(cluster, 0);
     for (size_t i = 0; i < cluster_removed_count(cluster); i++)
-        ARRAY_ADD(&source->removed, cluster_removed_at(cluster, i));
+        ARRAY_ADD(source->removed.items, source->removed.count, cluster_removed_at(cluster, i));
     if (source->voters == 0) take_voters(source, cluster);
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
@@ -413,7 +413,7 @@ static void add_log_part(struct examination *examination)
     if (!log->has_segments) part.detail = "if the member has a --wal-dir, give it here too";
     if (log->fault != NULL && source->log_refusal == NULL)
         part.detail = arena_printf(source->arena, "%s; the member can start without that part", log->fault);
-    ARRAY_ADD(&source->parts, part);
+    ARRAY_ADD(source->parts.items, source->parts.count, part);
 }
 
 static void judge_start(struct examination *examination)

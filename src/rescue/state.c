@@ -1,9 +1,9 @@
 #include "rescue/state.h"
 
+#include "base/array.h"
 #include "bolt/bolt.h"
 #include "bolt/salvage.h"
 #include "member/snapshot_file.h"
-#include "rescue/array.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -99,7 +99,8 @@ static void note_fault(struct reading *reading, enum backend_bucket bucket, cons
     if (bucket == BUCKET_COUNT) return;
     state->is_incomplete[bucket] = true;
     if (bucket != BUCKET_KEY || reading->is_in_hole) return;
-    ARRAY_ADD(&state->holes, ((struct state_hole){.after = reading->last, .before = STATE_END}));
+    ARRAY_ADD(state->holes.items, state->holes.count,
+              ((struct state_hole){.after = reading->last, .before = STATE_END}));
     reading->is_in_hole = true;
 }
 
@@ -133,7 +134,7 @@ static void on_row(void *context, struct bytes name, struct bytes key, struct by
         reading->is_in_hole = false;
         reading->last = change.revision;
     }
-    ARRAY_ADD(&state->buckets[bucket], row_at(key, value));
+    ARRAY_ADD(state->buckets[bucket].items, state->buckets[bucket].count, row_at(key, value));
 }
 
 static struct bytes meta_value(const struct state *state, struct bytes name)
@@ -190,7 +191,7 @@ static void find_missing_revisions(struct state *state, struct arena *arena)
             state->fault =
                 arena_printf(arena, "rows before revision %" PRId64 " are missing", hole.before.main);
         state->is_incomplete[BUCKET_KEY] = true;
-        ARRAY_ADD(&state->holes, hole);
+        ARRAY_ADD(state->holes.items, state->holes.count, hole);
     }
     if (state->holes.count > known)
         qsort(state->holes.items, state->holes.count, sizeof(hole), compare_holes);
@@ -242,7 +243,8 @@ static void on_loose_row(void *context, struct bytes bucket, struct bytes key, s
     struct scanning *scanning = context;
     struct state_change change;
     (void)bucket;
-    if (parse_change(key, value, &change)) ARRAY_ADD(&scanning->file->loose, row_at(key, value));
+    if (parse_change(key, value, &change))
+        ARRAY_ADD(scanning->file->loose.items, scanning->file->loose.count, row_at(key, value));
 }
 
 static void on_root(void *context, uint64_t page)
@@ -252,7 +254,8 @@ static void on_root(void *context, uint64_t page)
     if (!scanning->wants_roots) return;
     read_state(scanning->salvage, (struct bolt_salvage_root){.page = page},
                (struct reading){.state = &state, .arena = scanning->arena, .wants_only_meta = true});
-    if (state.index > 0) ARRAY_ADD(&scanning->roots, ((struct found_root){page, state.index}));
+    if (state.index > 0)
+        ARRAY_ADD(scanning->roots.items, scanning->roots.count, ((struct found_root){page, state.index}));
     state_deinit(&state);
 }
 
@@ -349,11 +352,13 @@ void state_copy(struct state *to, const struct state *from)
 {
     *to = *from;
     to->holes = (struct state_holes){0};
-    for (size_t i = 0; i < from->holes.count; i++) ARRAY_ADD(&to->holes, from->holes.items[i]);
+    for (size_t i = 0; i < from->holes.count; i++)
+        ARRAY_ADD(to->holes.items, to->holes.count, from->holes.items[i]);
     for (size_t bucket = 0; bucket < BUCKET_COUNT; bucket++) {
         const struct state_rows *rows = &from->buckets[bucket];
         to->buckets[bucket] = (struct state_rows){0};
-        for (size_t i = 0; i < rows->count; i++) ARRAY_ADD(&to->buckets[bucket], rows->items[i]);
+        for (size_t i = 0; i < rows->count; i++)
+            ARRAY_ADD(to->buckets[bucket].items, to->buckets[bucket].count, rows->items[i]);
     }
 }
 

@@ -1,9 +1,9 @@
 #include "rescue/writes.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/list.h"
-#include "rescue/array.h"
 
 #include "raft_internal.pb-c.h"
 
@@ -48,7 +48,7 @@ static void add_lease_write(struct writes *writes, struct write write)
         HASH_ADD(hh, writes->leases, id, sizeof(lease->id), lease);
     }
     lease->revoked_at = write.kind == WRITE_REVOKE ? write.index : 0;
-    ARRAY_ADD(writes, write);
+    ARRAY_ADD(writes->items, writes->count, write);
 }
 
 static struct writes_key *key_of(struct writes *writes, struct bytes name)
@@ -86,7 +86,7 @@ static void add_put(struct writes *writes, struct write write, const Etcdserverp
     write.value = message_bytes(request->value);
     write.lease = request->lease;
     if (request->ignore_value || request->ignore_lease) write.condition = WRITE_IN_PART;
-    ARRAY_ADD(writes, write);
+    ARRAY_ADD(writes->items, writes->count, write);
     if (request->ignore_value) return;
     uint64_t hash = hash_of(write.key, write.value);
     struct writes_put *put = find_put(writes, hash);
@@ -104,7 +104,7 @@ static void add_delete(struct writes *writes, struct write write,
     write.kind = WRITE_DELETE;
     write.key = message_bytes(request->key);
     write.range_end = message_bytes(request->range_end);
-    ARRAY_ADD(writes, write);
+    ARRAY_ADD(writes->items, writes->count, write);
 }
 
 static void add_txn(struct writes *writes, struct write write, const Etcdserverpb__TxnRequest *request);

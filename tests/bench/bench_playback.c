@@ -1,6 +1,6 @@
 /* Measures how long the tools take to play back the flight recorders of three busy members: a week, with a stall each hour. */
-#include "flight/playback.h"
 #include "tests/unit/flight_fixture.h"
+#include "tools/playback/playback.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -2,11 +2,11 @@
  * which then reach the decoder, the playback and every rule of triage. Nothing may crash, time goes forward, and what
  * is exported is intact. */
 #include "base/wire.h"
-#include "flight/format/chunk.h"
-#include "flight/playback.h"
-#include "logs/log_line.h"
+#include "flight/chunk.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/flight_fixture.h"
+#include "tools/logs/log_line.h"
+#include "tools/playback/playback.h"
 
 enum { REFRESHES_MAX = 8 };
 

@@ -1,8 +1,8 @@
 /* Arbitrary bytes as a unit, an environment file, a manifest, a file of settings and a log, all on one host.
  * Whatever is found there, no text is missing, and folding a log loses no line. */
-#include "host/ending.h"
-#include "host/host_internal.h"
-#include "host/member_log.h"
+#include "tools/host/ending.h"
+#include "tools/host/host_internal.h"
+#include "tools/host/member_log.h"
 
 #include "tests/fuzz/fuzz.h"
 

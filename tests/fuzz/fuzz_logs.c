@@ -1,5 +1,5 @@
 /* Arbitrary bytes as a log or an archive of logs. No text of a line is missing or has a zero, and each line is counted. */
-#include "logs/log_files.h"
+#include "tools/logs/log_files.h"
 
 #include "tests/fuzz/fuzz.h"
 

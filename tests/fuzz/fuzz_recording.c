@@ -5,7 +5,7 @@
 #include "base/visible.h"
 #include "base/wire.h"
 #include "tests/fuzz/fuzz.h"
-#include "triage/report/report.h"
+#include "tools/triage/report/report.h"
 #include "tui/data/recording.h"
 
 #include <sys/mman.h>

@@ -1,7 +1,7 @@
 /* Arbitrary bytes as a log. Its timeline has episodes with a cause and ordered times, and prints nothing that a terminal
  * would obey. */
-#include "logs/log_reader.h"
-#include "triage/report/timeline_report.h"
+#include "tools/logs/log_reader.h"
+#include "tools/triage/report/timeline_report.h"
 
 #include "tests/fuzz/fuzz.h"
 

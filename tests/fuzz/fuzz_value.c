@@ -3,8 +3,8 @@
 #include "api/json_scan.h"
 #include "base/wire.h"
 #include "tests/fuzz/fuzz.h"
-#include "value/keyring.h"
-#include "value/value.h"
+#include "tools/value/keyring.h"
+#include "tools/value/value.h"
 
 static const char configuration[] =
     "resources:\n- providers:\n  - aescbc: {keys: [{name: k, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}\n"

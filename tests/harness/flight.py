@@ -1,4 +1,4 @@
-"""Reads a flight recorder's records, as src/flight/format/chunk.h describes them. Checksums are not checked."""
+"""Reads a flight recorder's records, as src/flight/chunk.h describes them. Checksums are not checked."""
 import collections
 import itertools
 import time

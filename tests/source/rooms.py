@@ -8,97 +8,95 @@ import sys
 
 ROOMS = """
 src/base
-src/api          base
-src/value        base api
-src/raft         base
-src/fs           base
-src/wal          base raft fs
-src/bolt         base fs
-src/backend      base fs wal bolt
-src/mvcc         base api backend
-src/watch        base api mvcc
-src/accounting   base api watch
-src/lease        base api backend mvcc
-src/auth         base api backend lease
-src/cluster      base api raft backend
-src/node         base api raft bolt backend mvcc watch lease auth cluster
-src/member       base api raft fs wal bolt backend mvcc cluster node
-src/archive      base api fs bolt backend mvcc lease member
-src/rescue       base api raft fs wal bolt backend mvcc lease auth cluster node member archive
-src/password     base
-src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
-src/net          base
-src/tls          base net
-src/http         base net
-src/grpc         base net http
-src/client       base api net tls grpc
-src/source       base api raft fs wal backend watch cluster node member archive net grpc
-src/logs         base
-src/triage       base accounting
-src/triage/collect base api net tls http client accounting triage
-src/triage/facts base accounting triage src/triage/collect
-src/triage/judge base http triage src/triage/collect src/triage/facts
-src/triage/past  base logs triage src/triage/collect src/triage/facts src/triage/judge
-src/triage/report base triage src/triage/collect src/triage/facts src/triage/judge src/triage/past
-src/host         base fs raft wal cluster logs net tls http client triage src/triage/collect src/triage/facts
-src/flight/format base api fs
-src/flight       base api fs net client logs src/triage/collect src/triage/judge src/flight/format
-src/incident     base src/flight/format logs host flight src/triage/judge src/triage/past
-server/process   base fs
-server/log       base net
-server/conditions base api net
-server/recorder  base api net src/flight/format
-server/options   base api cluster tls
-server/engine    base fs wal backend watch node member net mvcc archive
-server/login     base auth node tls grpc
-server/tracing   base net tls grpc
-server/accounting base api mvcc accounting cluster node net grpc server/log server/engine server/conditions
-server/services  base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
-                 server/conditions server/recorder
-server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
-                 server/conditions
-server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer archive
-server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
-                 server/peer server/upkeep server/accounting server/conditions
-server/forwarder base net server/log
-server/proxy     base api net tls http grpc client server/process server/log server/http
-server           base api fs wal backend cluster member rescue password net tls http grpc
-                 server/log server/options server/engine server/login server/services
-                 server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process server/accounting
-                 server/conditions server/recorder src/flight/format
-shell/present    base api value
-shell/base       base api value host fs net client source shell/present
-shell/transfer   base api value fs mvcc lease member archive net http client shell/present shell/base
-shell/offline    base api raft fs backend mvcc cluster net client member archive rescue password host shell/base
-shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
-                 src/triage/judge src/triage/report logs flight incident
-                 shell/transfer shell/offline
-shell/script     base api mvcc shell/present shell/base shell/commands
-shell/txn        base api client value mvcc shell/present shell/base shell/transfer shell/commands shell/script
-shell/repl       base api value accounting fs mvcc net client shell/present shell/base shell/transfer shell/commands shell/script
-                 shell/txn
-shell            base shell/base shell/repl
-tui/screen       base net triage
-tui/data         base api incident value host fs net client triage shell/present shell/commands tui/screen
-                 src/triage/collect src/triage/judge
-tui/app          base api value host fs net http client triage shell/present shell/base shell/commands shell/repl tui/screen tui/data
-                 src/triage/collect
-tui/views        base api flight value host accounting client triage shell/present shell/base shell/commands shell/txn tui/screen tui/data tui/app
-                 src/triage/collect src/triage/report
-tui/lab/words    base shell/base
-tui/lab/frame    base api raft cluster tui/screen tui/lab/words
-tui/lab/paper    base tui/lab/frame
-tui/lab/stage    base api raft mvcc cluster node sim tui/lab/words tui/lab/frame tui/lab/paper
-tui/lab/live     base api wal net client tui/lab/words tui/lab/frame
-tui/lab/picture  base tui/screen tui/lab/frame
-tui/lab/session  base tui/screen tui/lab/words tui/lab/frame tui/lab/stage tui/lab/live tui/lab/picture
-tui/lab          base fs tui/screen tui/app tui/lab/words tui/lab/frame tui/lab/live tui/lab/picture tui/lab/session
-tui/lab/web      base fs tui/app tui/lab/frame tui/lab/session tui/lab
-tui/lab/web/wasm base api fs tui/app tui/lab tui/lab/web
+src/api                  base
+src/raft                 base
+src/fs                   base
+src/wal                  base raft fs
+src/bolt                 base fs
+src/backend              base fs wal bolt
+src/mvcc                 base api backend
+src/watch                base api mvcc
+src/accounting           base api watch
+src/lease                base api backend mvcc
+src/auth                 base api backend lease
+src/cluster              base api raft backend
+src/node                 base api raft bolt backend mvcc watch lease auth cluster
+src/member               base api raft fs wal bolt backend mvcc cluster node
+src/archive              base api fs bolt backend mvcc lease member
+src/rescue               base api raft fs wal bolt backend mvcc lease auth cluster node member archive
+src/password             base
+src/sim                  base api raft fs wal bolt backend mvcc watch cluster node member
+src/net                  base
+src/tls                  base net
+src/http                 base net
+src/grpc                 base net http
+src/client               base api net tls grpc
+src/flight               base api fs
+server/process           base fs
+server/log               base net
+server/conditions        base api net
+server/recorder          base api net flight
+server/options           base api cluster tls
+server/engine            base fs wal backend watch node member net mvcc archive
+server/login             base auth node tls grpc
+server/tracing           base net tls grpc
+server/accounting        base api mvcc accounting cluster node net grpc server/log server/engine server/conditions
+server/services          base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
+                         server/conditions server/recorder
+server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
+                         server/conditions
+server/upkeep            base api fs bolt backend cluster node member net server/options server/engine server/peer archive
+server/http              base api wal backend node net tls http grpc server/process server/options server/engine server/services
+                         server/peer server/upkeep server/accounting server/conditions
+server/forwarder         base net server/log
+server/proxy             base api net tls http grpc client server/process server/log server/http
+server                   base api fs wal backend cluster member rescue password net tls http grpc server/log server/options
+                         server/engine server/login server/services server/peer server/upkeep server/http server/forwarder server/proxy
+                         server/tracing server/process server/accounting server/conditions server/recorder flight
+src/tools/value          base api
+src/tools/source         base api raft fs wal backend watch cluster node member archive net grpc
+src/tools/logs           base
+src/tools/triage         base accounting
+src/tools/triage/collect base api net tls http client accounting triage
+src/tools/triage/facts   base accounting triage triage/collect
+src/tools/triage/judge   base http triage triage/collect triage/facts
+src/tools/triage/past    base logs triage triage/collect triage/facts triage/judge
+src/tools/triage/report  base triage triage/collect triage/facts triage/judge triage/past
+src/tools/host           base fs raft wal cluster logs net tls http client triage triage/collect triage/facts
+src/tools/playback       base api fs net client logs triage/collect triage/judge flight
+src/tools/incident       base flight logs host playback triage/judge triage/past
+shell/present            base api value
+shell/base               base api value host fs net client source shell/present
+shell/transfer           base api value fs mvcc lease member archive net http client shell/present shell/base
+shell/offline            base api raft fs backend mvcc cluster net client member archive rescue password host shell/base
+shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
+                         triage/report logs playback incident shell/transfer shell/offline
+shell/script             base api mvcc shell/present shell/base shell/commands
+shell/txn                base api client value mvcc shell/present shell/base shell/transfer shell/commands shell/script
+shell/repl               base api value accounting fs mvcc net client shell/present shell/base shell/transfer shell/commands
+                         shell/script shell/txn
+shell                    base shell/base shell/repl
+tui/screen               base net triage
+tui/data                 base api incident value host fs net client triage shell/present shell/commands tui/screen triage/collect
+                         triage/judge
+tui/app                  base api value host fs net http client triage shell/present shell/base shell/commands shell/repl tui/screen
+                         tui/data triage/collect
+tui/views                base api playback value host accounting client triage shell/present shell/base shell/commands shell/txn
+                         tui/screen tui/data tui/app triage/collect triage/report
+tui/lab/words            base shell/base
+tui/lab/frame            base api raft cluster tui/screen tui/lab/words
+tui/lab/paper            base tui/lab/frame
+tui/lab/stage            base api raft mvcc cluster node sim tui/lab/words tui/lab/frame tui/lab/paper
+tui/lab/live             base api wal net client tui/lab/words tui/lab/frame
+tui/lab/picture          base tui/screen tui/lab/frame
+tui/lab/session          base tui/screen tui/lab/words tui/lab/frame tui/lab/stage tui/lab/live tui/lab/picture
+tui/lab                  base fs tui/screen tui/app tui/lab/words tui/lab/frame tui/lab/live tui/lab/picture tui/lab/session
+tui/lab/web              base fs tui/app tui/lab/frame tui/lab/session tui/lab
+tui/lab/web/wasm         base api fs tui/app tui/lab tui/lab/web
 tui/lab/web/wasm/include
-tui/lab/program  base net tui/screen tui/app tui/lab/picture tui/lab/session tui/lab tui/lab/web
-tui              base api flight incident value host source fs net client triage shell/base shell/repl tui/screen tui/data tui/app tui/views tui/lab/program
-                 src/triage/collect src/triage/judge src/triage/report shell/
+tui/lab/program          base net tui/screen tui/app tui/lab/picture tui/lab/session tui/lab tui/lab/web
+tui                      base api playback incident value host source fs net client triage shell/base shell/repl tui/screen tui/data
+                         tui/app tui/views tui/lab/program triage/collect triage/judge triage/report shell/
 """
 
 
@@ -109,7 +107,7 @@ def read_rooms():
         if not line.startswith(" "):
             room = words.pop(0)
             rooms[room] = []
-        rooms[room] += [word.rstrip("/") if "/" in word else f"src/{word}" for word in words]
+        rooms[room] += [next(filter(os.path.isdir, (f"src/{word}", f"src/tools/{word}")), word.rstrip("/")) for word in words]
     return rooms
 
 

@@ -174,7 +174,7 @@ def seconds(episode):
 
 
 def test_every_row_has_a_story():
-    assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/triage/judge/past.def").read_text())) == set(STORIES)
+    assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == set(STORIES)
 
 
 @pytest.mark.parametrize("code", STORIES)

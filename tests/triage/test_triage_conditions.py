@@ -20,7 +20,7 @@ CONDITIONS = "/cetcdpb.Conditions/Conditions"
 def test_each_row_of_the_warnings_is_about_a_message():
     """A warning without a row raises a condition, too: tests/unit/test_conditions.c."""
     sources = "".join(path.read_text() for folder in ("server", "src") for path in (SOURCE / folder).rglob("*.c")
-                      if not path.is_relative_to(SOURCE / "src/triage"))
+                      if not path.is_relative_to(SOURCE / "src/tools/triage"))
     texts = re.sub(r'"\s+"', "", sources)
     rows = re.findall(r'^[A-Z_]+\((?:WITH\()?"(.*?)", +(.*)\)$', (SOURCE / "server/conditions/warnings.def").read_text(), re.M)
     texts += "rejected connection on client, rejected connection on peer"  # put together in src/tls/tls.c

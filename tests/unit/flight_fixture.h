@@ -7,8 +7,8 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "flight/format/sample.h"
-#include "flight/format/writer.h"
+#include "flight/sample.h"
+#include "flight/writer.h"
 #include "fs/fs_sim.h"
 
 #define MADE_START (1767225600 * SECOND) /* 2026-01-01 */

@@ -1,10 +1,10 @@
 /* The flight recorder's format, what it keeps for how long, and what its playback makes of it. */
-#include "flight/format/chunk.h"
-#include "flight/format/delta.h"
-#include "flight/playback.h"
-#include "logs/log_line.h"
+#include "flight/chunk.h"
+#include "flight/delta.h"
 #include "tests/unit/expect.h"
 #include "tests/unit/flight_fixture.h"
+#include "tools/logs/log_line.h"
+#include "tools/playback/playback.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* How a run has ended is read from that run alone, and from the words of an error rather than from its paths. */
-#include "host/ending.h"
+#include "tools/host/ending.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,10 +1,10 @@
 /* A member's log since a given time, from all the places that a host has it in. */
-#include "host/member_log.h"
+#include "tools/host/member_log.h"
 
 #include "base/duration.h"
-#include "host/host_internal.h"
-#include "logs/log_reader.h"
 #include "tests/unit/scratch_folder.h"
+#include "tools/host/host_internal.h"
+#include "tools/logs/log_reader.h"
 
 /* Times are seconds after START. `records FIRST LAST`; `file NAME FIRST LAST [FILTER]`. */
 #define START (INT64_C(1767000000) * SECOND)

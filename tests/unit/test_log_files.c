@@ -1,5 +1,5 @@
 /* Folders and archives, as the usual tools make them. */
-#include "logs/log_files.h"
+#include "tools/logs/log_files.h"
 
 #include "tests/unit/scratch_folder.h"
 

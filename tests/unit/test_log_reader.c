@@ -1,5 +1,5 @@
 /* The same events give the same lines, in whichever format, frame and encoding they come. SEED=N repeats one draw. */
-#include "logs/log_reader.h"
+#include "tools/logs/log_reader.h"
 
 #include "base/arena.h"
 #include "base/duration.h"

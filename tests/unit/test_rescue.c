@@ -16,10 +16,10 @@
  */
 #include "api/message.h"
 #include "backend/backend.h"
+#include "base/array.h"
 #include "bolt/bolt.h"
 #include "bolt/page.h"
 #include "member/restore.h"
-#include "rescue/array.h"
 #include "rescue/repair.h"
 #include "rescue/rescue.h"
 #include "sim/sim_member.h"
@@ -92,7 +92,7 @@ static void read_folder(struct fs *fs, const char *folder, struct files *files)
             continue;
         }
         must(fs_read_file(fs, file.path, MAP_SIZE, &file.content));
-        ARRAY_ADD(files, file);
+        ARRAY_ADD(files->items, files->count, file);
     }
     fs_names_free(names, count);
 }
@@ -102,7 +102,7 @@ static void files_copy(struct files *to, const struct files *from)
     for (size_t i = 0; i < from->count; i++) {
         struct file file = {.path = mem_strdup(from->items[i].path)};
         buf_append_bytes(&file.content, buf_bytes(&from->items[i].content));
-        ARRAY_ADD(to, file);
+        ARRAY_ADD(to->items, to->count, file);
     }
 }
 
@@ -285,7 +285,7 @@ static void remember(struct past *past)
     for (size_t key = 0; key < KEYS && past->moments.count > 0; key++)
         if (moment.values[key].modified != last_moment(past)->values[key].modified)
             past->former_revisions[key] = last_moment(past)->values[key].modified;
-    ARRAY_ADD(&past->moments, moment);
+    ARRAY_ADD(past->moments.items, past->moments.count, moment);
 }
 
 static Etcdserverpb__PutRequest draw_put(struct past *past, size_t key, struct arena *arena)

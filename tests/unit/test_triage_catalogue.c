@@ -1,9 +1,9 @@
 /* The judge on facts alone. A generator draws each row of the catalogue and each pair of rows, in clusters of several
  * shapes, and the facts of real faults are replayed. */
 #include "tests/unit/expect.h"
-#include "triage/judge/catalogue.h"
-#include "triage/judge/judge.h"
-#include "triage/report/manual.h"
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/judge/judge.h"
+#include "tools/triage/report/manual.h"
 
 #include <glob.h>
 #include <stdio.h>

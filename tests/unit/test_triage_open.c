@@ -3,9 +3,9 @@
 #include "base/duration.h"
 #include "base/rng.h"
 #include "tests/unit/expect.h"
-#include "triage/judge/catalogue.h"
-#include "triage/judge/refresh.h"
-#include "triage/report/report.h"
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/judge/refresh.h"
+#include "tools/triage/report/report.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* What triage concludes from the reports of our members, where the metrics leave several causes. */
 #include "tests/unit/triage_cluster.h"
 
-#include "triage/collect/listening.h"
-#include "triage/report/report.h"
+#include "tools/triage/collect/listening.h"
+#include "tools/triage/report/report.h"
 
 #include <errno.h>
 

@@ -1,6 +1,6 @@
 /* Triage says no more than it has seen, passes on what members say, and advises only what can work. */
 #include "tests/unit/triage_cluster.h"
-#include "triage/report/report.h"
+#include "tools/triage/report/report.h"
 
 static const struct model_finding *finding_of(const struct model *model, const char *id)
 {

@@ -4,7 +4,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/rng.h"
-#include "triage/judge/refresh.h"
+#include "tools/triage/judge/refresh.h"
 #include "tui/app/app_internal.h"
 #include "tui/app/runner.h"
 #include "tui/screen/chart.h"

@@ -1,7 +1,7 @@
 /* Drawing: cells, sparklines, tables, numbers, the prompt and values. */
 #include "base/memory.h"
 #include "shell/present/value_text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/screen/bar.h"
 #include "tui/screen/canvas.h"
 #include "tui/screen/prompt.h"

@@ -1,7 +1,7 @@
 /* A dashboard that runs for a long time needs no more memory: after many rounds through all views, as many
  * bytes are allocated as after half of them. */
 #include "base/duration.h"
-#include "triage/judge/refresh.h"
+#include "tools/triage/judge/refresh.h"
 #include "tui/app/app.h"
 #include "tui/app/runner.h"
 #include "tui/app/settings.h"

@@ -1,9 +1,9 @@
 /* The values that the dashboard reads from a page of metrics, and those it calculates from two pages. */
 #include "base/duration.h"
 #include "base/rng.h"
-#include "triage/collect/experience.h"
-#include "triage/collect/metrics_text.h"
-#include "triage/collect/scrape.h"
+#include "tools/triage/collect/experience.h"
+#include "tools/triage/collect/metrics_text.h"
+#include "tools/triage/collect/scrape.h"
 
 #include <math.h>
 #include <setjmp.h>

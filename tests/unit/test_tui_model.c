@@ -1,8 +1,8 @@
 /* What the dashboard concludes from responses, failures and the time that passes. */
 #include "base/duration.h"
-#include "triage/collect/model.h"
-#include "triage/judge/refresh.h"
-#include "triage/report/report.h"
+#include "tools/triage/collect/model.h"
+#include "tools/triage/judge/refresh.h"
+#include "tools/triage/report/report.h"
 #include "tui/once.h"
 
 #include <math.h>

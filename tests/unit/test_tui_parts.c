@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "base/wire.h"
 #include "shell/base/command.h"
-#include "triage/judge/refresh.h"
+#include "tools/triage/judge/refresh.h"
 #include "tui/app/app_internal.h"
 #include "tui/app/runner.h"
 #include "tui/app/settings.h"

@@ -1,8 +1,8 @@
 /* The forms of values, YAML as kubectl writes it, CBOR, changes by field, and the limits. */
 #include "base/wire.h"
 #include "tests/unit/expect.h"
-#include "value/tree.h"
-#include "value/value.h"
+#include "tools/value/tree.h"
+#include "tools/value/value.h"
 
 static const struct value_options usual;
 

@@ -3,8 +3,8 @@
 #define TESTS_TRIAGE_CLUSTER_H
 
 #include "base/duration.h"
-#include "triage/collect/model.h"
-#include "triage/judge/refresh.h"
+#include "tools/triage/collect/model.h"
+#include "tools/triage/judge/refresh.h"
 
 #include <math.h>
 #include <setjmp.h>

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 
 #include <assert.h>
 #include <inttypes.h>

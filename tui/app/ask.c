@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "client/auth_status.h"
 #include "http/http1.h"
-#include "triage/collect/failure.h"
+#include "tools/triage/collect/failure.h"
 
 #include <assert.h>
 #include <stdlib.h>

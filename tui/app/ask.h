@@ -1,10 +1,10 @@
 /* ask: sends the requests of views to the cluster and passes the answers to the app.
  *
- * This is for single requests. What is always on the screen is collected in rounds (triage/collect/collect.h). */
+ * This is for single requests. What is always on the screen is collected in rounds (tools/triage/collect/collect.h). */
 #ifndef TUI_APP_ASK_H
 #define TUI_APP_ASK_H
 
-#include "triage/collect/collect.h"
+#include "tools/triage/collect/collect.h"
 #include "tui/app/app.h"
 
 enum { ASK_KEYS_TIMEOUT_SECONDS = 5 };

@@ -1,7 +1,7 @@
 #include "tui/app/sheet.h"
 
 #include "base/memory.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/settings.h"
 #include "tui/screen/sparkline.h"
 

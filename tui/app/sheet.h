@@ -7,7 +7,7 @@
 #ifndef TUI_APP_SHEET_H
 #define TUI_APP_SHEET_H
 
-#include "triage/ring.h"
+#include "tools/triage/ring.h"
 #include "tui/app/app.h"
 #include "tui/screen/table.h"
 

@@ -10,8 +10,8 @@
 #ifndef TUI_APP_VIEW_H
 #define TUI_APP_VIEW_H
 
-#include "triage/collect/model.h"
-#include "triage/units.h"
+#include "tools/triage/collect/model.h"
+#include "tools/triage/units.h"
 #include "tui/data/completeness.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_request.h"

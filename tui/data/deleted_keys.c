@@ -2,7 +2,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_request.h"
 

@@ -1,7 +1,7 @@
 #include "tui/data/fetched.h"
 
-#include "triage/collect/failure.h"
-#include "triage/units.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/units.h"
 
 void fetched_take(struct model_fetch *fetch, const struct key_answer *answer)
 {

@@ -5,7 +5,7 @@
 #ifndef TUI_DATA_FETCHED_H
 #define TUI_DATA_FETCHED_H
 
-#include "triage/collect/model.h"
+#include "tools/triage/collect/model.h"
 #include "tui/data/completeness.h"
 #include "tui/data/key_request.h"
 

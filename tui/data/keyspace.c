@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/data/filter.h"
 #include "tui/data/value_paint.h"
 

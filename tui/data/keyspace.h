@@ -9,8 +9,8 @@
 #ifndef TUI_DATA_KEYSPACE_H
 #define TUI_DATA_KEYSPACE_H
 
+#include "tools/value/value.h"
 #include "tui/data/key_request.h"
-#include "value/value.h"
 
 enum {
     KEYSPACE_PAGE = 64,              /* children loaded per page */

@@ -2,8 +2,8 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "host/survey.h"
-#include "triage/collect/collect.h"
+#include "tools/host/survey.h"
+#include "tools/triage/collect/collect.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* local: asks this host about its members (host/host.h) while the dashboard runs: why one is down, and what it
+/* local: asks this host about its members (tools/host/host.h) while the dashboard runs: why one is down, and what it
  * logs.
  *
  * Files and the journal may be slow, and a broken disk may never answer. So a thread does the reading, for which
@@ -6,9 +6,9 @@
 #ifndef TUI_DATA_LOCAL_H
 #define TUI_DATA_LOCAL_H
 
-#include "host/member_log.h"
 #include "net/loop.h"
-#include "triage/collect/model.h"
+#include "tools/host/member_log.h"
+#include "tools/triage/collect/model.h"
 
 struct local;
 
@@ -21,7 +21,7 @@ struct local_log {
 
 struct local_handler {
     void *context;
-    /* The text is that of host/postmortem.h, or with the serial 0 of host/survey.h.
+    /* The text is that of tools/host/postmortem.h, or with the serial 0 of tools/host/survey.h.
  * Empty: the host has nothing to say about this member. */
     void (*on_account)(void *context, uint64_t serial, struct bytes text);
     void (*on_log)(void *context, struct local_log *log); /* may take the log, and leave it empty */

@@ -5,7 +5,7 @@
 #define TUI_DATA_POLL_H
 
 #include "base/arena.h"
-#include "triage/collect/model.h"
+#include "tools/triage/collect/model.h"
 #include "tui/data/fetched.h"
 
 struct poll_member {

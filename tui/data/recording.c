@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "base/wire.h"
 #include "fs/replacement.h"
-#include "triage/collect/failure.h"
-#include "triage/judge/refresh.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/judge/refresh.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* recording: an incident as a file that anyone can go through later without the cluster.
  *
- * Each answer that the collector received (triage/collect/answer.h) is written with its time, and so is each refresh.
+ * Each answer that the collector received (tools/triage/collect/answer.h) is written with its time, and so is each refresh.
  * Applied in the same order to an empty model, they rebuild the same model. So every view that draws from the
  * model shows what it showed then, and a newer program may find more in it.
  *
@@ -12,7 +12,7 @@
 #define TUI_DATA_RECORDING_H
 
 #include "base/error.h"
-#include "triage/collect/answer.h"
+#include "tools/triage/collect/answer.h"
 
 /* ---- Writing ---- */
 

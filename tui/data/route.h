@@ -5,7 +5,7 @@
 #ifndef TUI_DATA_ROUTE_H
 #define TUI_DATA_ROUTE_H
 
-#include "triage/collect/model.h"
+#include "tools/triage/collect/model.h"
 
 struct route {
     const char *endpoints[MODEL_MEMBERS_MAX]; /* borrowed until the model changes */

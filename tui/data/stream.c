@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/memory.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/data/key_request.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
-#include "triage/ring.h"
+#include "tools/triage/ring.h"
 #include "tui/data/stream_window.h"
 
 /* Where a stream is saved to; see stream_file.h. */

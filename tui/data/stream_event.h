@@ -2,10 +2,10 @@
 #ifndef TUI_DATA_STREAM_EVENT_H
 #define TUI_DATA_STREAM_EVENT_H
 
+#include "tools/value/value.h"
 #include "tui/data/feed.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_version.h"
-#include "value/value.h"
 
 enum {
     STREAM_EVENTS_MAX = 2000,           /* in one queue */

@@ -1,7 +1,7 @@
 #include "tui/data/stream_window.h"
 
 #include "base/container.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 
 enum {
     ROWS_AHEAD = STREAM_EVENTS_MAX / 4, /* that one reading brings, in either direction */

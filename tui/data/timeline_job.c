@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/thread.h"
-#include "host/host.h"
+#include "tools/host/host.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef TUI_DATA_TIMELINE_JOB_H
 #define TUI_DATA_TIMELINE_JOB_H
 
-#include "incident/incident.h"
+#include "tools/incident/incident.h"
 
 struct timeline_job;
 

@@ -3,8 +3,8 @@
 #define TUI_DATA_VALUE_PAINT_H
 
 #include "shell/present/colour.h"
+#include "tools/value/value.h"
 #include "tui/screen/glyphs.h"
-#include "value/value.h"
 
 struct value_look {
     int columns;

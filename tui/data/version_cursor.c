@@ -1,7 +1,7 @@
 #include "tui/data/version_cursor.h"
 
 #include "client/times.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 
 void version_cursor_deinit(struct version_cursor *cursor)
 {

@@ -8,8 +8,8 @@
 #ifndef TUI_SCREEN_CHART_H
 #define TUI_SCREEN_CHART_H
 
-#include "triage/ring.h"
-#include "triage/units.h"
+#include "tools/triage/ring.h"
+#include "tools/triage/units.h"
 #include "tui/screen/panel.h"
 
 enum { CHART_HEIGHT_LEAST = 5, CHART_WIDTH_LEAST = 30, CHART_STACKED_MAX = 16 };

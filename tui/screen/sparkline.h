@@ -2,7 +2,7 @@
 #ifndef TUI_SCREEN_SPARKLINE_H
 #define TUI_SCREEN_SPARKLINE_H
 
-#include "triage/ring.h"
+#include "tools/triage/ring.h"
 #include "tui/screen/canvas.h"
 
 /* The level of each value relative to the largest of the last `columns` values; -1: unknown. Small values

@@ -4,7 +4,7 @@
 #include "api/message.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/views/field.h"

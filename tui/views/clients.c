@@ -3,7 +3,7 @@
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "triage/load_text.h"
+#include "tools/triage/load_text.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/data/poll.h"

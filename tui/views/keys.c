@@ -1,7 +1,7 @@
 /* The keys as a tree, and the value of the selected key beside it. */
 #include "base/duration.h"
 #include "shell/present/value_text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/data/fetched.h"
 #include "tui/views/deleted.h"
 #include "tui/views/field.h"

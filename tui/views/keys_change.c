@@ -2,7 +2,7 @@
  * still as the user has seen them. */
 #include "tui/views/keys_internal.h"
 
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/views/field.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Draws the keys view: the tree, the pane beside it, and what clients do below them. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/names.h"
 #include "tui/views/panels.h"

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/views/field.h"

@@ -1,6 +1,6 @@
 /* Space and alarms, and the commands for them. */
 #include "base/moment.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/data/hash_verdict.h"

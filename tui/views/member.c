@@ -1,5 +1,5 @@
 /* One member with everything known about it. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/views/panels.h"
 

@@ -1,6 +1,6 @@
 #include "tui/views/member_table.h"
 
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/screen/bar.h"
 #include "tui/views/panels.h"
 

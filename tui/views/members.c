@@ -1,6 +1,6 @@
 /* The members in the cluster's own list, and commands that change it. Each change is an etcdctl command that
  * needs confirmation. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"

@@ -1,8 +1,8 @@
 /* All metrics of one member with their rate of change, and a filter. The buckets of histograms are left out;
  * their sums and counts are shown. */
 #include "base/memory.h"
-#include "triage/collect/metrics_text.h"
-#include "triage/units.h"
+#include "tools/triage/collect/metrics_text.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/screen/chart.h"

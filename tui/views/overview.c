@@ -1,5 +1,5 @@
 /* The cluster at a glance: its members and leader, load, space, findings and recent events. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/screen/bar.h"
 #include "tui/screen/chart.h"

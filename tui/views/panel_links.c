@@ -1,8 +1,8 @@
 /* Who reaches whom: a drawing for two or three members, and a table for more. */
 #include "tui/views/panels.h"
 
-#include "triage/collect/links.h"
-#include "triage/units.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/units.h"
 #include "tui/app/view.h"
 
 #include <math.h>

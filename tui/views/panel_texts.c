@@ -3,8 +3,8 @@
 
 #include "accounting/caller.h"
 #include "accounting/summary.h"
-#include "triage/load_text.h"
-#include "triage/report/report.h"
+#include "tools/triage/load_text.h"
+#include "tools/triage/report/report.h"
 #include "tui/app/view.h"
 #include "tui/data/fetched.h"
 #include "tui/screen/bar.h"

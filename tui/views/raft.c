@@ -1,6 +1,6 @@
 /* The position of each member in the log, as it reports it and as the leader knows it, the leaders over time,
  * and the end of the log. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/raft_vars.h"
 #include "tui/screen/log_cell.h"

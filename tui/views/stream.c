@@ -4,7 +4,7 @@
 #include "accounting/summary.h"
 #include "base/moment.h"
 #include "client/times.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/app.h"
 #include "tui/data/diff.h"
 #include "tui/data/fetched.h"

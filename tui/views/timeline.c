@@ -1,8 +1,8 @@
 /* What has happened: one row for each episode, with the selected one in full, and the members' lanes around it. */
 #include "base/duration.h"
 #include "base/moment.h"
-#include "flight/flights.h"
-#include "triage/report/timeline_report.h"
+#include "tools/playback/flights.h"
+#include "tools/triage/report/timeline_report.h"
 #include "tui/app/sheet.h"
 
 #define REACH (24 * HOUR) /* until the user chooses another */

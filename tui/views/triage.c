@@ -1,9 +1,9 @@
 /* The findings: one entry for each cause, with the selected one in full: evidence, likely cause and next
  * steps. Below them, the connections between members and the sources of load. */
-#include "triage/collect/host_account.h"
-#include "triage/collect/links.h"
-#include "triage/report/report.h"
-#include "triage/units.h"
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/report/report.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/views/panels.h"

@@ -2,7 +2,7 @@
 
 #include "base/moment.h"
 #include "shell/present/value_text.h"
-#include "triage/units.h"
+#include "tools/triage/units.h"
 
 #include <inttypes.h>
 

@@ -1,6 +1,6 @@
 /* The user's own watch streams, and the number of watchers per member and how many are behind. Members do not
  * report which keys others watch. */
-#include "triage/units.h"
+#include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/stream.h"
 #include "tui/screen/sparkline.h"

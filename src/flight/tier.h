@@ -1,0 +1,47 @@
+/* tier: a series of the flight recorder's files, NAME-00000001 and so on, that drops its oldest to stay below a size.
+ * No clock decides what goes, and nothing is synced. One thread at a time. */
+#ifndef FLIGHT_TIER_H
+#define FLIGHT_TIER_H
+
+#include "flight/chunk.h"
+#include "fs/fs.h"
+
+#include "flight.pb-c.h"
+
+enum { TIER_FILES_MAX = 64 };
+
+struct tier {
+    /* The caller sets these, and leaves the others zero. All are borrowed. */
+    struct fs *fs;
+    const char *folder, *name;
+    uint64_t limit;     /* bytes */
+    bool must_not_grow; /* each new file replaces an old one */
+
+    struct tier_file {
+        uint32_t number;
+        uint64_t size;
+        int64_t since, until; /* until 0: not known */
+    } files[TIER_FILES_MAX];  /* the oldest first */
+    size_t count;
+    struct fs_file *newest; /* NULL: it takes no more */
+};
+
+typedef void tier_record_fn(void *context, const struct chunk_record *record);
+
+/* Finds the files of earlier runs, and shows `recall`, unless that is NULL, the records of the last few. */
+struct error *tier_open(struct tier *tier, tier_record_fn *recall, void *context)
+    __attribute__((warn_unused_result));
+void tier_close(struct tier *tier);
+/* Whether somebody has removed its oldest or its newest file. Then it must be opened again. */
+bool tier_has_lost_files(const struct tier *tier);
+/* The first write must begin a chunk, and so must the one after an error. */
+struct error *tier_append(struct tier *tier, struct bytes records) __attribute__((warn_unused_result));
+/* Removes all files but the newest `count`. */
+void tier_shrink(struct tier *tier, size_t count);
+
+/* Appends the chunks that the request asks for from one file: the first that may have some, from *number on. Sets
+ * *number to where to go on, or to 0 at the end. It does both even if it returns an error. */
+struct error *tier_read(struct tier *tier, const Cetcdpb__FlightReadRequest *request, uint32_t *number,
+                        struct buf *out) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,49 @@
+/* writer: decides what the flight recorder keeps for how long, and writes it to three tiers (tier.h).
+ *
+ *     seconds   every sample, for an hour or more; and the events that have used up their topic's allowance
+ *     minutes   for a week: the first sample of each minute, and that with the longest wait. As far as the space
+ *               allows, also the heaviest clients, and every second in which a trouble begins, changes or ends
+ *     events    for a week
+ *
+ * The allowances outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that is
+ * nearly full the files stop growing; on a full one the older seconds are removed, and only fatal errors are written.
+ * Other entries then wait in a small backlog in memory, until there is room.
+ * It reads no clock. One thread at a time, which waits for the disk. */
+#ifndef FLIGHT_WRITER_H
+#define FLIGHT_WRITER_H
+
+#include "base/arena.h"
+#include "fs/fs.h"
+
+#include "flight.pb-c.h"
+
+enum { FLIGHT_SIZE_MAX = 16000000 }; /* of all files together */
+
+struct flight_writer;
+
+/* A sample or an event. */
+struct flight_entry {
+    int64_t wall;
+    uint32_t number;      /* as in struct chunk_record */
+    uint32_t clock_steps; /* of a sample; as in FlightHead */
+    /* With a status and a report. Without lists, the previous ones still hold. */
+    const Cetcdpb__FlightSample *sample;
+    const Cetcdpb__FlightEvent *event;
+};
+
+/* Copies `folder` and `head`, and does not touch the disk yet. The folder's parent must exist. */
+struct flight_writer *flight_writer_new(struct fs *fs, const char *folder, const Cetcdpb__FlightHead *head)
+    __attribute__((returns_nonnull, warn_unused_result));
+void flight_writer_free(struct flight_writer *writer);
+
+/* The entry is borrowed. If it cannot be written it is lost, and the writer tries again with later ones. */
+void flight_writer_add(struct flight_writer *writer, const struct flight_entry *entry);
+/* Why the last entry was lost; NULL: it was not. */
+const struct error *flight_writer_problem(const struct flight_writer *writer);
+
+/* Reads one file at most. The response lies in `arena`, and has no header. */
+Cetcdpb__FlightReadResponse *flight_writer_read(struct flight_writer *writer,
+                                                const Cetcdpb__FlightReadRequest *request,
+                                                struct arena *arena) __attribute__((returns_nonnull));
+
+#endif

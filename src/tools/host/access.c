@@ -1,0 +1,352 @@
+/* Chooses a member, and the address and certificates with which to reach it. */
+#include "tools/host/host_internal.h"
+
+#include "tools/triage/collect/model.h"
+
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Enough for a tunnel to another continent. It is only waited for if something listens and says nothing. */
+enum { PROBE_MILLISECONDS = 1000 };
+
+/* Returns a connected socket that does not block, or -1. */
+static int connect_to(const struct sockaddr *address, socklen_t size)
+{
+    int line = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (line < 0) return -1;
+    struct pollfd ready = {.fd = line, .events = POLLOUT};
+    (void)connect(line, address, size);
+    if (poll(&ready, 1, PROBE_MILLISECONDS) == 1 && ready.revents == POLLOUT) return line;
+    close(line);
+    return -1;
+}
+
+static int dial(const struct host_url *url)
+{
+    if (url->is_socket) {
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        snprintf(address.sun_path, sizeof(address.sun_path), "%s", url->name);
+        return connect_to((const struct sockaddr *)&address, sizeof(address));
+    }
+    struct addrinfo *found;
+    int line = -1;
+    if (getaddrinfo(url->name, url->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
+        return -1;
+    for (const struct addrinfo *at = found; at != NULL && line < 0; at = at->ai_next)
+        line = connect_to(at->ai_addr, at->ai_addrlen);
+    freeaddrinfo(found);
+    return line;
+}
+
+/* Whether HTTP/2 is answered there without TLS. */
+static bool answers_plainly(const struct host_url *url)
+{
+    enum { FRAME_TYPE = 3, SETTINGS = 4 };
+    static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
+    uint8_t answer[FRAME_TYPE + 1];
+    int line = dial(url);
+    if (line < 0) return false;
+    bool answers = send(line, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
+                   poll(&(struct pollfd){.fd = line, .events = POLLIN}, 1, PROBE_MILLISECONDS) == 1 &&
+                   recv(line, answer, sizeof(answer), 0) == sizeof(answer) && answer[FRAME_TYPE] == SETTINGS;
+    close(line);
+    return answers;
+}
+
+bool host_find_owner(const char *endpoint, uid_t *user)
+{
+    struct arena *arena = arena_new();
+    const struct host_url url = host_url_parse(arena, endpoint);
+    int line = url.is_socket || host_is_own(url.name) ? dial(&url) : -1;
+    arena_free(arena);
+    if (line < 0) return false;
+    bool is_found = peer_user_of(line, user) == PEER_HERE;
+    close(line);
+    return is_found;
+}
+
+bool host_has_url(const char *url)
+{
+    struct arena *arena = arena_new();
+    const struct host_url parts = host_url_parse(arena, url);
+    bool is_own = parts.is_socket || host_is_own(parts.name);
+    arena_free(arena);
+    return is_own;
+}
+
+bool host_url_accepts(const char *url)
+{
+    struct arena *arena = arena_new();
+    const struct host_url parts = host_url_parse(arena, url);
+    int line = dial(&parts);
+    arena_free(arena);
+    if (line >= 0) close(line);
+    return line >= 0;
+}
+
+/* ---- The address ---- */
+
+static struct words urls_of(const struct host_member *member, enum host_setting setting, struct arena *arena)
+{
+    return host_split(arena, bytes_from_string(member->settings[setting]), ',');
+}
+
+/* Adds the addresses of the member's container: the kernel lists each before the words "/32 host LOCAL". */
+static void add_container_names(const struct host *host, const struct host_member *member,
+                                struct arena *arena, struct words *names)
+{
+    const char *path = arena_printf(arena, "%s/proc/%d/net/fib_trie", host->root, member->pid);
+    struct words lines = host_split(arena, host_read(arena, path), '\n');
+    for (size_t i = 1; i < lines.count; i++) {
+        const char *blank = strrchr(word_string(&lines, i - 1), ' ');
+        if (blank != NULL && strcmp(word_string(&lines, i), "/32 host LOCAL") == 0)
+            words_add(names, arena, bytes_from_string(blank + 1));
+    }
+}
+
+/* The names under which a port may be reached, and which its certificate may have. */
+static struct words names_of(const struct host *host, const struct host_member *member, struct arena *arena,
+                             const struct host_url *port)
+{
+    struct words names = {0}, advertised = urls_of(member, HOST_ADVERTISE_URLS, arena);
+    bool is_wildcard = host_is_wildcard(port->name);
+    if (is_wildcard && member->has_own_network) add_container_names(host, member, arena, &names);
+    if (is_wildcard || strcmp(port->name, "localhost") == 0)
+        words_add(&names, arena, BYTES_LITERAL("127.0.0.1"));
+    if (!is_wildcard) words_add(&names, arena, bytes_from_string(port->name));
+    if (is_wildcard || strcmp(port->name, "127.0.0.1") == 0)
+        words_add(&names, arena, BYTES_LITERAL("localhost"));
+    for (size_t i = 0; i < advertised.count && (is_wildcard || !host_is_loopback(port->name)); i++) {
+        struct host_url url = host_url_parse(arena, word_string(&advertised, i));
+        if (!url.is_socket && strcmp(url.port, port->port) == 0)
+            words_add(&names, arena, bytes_from_string(url.name));
+    }
+    if (!is_wildcard || member->has_own_network) return names;
+    host_add_own_names(arena, &names);
+    /* The certificate of --auto-tls names only the wildcard, which leads to this host, too. */
+    if (port->name[0] != 0) words_add(&names, arena, bytes_from_string(port->name));
+    return names;
+}
+
+/* Finds the first address that is on this host. With `exactly`, a certificate must name it. An advertised URL
+ * may be that of a load balancer, so it is never taken unseen. */
+static bool find_url(const struct host *host, const struct host_member *member, struct arena *arena,
+                     enum host_setting urls, bool exactly, struct host_url *url)
+{
+    struct words listened = urls_of(member, urls, arena);
+    for (size_t i = 0; i < listened.count; i++) {
+        *url = host_url_parse(arena, word_string(&listened, i));
+        if (url->is_socket && url->name[0] == '/') return true;
+        if (url->is_socket || url->scheme[0] == 0 || url->port[0] == 0) continue;
+        struct words names = names_of(host, member, arena, url);
+        for (size_t k = 0; k < names.count; k++) {
+            url->name = word_string(&names, k);
+            if (exactly && url->is_secure && !host_certificate_names(member, url->name)) continue;
+            if (member->has_own_network ? host_is_attached(url->name) : host_is_own(url->name)) return true;
+        }
+    }
+    return false;
+}
+
+void host_set_metrics_endpoints(const char *root, struct model *model)
+{
+    struct host host;
+    struct host_url url;
+    struct arena *arena = arena_new();
+    bool is_needed = false; /* only then may the resolver be asked */
+    host_init(&host, root);
+    host_scan(&host);
+    for (size_t i = 0; i < host.count; i++)
+        is_needed |= !host.members[i].is_strangers && host.members[i].settings[HOST_HTTP_URLS][0] != 0;
+    for (size_t i = 0; is_needed && i < model->member_count; i++) {
+        struct model_member *row = model->members[i];
+        const struct host_member *member = host_member_at(&host, row->endpoint, "", "");
+        if (member == NULL || member->is_strangers || member->settings[HOST_HTTP_URLS][0] == 0) continue;
+        if (find_url(&host, member, arena, HOST_HTTP_URLS, true, &url) ||
+            find_url(&host, member, arena, HOST_METRICS_URLS, true, &url))
+            snprintf(row->metrics_endpoint, sizeof(row->metrics_endpoint), "%s", host_url_text(arena, &url));
+    }
+    host_deinit(&host);
+    arena_free(arena);
+}
+
+/* ---- The member ---- */
+
+/* Whether the member listens at the default endpoint, with TLS or without. */
+static bool listens_at(const struct host_member *member, struct arena *arena, const struct host_url *usual,
+                       bool is_secure)
+{
+    struct words urls = urls_of(member, HOST_LISTEN_URLS, arena);
+    for (size_t i = 0; i < urls.count && !member->has_own_network; i++) {
+        struct host_url url = host_url_parse(arena, word_string(&urls, i));
+        bool is_there = host_is_wildcard(url.name) || strcmp(url.name, usual->name) == 0 ||
+                        strcmp(url.name, "localhost") == 0;
+        if (is_there && strcmp(url.port, usual->port) == 0 && url.is_secure == is_secure) return true;
+    }
+    return false;
+}
+
+/* A member that was added later lists more members than the others. */
+static bool are_peers(const struct host_member *a, const struct host_member *b, struct arena *arena)
+{
+    struct words ours = urls_of(a, HOST_INITIAL_CLUSTER, arena),
+                 theirs = urls_of(b, HOST_INITIAL_CLUSTER, arena);
+    for (size_t i = 0; i < ours.count; i++)
+        for (size_t k = 0; k < theirs.count; k++)
+            if (bytes_equal(ours.items[i], theirs.items[k])) return true;
+    return false;
+}
+
+/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID ...", and puts "->" before one that is waited for. */
+static bool holds_lock(const struct host *host, struct arena *arena, int pid)
+{
+    enum { KIND = 1, PID = 4 };
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/proc/locks")), '\n');
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count > PID && strcmp(word_string(&fields, KIND), "FLOCK") == 0 &&
+            strtol(word_string(&fields, PID), NULL, 10) == pid)
+            return true;
+    }
+    return false;
+}
+
+/* Whether `second` was started on the data directory of `owner`, and so cannot serve. */
+static bool locks_out(const struct host *host, struct arena *arena, const struct host_member *owner,
+                      const struct host_member *second)
+{
+    const char *directory = owner->settings[HOST_DATA_DIR];
+    return owner != second && second->pid != 0 && directory[0] != 0 &&
+           strcmp(directory, second->settings[HOST_DATA_DIR]) == 0 && holds_lock(host, arena, owner->pid) &&
+           !holds_lock(host, arena, second->pid);
+}
+
+static bool is_locked_out(const struct host *host, struct arena *arena, const struct host_member *member)
+{
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++)
+        if (locks_out(host, arena, &host->members[i], member)) return true;
+    return false;
+}
+
+/* NULL: several run, and they may belong to different clusters. Strangers' members, and those in a network of
+ * their own, count only if no other runs. */
+static const struct host_member *pick(const struct host *host, struct arena *arena,
+                                      const struct host_url *usual)
+{
+    const struct host_member *first = &host->members[0];
+    while (is_locked_out(host, arena, first) && first + 1 < host->members + host->count) first++;
+    bool is_clear = true;
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
+        const struct host_member *member = &host->members[i];
+        if (member->is_strangers && !host->members[0].is_strangers) break;
+        if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
+        if (member == first || member->has_own_network > first->has_own_network) continue;
+        if (is_locked_out(host, arena, member)) continue;
+        bool is_nearer = member->has_own_network < first->has_own_network;
+        is_clear = is_nearer || (is_clear && are_peers(member, first, arena));
+        if (is_nearer) first = member;
+    }
+    return is_clear ? first : NULL;
+}
+
+static const char *list_choices(const struct host *host, struct arena *arena)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++)
+        buf_printf(&text, "%s%s at %s", i > 0 ? "; " : "", host->members[i].settings[HOST_NAME],
+                   host->members[i].settings[HOST_LISTEN_URLS]);
+    const char *note = arena_printf(arena, "several members run on this host; choose with --endpoints: %s",
+                                    buf_string(&text));
+    buf_deinit(&text);
+    return note;
+}
+
+static void describe(const struct host *host, const struct host_member *member, struct arena *arena,
+                     struct host_access *access)
+{
+    const char *name = member->settings[HOST_NAME], *denied = member->denied[0] != 0 ? member->denied : NULL;
+    struct host_url url;
+    if (denied != NULL) {
+        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", denied);
+        return;
+    }
+    if (host_setting_is_lost(member, HOST_LISTEN_URLS)) {
+        access->note = arena_printf(arena, "%s", member->mistake);
+        return;
+    }
+    if (!find_url(host, member, arena, HOST_LISTEN_URLS, true, &url) &&
+        !find_url(host, member, arena, HOST_LISTEN_URLS, false, &url)) {
+        access->note =
+            member->has_own_network && member->pid != 0
+                ? arena_printf(
+                      arena, "the local member %s has a network of its own: run this after nsenter -n -t %d",
+                      name, member->pid)
+                : arena_printf(arena, "the local member %s (%s) " HOST_NO_ADDRESS ": %s", name,
+                               member->origin, member->settings[HOST_LISTEN_URLS]);
+        return;
+    }
+    access->endpoint = host_url_text(arena, &url);
+    access->member = member;
+    if (url.is_secure) denied = host_find_credentials(member, arena, access);
+    bool lacks = url.is_secure && host_wants_certificate(member) && access->cert[0] == 0;
+    const char *taken = arena_printf(arena, "local member %s at %s", name, access->endpoint);
+    access->is_complete = denied == NULL && !lacks;
+    access->note = denied != NULL ? arena_printf(arena, "%s needs sudo to read %s", taken, denied)
+                   : lacks
+                       ? arena_printf(arena, "%s wants a client certificate: give --cert and --key (from %s)",
+                                      taken, member->origin)
+                       : arena_printf(arena, "%s%s%s (from %s)", taken, access->cert[0] != 0 ? " with " : "",
+                                      access->cert, member->origin);
+    access->ca = arena_printf(arena, "%s", access->ca);
+    access->cert = arena_printf(arena, "%s", access->cert);
+    access->key = arena_printf(arena, "%s", access->key);
+}
+
+/* A static pod that cannot run, because the chosen member has its port; NULL: there is none. A package of etcd
+ * that is installed on a node of Kubernetes does that. */
+static const struct host_member *displaced_pod(const struct host *host, const struct host_member *chosen,
+                                               struct arena *arena, const struct host_url *usual)
+{
+    if (!listens_at(chosen, arena, usual, false) && !listens_at(chosen, arena, usual, true)) return NULL;
+    for (size_t i = 0; i < host->count; i++) {
+        const struct host_member *member = &host->members[i];
+        if (member->is_pod && member->pid == 0 && listens_at(member, arena, usual, true)) return member;
+    }
+    return NULL;
+}
+
+bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
+                 struct host_access *access)
+{
+    const struct host_url usual = host_url_parse(arena, default_endpoint);
+    *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
+    if (host->count == 0 && host->denied == NULL && host->mistake == NULL) return false;
+    const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
+    bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
+    bool is_plain = is_known && listens_at(member, arena, &usual, false);
+    bool is_secure = is_known && listens_at(member, arena, &usual, true);
+    const struct host_member *displaced = is_known ? displaced_pod(host, member, arena, &usual) : NULL;
+    if (!insists && displaced == NULL && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
+    bool none_runs = host->count == 0 || host->members[0].pid == 0;
+    if (none_runs && host->mistake != NULL && (member == NULL || !member->is_pod))
+        access->note = arena_printf(arena, "%s", host->mistake);
+    else if (none_runs && host->denied != NULL)
+        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", host->denied);
+    else if (member == NULL)
+        access->note = list_choices(host, arena);
+    else
+        describe(host, member, arena, access);
+    for (size_t i = 0; is_known && i < host->count; i++)
+        if (locks_out(host, arena, member, &host->members[i]))
+            access->note = arena_printf(arena, "%s; process %d waits for the same data directory",
+                                        access->note, host->members[i].pid);
+    if (displaced != NULL)
+        access->note = arena_printf(arena, "%s; it has the port of %s, which is down (%s)", access->note,
+                                    displaced->settings[HOST_NAME], displaced->origin);
+    return true;
+}

@@ -1,0 +1,228 @@
+/* Finds the certificates with which a client on this host connects to a member.
+ *
+ * Only those are tried that are the member's own or that installers make for this purpose, never those of
+ * other users that lie beside them. One is taken only if the member would accept it. */
+#include "tools/host/host_internal.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <unistd.h>
+
+/* The installer's keys for clients are often root's alone. They are not shown, only used towards their member. */
+static int open_credential(const struct host_member *member, const char *path)
+{
+    return member->is_strangers ? host_member_open(member, path) : host_open(path);
+}
+
+static bool is_readable(const struct host_member *member, const char *path)
+{
+    int file = open_credential(member, path);
+    return file >= 0 && close(file) == 0;
+}
+
+STACK_OF(X509) * host_read_chain(int opened)
+{
+    struct arena *arena = arena_new();
+    struct bytes text = host_read_opened(arena, opened);
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    BIO *file = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
+    for (X509 *next; file != NULL && (next = PEM_read_bio_X509(file, NULL, NULL, NULL)) != NULL;)
+        sk_X509_push(chain, next);
+    BIO_free(file);
+    arena_free(arena);
+    ERR_clear_error();
+    return chain;
+}
+
+static STACK_OF(X509) * read_chain(const struct host_member *member, const char *path)
+{
+    return host_read_chain(open_credential(member, path));
+}
+
+static void free_chain(STACK_OF(X509) * chain)
+{
+    sk_X509_pop_free(chain, X509_free);
+}
+
+enum host_key host_check_key(int opened, const X509 *certificate)
+{
+    char no_password[] = ""; /* or OpenSSL would ask for one */
+    struct arena *arena = arena_new();
+    struct bytes text = host_read_opened(arena, opened);
+    BIO *source = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
+    EVP_PKEY *key = source == NULL ? NULL : PEM_read_bio_PrivateKey(source, NULL, NULL, no_password);
+    bool fits = key != NULL && certificate != NULL && X509_check_private_key(certificate, key) == 1;
+    bool is_encrypted =
+        key == NULL && text.data != NULL && bytes_find(text, BYTES_LITERAL("ENCRYPTED")) != NULL;
+
+    EVP_PKEY_free(key);
+    BIO_free(source);
+    if (text.data != NULL) OPENSSL_cleanse((void *)(uintptr_t)text.data, text.size);
+    arena_free(arena);
+    ERR_clear_error();
+    return fits ? HOST_KEY_FITS : is_encrypted ? HOST_KEY_ENCRYPTED : HOST_KEY_WRONG;
+}
+
+static bool has_key(const struct host_member *member, struct host_pair pair)
+{
+    STACK_OF(X509) *chain = read_chain(member, pair.cert);
+    bool fits = host_check_key(open_credential(member, pair.key), sk_X509_value(chain, 0)) == HOST_KEY_FITS;
+    free_chain(chain);
+    return fits;
+}
+
+static bool has_certificate(const struct host_member *member, const char *path)
+{
+    STACK_OF(X509) *chain = read_chain(member, path);
+    bool has_one = sk_X509_num(chain) > 0;
+    free_chain(chain);
+    return has_one;
+}
+
+enum fit { FIT_NOT, FIT_BUT_EXPIRED, FIT_WELL };
+
+static bool verifies(X509_STORE *store, STACK_OF(X509) * chain, unsigned long flags)
+{
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    bool is_good = X509_STORE_CTX_init(context, store, sk_X509_value(chain, 0), chain) == 1;
+    if (is_good) X509_STORE_CTX_set_flags(context, flags | X509_V_FLAG_PARTIAL_CHAIN);
+    is_good = is_good && X509_verify_cert(context) == 1;
+    X509_STORE_CTX_free(context);
+    return is_good;
+}
+
+/* Whether the authorities vouch for the certificate in this use, which is one of OpenSSL's XKU_ flags. */
+static enum fit fit_of(const struct host_member *member, const char *certificate, const char *authorities,
+                       uint32_t use)
+{
+    STACK_OF(X509) *chain = read_chain(member, certificate), *trusted = read_chain(member, authorities);
+    X509_STORE *store = X509_STORE_new();
+    for (int i = 0; i < sk_X509_num(trusted); i++) X509_STORE_add_cert(store, sk_X509_value(trusted, i));
+    bool is_for_it =
+        sk_X509_num(chain) > 0 && (X509_get_extended_key_usage(sk_X509_value(chain, 0)) & use) != 0;
+    enum fit fit = !is_for_it                                          ? FIT_NOT
+                   : verifies(store, chain, 0)                         ? FIT_WELL
+                   : verifies(store, chain, X509_V_FLAG_NO_CHECK_TIME) ? FIT_BUT_EXPIRED
+                                                                       : FIT_NOT;
+    X509_STORE_free(store);
+    free_chain(chain);
+    free_chain(trusted);
+    ERR_clear_error();
+    return fit;
+}
+
+static bool is_true(const char *text)
+{
+    bool value;
+    return text_parse_bool(text, &value, NULL) && value;
+}
+
+static bool is_denied(const char *path)
+{
+    return access(path, R_OK) != 0 && errno == EACCES;
+}
+
+static const char *server_certificate(const struct host_member *member)
+{
+    if (member->settings[HOST_CERT][0] != 0 || !is_true(member->settings[HOST_AUTO_TLS]))
+        return member->settings[HOST_CERT];
+    return arena_printf(member->arena, "%s/fixtures/client/cert.pem", member->settings[HOST_DATA_DIR]);
+}
+
+bool host_certificate_names(const struct host_member *member, const char *name)
+{
+    STACK_OF(X509) *chain = read_chain(member, server_certificate(member));
+    X509 *own = sk_X509_value(chain, 0);
+    bool names = own == NULL || X509_check_ip_asc(own, name, 0) == 1 ||
+                 X509_check_host(own, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+    free_chain(chain);
+    return names;
+}
+
+bool host_wants_certificate(const struct host_member *member)
+{
+    return is_true(member->settings[HOST_CERT_AUTH]) || member->settings[HOST_CA][0] != 0;
+}
+
+/* The authority that vouches for the member; "": the system's may. It need not be the one for clients. */
+static const char *find_authority(const struct host_member *member, struct arena *arena, const char **denied)
+{
+    const char *own = server_certificate(member);
+    const char *const candidates[] = {member->settings[HOST_CA], member->settings[HOST_PEER_CA],
+                                      host_beside(arena, own, "ca.crt"), host_beside(arena, own, "ca.pem"),
+                                      host_beside(arena, own, "server-ca.crt")};
+    if (is_denied(own) && is_readable(member, candidates[0])) return candidates[0];
+    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
+        if (fit_of(member, own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
+    if (is_denied(candidates[0]) || is_denied(own)) {
+        *denied = is_denied(candidates[0]) ? candidates[0] : own;
+        return "";
+    }
+    /* Without its authority, the certificate that the member has on this disk vouches for itself. */
+    if (has_certificate(member, own)) return own;
+    return has_certificate(member, candidates[0]) ? candidates[0] : "";
+}
+
+size_t host_list_pairs(const struct host_member *member, struct arena *arena,
+                       struct host_pair pairs[HOST_PAIRS_MAX])
+{
+    /* As kubeadm, k3s and RKE2, and the guides for cfssl and openssl name them. */
+    static const struct host_pair names[] = {{"healthcheck-client.crt", "healthcheck-client.key"},
+                                             {"client.crt", "client.key"},
+                                             {"client.pem", "client-key.pem"},
+                                             {"client.pem", "client.key"},
+                                             {"etcd-client.crt", "etcd-client.key"},
+                                             {"etcd-client.pem", "etcd-client-key.pem"}};
+    const char *const *settings = member->settings;
+    size_t count = 0;
+    pairs[count++] = (struct host_pair){member->client_cert, member->client_key};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        pairs[count++] = (struct host_pair){host_beside(arena, settings[HOST_CERT], names[i].cert),
+                                            host_beside(arena, settings[HOST_KEY], names[i].key)};
+    pairs[count++] = (struct host_pair){settings[HOST_CERT], settings[HOST_KEY]};
+    pairs[count++] = (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]};
+    const char *slash = strrchr(settings[HOST_CERT], '/');
+    const char *folder =
+        arena_string(arena, bytes_of(settings[HOST_CERT],
+                                     slash == NULL ? 0 : (size_t)(slash - settings[HOST_CERT])));
+    pairs[count++] = (struct host_pair){host_beside(arena, folder, "apiserver-etcd-client.crt"),
+                                        host_beside(arena, folder, "apiserver-etcd-client.key")};
+    return count;
+}
+
+const char *host_find_credentials(const struct host_member *member, struct arena *arena,
+                                  struct host_access *found)
+{
+    const char *denied = NULL, *denied_key = NULL, *authority = member->settings[HOST_CA];
+    found->ca = find_authority(member, arena, &denied);
+    if (!host_wants_certificate(member)) return denied;
+    struct host_pair pairs[HOST_PAIRS_MAX];
+    size_t count = host_list_pairs(member, arena, pairs);
+    enum fit best = FIT_NOT;
+    for (size_t i = 0; i < count && best != FIT_WELL; i++) {
+        enum fit fit = fit_of(member, pairs[i].cert, authority, XKU_SSL_CLIENT);
+        if (fit <= best) continue;
+        if (denied_key == NULL && is_denied(pairs[i].key)) denied_key = pairs[i].key;
+        if (!has_key(member, pairs[i])) continue;
+        best = fit;
+        found->cert = pairs[i].cert;
+        found->key = pairs[i].key;
+    }
+    if (best != FIT_NOT || denied != NULL) return denied;
+    if (denied_key != NULL) return denied_key;
+    return is_denied(authority)                     ? authority
+           : is_denied(member->settings[HOST_CERT]) ? member->settings[HOST_CERT]
+                                                    : NULL;
+}
+
+void host_pin_certificates(struct host_access *access, struct arena *arena)
+{
+    const char **paths[] = {&access->ca, &access->cert, &access->key};
+    if (access->member == NULL || !access->member->is_strangers) return;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+        *paths[i] = host_pin(arena, host_member_open(access->member, *paths[i]));
+}

@@ -1,0 +1,174 @@
+#include "tools/host/ending.h"
+
+#include "base/duration.h"
+#include "tools/host/host_internal.h"
+
+/* Lines that are further apart than this are not about the same event. */
+#define SAME_EVENT (2 * SECOND)
+
+static enum sign step_of(const struct member_log_line *line)
+{
+    return line->voice == MEMBER_LOG_SYSTEMD ? SIGN_NONE : sign_of(AT_LINE, line->message);
+}
+
+const char *ending_quote(struct arena *arena, const struct member_log_line *line)
+{
+    if (line->error[0] == 0) return line->message;
+    /* etcd calls every failure of its start so. */
+    if (step_of(line) == SIGN_RUN_FAILS_TO_START) return line->error;
+    return arena_printf(arena, "%s: %s", line->message, line->error);
+}
+
+/* ---- Runs ---- */
+
+static bool begins_run(const struct member_log *log, size_t index)
+{
+    const struct member_log_line *line = &log->lines[index];
+    if (line->begins_container) return true;
+    if (line->voice != MEMBER_LOG_SYSTEMD) return step_of(line) == SIGN_RUN_BEGINS;
+    /* A unit that reports its readiness is "Starting" first, and "Started" in the middle of its run. */
+    if (host_starts_with(line->message, "Started "))
+        return line[-1].voice == MEMBER_LOG_SYSTEMD && !host_starts_with(line[-1].message, "Starting ");
+    enum sign sign = sign_of(AT_UNIT, line->message);
+    return host_starts_with(line->message, "Starting ") || sign == SIGN_NOT_STARTED ||
+           sign == SIGN_DEPENDENCY;
+}
+
+size_t ending_run_start(const struct member_log *log, size_t end)
+{
+    while (end > 1 && !begins_run(log, end - 1)) end--;
+    return end > 0 ? end - 1 : 0;
+}
+
+bool ending_has_served(const struct member_log *log, size_t start, size_t end)
+{
+    while (start < end && step_of(&log->lines[start]) != SIGN_RUN_SERVES) start++;
+    return start < end;
+}
+
+/* ---- Witnesses ---- */
+
+struct run {
+    const struct member_log_line *lines;
+    size_t count;
+    struct arena *arena;
+};
+
+static struct ending told_by(const struct run *run, enum ending_kind kind, enum sign sign,
+                             const struct member_log_line *line)
+{
+    /* Without an error, the other fields may name what the message is about. */
+    bool needs_details = kind != ENDING_STOP && line->error[0] == 0 && line->details[0] != 0;
+    return (struct ending){.kind = kind,
+                           .sign = sign,
+                           .cause = needs_details
+                                        ? arena_printf(run->arena, "%s (%s)", line->message, line->details)
+                                        : ending_quote(run->arena, line),
+                           .line = line};
+}
+
+/* Of several lines, the one whose sign comes first counts. */
+static struct ending ask_systemd(const struct run *run, enum sign_place place)
+{
+    struct ending best = {.sign = SIGN_NONE};
+    for (const struct member_log_line *line = run->lines; line != NULL && line < run->lines + run->count;
+         line++) {
+        enum sign sign = line->voice == MEMBER_LOG_SYSTEMD ? sign_of(place, line->message) : SIGN_NONE;
+        bool is_stop = sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS,
+             is_abrupt = sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE;
+        if (sign != SIGN_NONE && (best.sign == SIGN_NONE || sign < best.sign))
+            best = told_by(run, is_stop ? ENDING_STOP : is_abrupt ? ENDING_ABRUPT : ENDING_ERROR, sign, line);
+    }
+    return best;
+}
+
+/* Warnings and errors are many in a member that goes on, so only these can be its last words. */
+static bool is_deadly(const struct member_log_line *line)
+{
+    return line->level == LOG_FATAL || sign_of(AT_END, line->error) == SIGN_REMOVED ||
+           step_of(line) == SIGN_RUN_IS_DOOMED;
+}
+
+/* The newest deadly line; NULL: none. Go repeats a logged panic on stderr, without its fields. */
+static const struct member_log_line *find_error(const struct run *run)
+{
+    const struct member_log_line *found = NULL;
+    for (size_t i = run->count; i-- > 0;) {
+        const struct member_log_line *line = &run->lines[i];
+        if (line->voice == MEMBER_LOG_SYSTEMD || (found != NULL && line->voice != MEMBER_LOG_LOGGED))
+            continue;
+        if (found != NULL)
+            return is_deadly(line) && strstr(found->message, line->message) != NULL ? line : found;
+        if (is_deadly(line)) found = line;
+        if (found != NULL && found->voice == MEMBER_LOG_LOGGED) break;
+    }
+    return found;
+}
+
+/* The last line of the process itself; NULL: it has none. */
+static const struct member_log_line *find_last(const struct run *run)
+{
+    size_t end = run->count;
+    while (end > 0 && run->lines[end - 1].voice == MEMBER_LOG_SYSTEMD) end--;
+    return end > 0 ? &run->lines[end - 1] : NULL;
+}
+
+static const struct member_log_line *find_stop(const struct run *run)
+{
+    for (size_t i = run->count; i-- > 0;)
+        if (run->lines[i].voice == MEMBER_LOG_LOGGED && step_of(&run->lines[i]) == SIGN_RUN_STOPS)
+            return &run->lines[i];
+    return NULL;
+}
+
+static const struct member_log_line *find_prelude(const struct run *run, const struct member_log_line *last)
+{
+    for (const struct member_log_line *line = last;
+         line-- > run->lines && last->wall - line->wall <= SAME_EVENT;)
+        if (line->level >= LOG_WARN && line->error[0] != 0 && strstr(last->error, line->error) == NULL)
+            return line;
+    return NULL;
+}
+
+/* `otherwise` is SIGN_FAILED, or SIGN_PRINTED if the line need not be an error. */
+static struct ending read_words(const struct run *run, const struct member_log_line *line,
+                                enum sign otherwise)
+{
+    enum sign sign = sign_of(AT_SYSTEM | AT_END, ending_quote(run->arena, line));
+    if (sign != SIGN_NONE) return told_by(run, ENDING_ERROR, sign, line);
+    struct ending ending =
+        told_by(run, otherwise == SIGN_FAILED ? ENDING_ERROR : ENDING_ABRUPT, otherwise, line);
+    ending.prelude = find_prelude(run, line);
+    return ending;
+}
+
+struct ending ending_of(const struct member_log *log, size_t start, size_t end, struct arena *arena)
+{
+    const struct run run = {start < end ? log->lines + start : NULL, end - start, arena};
+    struct ending imposed = ask_systemd(&run, AT_UNIT), seen = ask_systemd(&run, AT_EXIT);
+    if (imposed.line != NULL) return imposed;
+    const struct member_log_line *error = find_error(&run), *last = find_last(&run), *stop = find_stop(&run);
+    bool is_printed = last != NULL && last->voice == MEMBER_LOG_PRINTED;
+    /* What follows an error at once is its stack trace, or the usage. */
+    if (error != NULL && (!is_printed || last->wall - error->wall <= SAME_EVENT))
+        return read_words(&run, error, SIGN_FAILED);
+    bool has_failed = seen.sign == SIGN_EXIT_FAILURE || seen.sign == SIGN_CONTROL_FAILED;
+    /* A member that serves has warnings of all kinds. */
+    bool is_refusal = last != NULL && last->level >= LOG_WARN && !ending_has_served(log, start, end);
+    if (has_failed && (is_printed || is_refusal)) return read_words(&run, last, SIGN_FAILED);
+    if (is_printed && seen.line == NULL) return read_words(&run, last, SIGN_PRINTED);
+    if (stop != NULL && seen.kind != ENDING_ERROR) return told_by(&run, ENDING_STOP, SIGN_STOPPED, stop);
+    seen.prelude = last;
+    if (seen.line != NULL) return seen;
+    return (struct ending){.sign = SIGN_SILENT_END, .cause = "", .prelude = last};
+}
+
+struct ending ending_before(const struct member_log *log, size_t start, struct arena *arena)
+{
+    /* A start has several lines that can begin a run, and nothing ends between them. */
+    for (size_t end = start;; end = start) {
+        start = ending_run_start(log, end);
+        struct ending ending = ending_of(log, start, end, arena);
+        if (ending.line != NULL || start == 0 || ending_has_served(log, start, end)) return ending;
+    }
+}

@@ -1,0 +1,266 @@
+/* Reads the host's files and its journal. */
+#include "tools/host/host_internal.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "net/loop.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { FILE_MAX = 1024 * 1024, JOURNAL_MAX = 4 * 1024 * 1024, CHUNK = 16 * 1024, JOURNAL_WORDS_MAX = 16 };
+
+#define JOURNAL_TICK (25 * MILLISECOND)
+
+const char *host_base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash == NULL ? path : slash + 1;
+}
+
+bool host_starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+struct words host_split(struct arena *arena, struct bytes text, char separator)
+{
+    struct words parts = {0};
+    for (size_t at = 0; at < text.size; at++) {
+        size_t start = at;
+        while (at < text.size && text.data[at] != (uint8_t)separator) at++;
+        size_t end = at;
+        while (start < end && isspace(text.data[start])) start++;
+        while (end > start && isspace(text.data[end - 1])) end--;
+        if (end > start) words_add(&parts, arena, bytes_of(text.data + start, end - start));
+    }
+    return parts;
+}
+
+const char *host_path(const struct host *host, struct arena *arena, const char *path)
+{
+    return arena_printf(arena, "%s%s", host->root, path);
+}
+
+struct words host_glob(const struct host *host, struct arena *arena, const char *pattern)
+{
+    struct words paths = {0};
+    struct buf whole = {0};
+    glob_t found;
+    for (const char *at = host->root; *at != 0; at++)
+        buf_printf(&whole, "%s%c", strchr("*?[\\", *at) != NULL ? "\\" : "", *at);
+    buf_append_string(&whole, pattern);
+    bool matches = glob(buf_string(&whole), 0, NULL, &found) == 0;
+    for (size_t i = 0; matches && i < found.gl_pathc; i++)
+        words_add(&paths, arena, bytes_from_string(found.gl_pathv[i]));
+    globfree(&found);
+    buf_deinit(&whole);
+    return paths;
+}
+
+/* O_PATH opens no device, and the descriptor leads to the same file whatever becomes of its name. */
+int host_open(const char *path)
+{
+    struct stat status;
+    char again[sizeof("/proc/self/fd/2147483647")];
+    int handle = open(path, O_PATH | O_CLOEXEC), file = -1;
+    if (handle < 0) return -1;
+    snprintf(again, sizeof(again), "/proc/self/fd/%d", handle);
+    errno = EINVAL;
+    if (fstat(handle, &status) == 0 && S_ISREG(status.st_mode))
+        file = open(again, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int failure = errno;
+    close(handle);
+    errno = failure;
+    return file;
+}
+
+/* Closes the file. Returns 0 or an errno. */
+static int read_rest(int file, size_t most, struct buf *out)
+{
+    ssize_t size = 1;
+    for (size_t end = out->size + most; size > 0 && out->size < end;) {
+        size = read(file, buf_reserve(out, CHUNK), CHUNK);
+        if (size > 0) out->size += (size_t)size;
+    }
+    int failure = size < 0 ? errno : 0;
+    close(file);
+    return failure;
+}
+
+struct bytes host_read(struct arena *arena, const char *path)
+{
+    return host_read_opened(arena, host_open(path));
+}
+
+struct bytes host_read_opened(struct arena *arena, int file)
+{
+    if (file < 0) return BYTES_EMPTY;
+    struct buf text = {0};
+    int failure = read_rest(file, FILE_MAX, &text);
+    if (bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("\xef\xbb\xbf"))) buf_consume(&text, 3);
+    struct bytes content =
+        failure != 0 ? BYTES_EMPTY : bytes_of(arena_string(arena, buf_bytes(&text)), text.size);
+    buf_deinit(&text);
+    errno = failure;
+    return content;
+}
+
+int host_read_tail(int file, size_t most, struct buf *out)
+{
+    struct stat status;
+    if (file < 0) return errno;
+    bool is_cut =
+        fstat(file, &status) == 0 && status.st_size > (off_t)most && lseek(file, -(off_t)most, SEEK_END) > 0;
+    struct buf tail = {0};
+    int failure = read_rest(file, most, &tail);
+    const uint8_t *end = is_cut ? bytes_find_byte(buf_bytes(&tail), '\n') : NULL;
+    if (end != NULL) buf_consume(&tail, (size_t)(end + 1 - tail.data));
+    if (tail.size > 0 && tail.data[tail.size - 1] != '\n') buf_append_byte(&tail, '\n');
+    buf_append_bytes(out, buf_bytes(&tail));
+    buf_deinit(&tail);
+    return failure;
+}
+
+void host_note_denied(struct host *host, const char *path)
+{
+    if (errno == EACCES && host->denied == NULL) host->denied = mem_strdup(path);
+}
+
+/* ---- YAML ---- */
+
+const struct document_value *host_read_yaml(struct arena *arena, int file)
+{
+    const struct document_value *root;
+    struct bytes text = host_read_opened(arena, file);
+    if (text.data == NULL) return NULL;
+    struct error *error = document_read(arena, text, &root);
+    if (error == NULL) return root;
+    error_free(error);
+    errno = EINVAL;
+    return NULL;
+}
+
+const char *host_config_mistake(struct arena *arena, const char *path, int file)
+{
+    const struct document_value *root;
+    const char *fault = NULL;
+    struct bytes text = host_read_opened(arena, file);
+    if (text.data != NULL) {
+        struct error *error = document_read(arena, text, &root);
+        /* etcd's preamble would push the line's number out of a finding. */
+        const char *place = error == NULL ? NULL : strstr(error->text, "line ");
+        if (error != NULL)
+            fault = arena_printf(arena, "is not valid: %s", place != NULL ? place : error->text);
+        else if (root->kind != DOCUMENT_BLOCK && root->kind != DOCUMENT_NULL)
+            fault = "is not valid: it has no lines of the form \"option: value\"";
+        error_free(error);
+    } else if (errno == ENOENT || errno == ENOTDIR) {
+        fault = "is missing";
+    }
+    return fault == NULL ? "" : arena_printf(arena, "the configuration file %s %s", path, fault);
+}
+
+const struct document_value *host_yaml_entry(const struct document_value *block, const char *key)
+{
+    for (size_t i = 0; block != NULL && block->kind == DOCUMENT_BLOCK && i < block->count; i++)
+        if (strcasecmp(block->entries[i].key, key) == 0) return block->entries[i].value;
+    return NULL;
+}
+
+const char *host_yaml_text(const struct document_value *block, const char *key)
+{
+    const struct document_value *value = host_yaml_entry(block, key);
+    bool is_scalar = value != NULL && value->kind != DOCUMENT_NULL && value->kind != DOCUMENT_LIST &&
+                     value->kind != DOCUMENT_BLOCK;
+    return !is_scalar ? "" : value->kind == DOCUMENT_BOOL ? value->plain : value->text;
+}
+
+/* ---- The journal ---- */
+
+/* Returns 0 if the program cannot be started. */
+static pid_t start_journalctl(const struct host *host, const char *const *arguments, int output)
+{
+    struct buf root = {0};
+    const char *words[JOURNAL_WORDS_MAX] = {"journalctl", "--no-pager", "--quiet",
+                                            "--output=short-iso-precise"};
+    size_t count = 4;
+    buf_printf(&root, "--root=%s", host->root);
+    if (host->root[0] != 0) words[count++] = buf_string(&root);
+    while (*arguments != NULL && count + 1 < JOURNAL_WORDS_MAX) words[count++] = *arguments++;
+    posix_spawn_file_actions_t actions;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    pid_t child;
+    int failure = posix_spawnp(&child, words[0], &actions, NULL, (char *const *)(uintptr_t)words, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    buf_deinit(&root);
+    return failure == 0 ? child : 0;
+}
+
+bool host_journal_stream(const struct host *host, const char *const *arguments, int64_t timeout,
+                         bool (*take)(void *context, struct bytes text), void *context)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) return false;
+    pid_t child = start_journalctl(host, arguments, ends[1]);
+    close(ends[1]);
+
+    ssize_t size = 0;
+    for (int64_t deadline = clock_monotonic() + timeout; child != 0;) {
+        uint8_t text[CHUNK];
+        struct pollfd readable = {.fd = ends[0], .events = POLLIN};
+        int64_t left = deadline - clock_monotonic();
+        int ready = left > 0 ? poll(&readable, 1, (int)(MIN(left, JOURNAL_TICK) / MILLISECOND) + 1) : 0;
+        if (ready < 0 && errno == EINTR) continue;
+        if (ready == 0 && left > 0 && take(context, BYTES_LITERAL(""))) continue;
+        size = ready > 0 ? read(ends[0], text, sizeof(text)) : -1;
+        if (size <= 0 || !take(context, bytes_of(text, (size_t)size))) break;
+    }
+
+    close(ends[0]);
+    if (child == 0) return true;
+    kill(child, SIGKILL);
+    while (waitpid(child, NULL, 0) < 0 && errno == EINTR) {
+    }
+    return size == 0;
+}
+
+static bool keep_text(void *context, struct bytes text)
+{
+    struct buf *kept = context;
+    buf_append_bytes(kept, text);
+    return kept->size < JOURNAL_MAX;
+}
+
+bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout, struct buf *out)
+{
+    struct buf text = {0};
+    bool is_whole = host_journal_stream(host, arguments, timeout, keep_text, &text);
+    buf_append_bytes(out, buf_bytes(&text));
+    buf_deinit(&text);
+    return is_whole;
+}
+
+const char *host_beside(struct arena *arena, const char *path, const char *name)
+{
+    return path[0] == 0 ? "" : arena_printf(arena, "%.*s%s", (int)(host_base_name(path) - path), path, name);
+}
+
+const char *host_plain_path(const struct host *host, const char *path)
+{
+    size_t size = strlen(host->root);
+    return host_starts_with(path, host->root) && path[size] == '/' ? path + size : path;
+}

@@ -1,0 +1,217 @@
+/* Finds the members of those distributions of Kubernetes that start etcd in a way of their own. A row describes the
+ * member as if it had a unit, so that it is also found while it is down. Its process, if there is one, knows better. */
+#include "tools/host/host_internal.h"
+
+#include <unistd.h>
+
+#define CERTIFICATES(folder)                                                                                 \
+    " --client-cert-auth --trusted-ca-file=" folder "/ca.crt --cert-file=" folder                            \
+    "/server.crt --key-file=" folder "/server.key --peer-cert-file=" folder                                  \
+    "/peer.crt --peer-key-file=" folder "/peer.key"
+
+/* In all texts, ${DIR} is the distribution's data directory. NULL: it has no such thing. */
+static const struct distribution {
+    const char *sign;           /* this or `folder` exists if it is installed */
+    const char *program, *role; /* the name of its process, and its first argument */
+    const char *unit;           /* how the name of its unit begins */
+    const char *variables;      /* how the names of its variables begin */
+    const char *settings;       /* YAML with its flags, and with drop-ins in a folder of that name and ".d" */
+    const char *folder;         /* the default of ${DIR} */
+    const char *manifests;      /* of its static pods */
+    const char *proof;          /* exists once it has had a member */
+    const char *command, *flags; /* how it starts the member, and a file with more flags */
+    const char *log;             /* without systemd */
+    const char *embedded;        /* the name of its process, if the member is a part of that */
+    bool has_shared_log;
+    enum host_installer installer;
+} distributions[] = {
+    {.sign = "/etc/rancher",
+     .program = "k3s",
+     .installer = HOST_BY_K3S,
+     .role = "server",
+     .unit = "k3s",
+     .variables = "K3S",
+     .settings = "/etc/rancher/k3s/config.yaml",
+     .folder = "/var/lib/rancher/k3s",
+     .proof = "${DIR}/server/db/etcd/config",
+     .command = "etcd --config-file=${DIR}/server/db/etcd/config",
+     .log = "/var/log/k3s.log",
+     .embedded = "k3s-server",
+     .has_shared_log = true},
+    {.sign = "/etc/rancher",
+     .program = "rke2",
+     .installer = HOST_BY_RKE2,
+     .role = "server",
+     .unit = "rke2",
+     .variables = "RKE2",
+     .settings = "/etc/rancher/rke2/config.yaml",
+     .folder = "/var/lib/rancher/rke2",
+     .manifests = "${DIR}/agent/pod-manifests"},
+    {.sign = "/etc/k0s",
+     .program = "k0s",
+     .role = "controller",
+     .unit = "k0scontroller",
+     .folder = "/var/lib/k0s",
+     .proof = "${DIR}/pki/etcd/server.crt",
+     .command = "etcd --name=${HOST} --data-dir=${DIR}/etcd "
+                "--listen-client-urls=https://127.0.0.1:2379" CERTIFICATES("${DIR}/pki/etcd"),
+     .has_shared_log = true},
+    /* Talos */
+    {.folder = "/system/secrets/etcd",
+     .proof = "${DIR}/server.crt",
+     .command = "ETCDCTL_CERT=${DIR}/admin.crt ETCDCTL_KEY=${DIR}/admin.key etcd --name=${HOST} "
+                "--data-dir=/var/lib/etcd --listen-client-urls=https://0.0.0.0:2379" CERTIFICATES("${DIR}"),
+     .log = "/var/log/etcd.log"},
+    /* MicroK8s has the flags even while it keeps its data in dqlite. */
+    {.unit = "snap.microk8s.daemon-etcd",
+     .folder = "/var/snap/microk8s",
+     .proof = "${SNAP_COMMON}/var/run/etcd/member",
+     .command = "etcd",
+     .flags = "${SNAP_DATA}/args/etcd"},
+};
+
+/* A distribution as it is set up on this host. */
+struct setup {
+    struct host *host;
+    struct arena *arena;
+    const struct distribution *distribution;
+    struct launch service;  /* of its unit, with the arguments of its process behind those */
+    struct words variables; /* for the texts of the row */
+};
+
+static bool exists(const struct setup *setup, const char *path)
+{
+    return path != NULL && access(host_path(setup->host, setup->arena, path), F_OK) == 0;
+}
+
+/* The last value on the command line; NULL: none. */
+static const char *flag_of(const struct setup *setup, const char *name)
+{
+    const struct words *words = &setup->service.arguments;
+    const char *value = NULL, *long_form = arena_printf(setup->arena, "--%s", name),
+               short_form[] = {'-', name[0], 0};
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = word_string(words, i), *sign = strchr(word, '=');
+        const char *flag = arena_string(setup->arena, bytes_of(word, strcspn(word, "=")));
+        if (strcmp(flag, long_form) != 0 && strcmp(flag, short_form) != 0) continue;
+        value = sign != NULL ? sign + 1 : i + 1 < words->count ? word_string(words, i + 1) : value;
+    }
+    return value;
+}
+
+static const char *variable_of(const struct setup *setup, const char *name)
+{
+    const char *start = setup->distribution->variables;
+    return start == NULL
+               ? NULL
+               : host_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
+}
+
+/* From the command line, else from the last file that has it; NULL: from none. */
+static const char *option_of(const struct setup *setup, const char *name)
+{
+    struct arena *arena = setup->arena;
+    const char *value = flag_of(setup, name), *settings = variable_of(setup, "CONFIG_FILE");
+    if (value != NULL || setup->distribution->settings == NULL) return value;
+    if (settings == NULL) settings = flag_of(setup, "config");
+    if (settings == NULL) settings = setup->distribution->settings;
+    struct words drop_ins = host_glob(setup->host, arena, arena_printf(arena, "%s.d/*.[yY]*[lL]", settings));
+    for (size_t i = 0; i <= drop_ins.count; i++) {
+        const char *path = i == 0 ? host_path(setup->host, arena, settings) : word_string(&drop_ins, i - 1);
+        const char *text = host_yaml_text(host_read_yaml(arena, host_open(path)), name);
+        if (text[0] != 0) value = text;
+    }
+    return value;
+}
+
+static void set_variables(struct setup *setup)
+{
+    const char *folder = option_of(setup, "data-dir");
+    if (folder == NULL) folder = variable_of(setup, "DATA_DIR");
+    if (folder == NULL || folder[0] != '/') folder = setup->distribution->folder;
+    const char *const items[] = {arena_printf(setup->arena, "DIR=%s", folder),
+                                 arena_printf(setup->arena, "SNAP_DATA=%s/current", folder),
+                                 arena_printf(setup->arena, "SNAP_COMMON=%s/common", folder),
+                                 arena_printf(setup->arena, "HOST=%s",
+                                              host_own_name(setup->host, setup->arena))};
+    for (size_t i = 0; i < sizeof(items) / sizeof(items[0]); i++)
+        words_add(&setup->variables, setup->arena, bytes_from_string(items[i]));
+}
+
+static const char *expanded(const struct setup *setup, const char *path)
+{
+    struct words words = {0};
+    host_split_command(setup->arena, path, SYNTAX_SYSTEMD, &setup->variables, &words);
+    return word_string(&words, 0);
+}
+
+/* Returns false if the distribution has never had a member. `member` has what is known of its unit and process. */
+static bool describe(const struct setup *setup, struct launch *launch, struct host_member *member)
+{
+    const struct distribution *row = setup->distribution;
+    struct arena *arena = setup->arena;
+    const char *proof = host_path(setup->host, arena, expanded(setup, row->proof));
+    if (access(proof, R_OK) != 0) {
+        host_note_denied(setup->host, proof);
+        return false;
+    }
+    struct words command = {0};
+    host_split_command(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
+    const char *file =
+        row->flags == NULL ? proof : host_path(setup->host, arena, expanded(setup, row->flags));
+    const char *flags = row->flags == NULL ? NULL : (const char *)host_read(arena, file).data;
+    if (flags != NULL) host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
+    const char *log = row->embedded != NULL ? option_of(setup, "log") : NULL;
+    if (log == NULL && member->unit[0] == 0 && exists(setup, row->log)) log = row->log;
+    if (log != NULL) member->output_file = member->unit_output = host_path(setup->host, member->arena, log);
+    if (log == NULL && member->unit[0] == 0 && row->unit != NULL)
+        member->unit = arena_printf(member->arena, "%s.service", row->unit);
+    member->origin = arena_printf(member->arena, "%s", file);
+    if (row->embedded != NULL) member->program = row->embedded;
+    member->has_shared_log = row->has_shared_log;
+    return launch_take_command(launch, arena, &command);
+}
+
+/* Marks the members that were found in the distribution's folder as its own. */
+static void claim_members(const struct setup *setup, const char *unit)
+{
+    const struct distribution *row = setup->distribution;
+    const char *folder = expanded(setup, "${DIR}");
+    struct host *host = setup->host;
+    if (unit[0] == 0) unit = row->installer == HOST_BY_RKE2 ? "rke2-server.service" : "k3s.service";
+
+    for (struct host_member *member = host->members; member < host->members + host->count; member++) {
+        if (!host_starts_with(host_plain_path(host, member->origin), folder)) continue;
+        member->distribution = row->installer;
+        member->distribution_unit = arena_printf(member->arena, "%s", unit);
+        if (strcmp(folder, row->folder) != 0)
+            member->distribution_folder = arena_printf(member->arena, "%s", folder);
+    }
+}
+
+static void find_in(struct host *host, struct arena *arena, const struct distribution *row)
+{
+    struct setup setup = {.host = host, .arena = arena, .distribution = row};
+    struct host_member member = launch_new_member("");
+    struct launch launch = {.directory = "/"};
+    if (row->unit != NULL) host_find_service(host, arena, row->unit, row->role, &setup.service, &member);
+    bool is_installed = member.unit[0] != 0 || exists(&setup, row->sign) || exists(&setup, row->folder);
+    /* k3s erases its arguments, so the process only adds to those of the unit. */
+    if (is_installed && row->program != NULL)
+        host_find_program(host, arena, row->program, row->role, &setup.service.arguments,
+                          row->embedded != NULL ? &member : NULL);
+    if (is_installed) set_variables(&setup);
+    const char *unit = arena_printf(arena, "%s", member.unit);
+    if (is_installed && row->manifests != NULL) host_find_pods(host, arena, expanded(&setup, row->manifests));
+    if (is_installed && row->command != NULL && describe(&setup, &launch, &member))
+        host_add(host, &launch, &member);
+    else
+        arena_free(member.arena);
+    if (is_installed && row->installer != HOST_BY_HAND) claim_members(&setup, unit);
+}
+
+void host_find_distributions(struct host *host, struct arena *arena)
+{
+    for (size_t i = 0; i < sizeof(distributions) / sizeof(distributions[0]); i++)
+        find_in(host, arena, &distributions[i]);
+}

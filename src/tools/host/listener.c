@@ -1,0 +1,94 @@
+/* Finds the process that listens at a port or has locked a file, as ss -ltnp and lslocks do. */
+#include "tools/host/host_internal.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { FIELD_ADDRESS = 1, FIELD_STATE = 3, FIELD_INODE = 9 };
+
+#define STATE_LISTEN "0A"
+
+/* The kernel writes an address as hexadecimal words of 32 bits. "": the name is none. */
+static const char *kernel_address(struct arena *arena, const char *name)
+{
+    uint32_t words[4];
+    if (inet_pton(AF_INET, strcmp(name, "localhost") == 0 ? "127.0.0.1" : name, words) == 1)
+        return arena_printf(arena, "%08X", words[0]);
+    if (inet_pton(AF_INET6, name, words) != 1) return "";
+    return arena_printf(arena, "%08X%08X%08X%08X", words[0], words[1], words[2], words[3]);
+}
+
+/* Returns the inode of the listening socket, or NULL. */
+static const char *find_socket(const struct host *host, struct arena *arena, const char *table,
+                               const struct host_url *url)
+{
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, table)), '\n');
+    const char *wanted = kernel_address(arena, url->name);
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count <= FIELD_INODE || strcmp(word_string(&fields, FIELD_STATE), STATE_LISTEN) != 0)
+            continue;
+        const char *address = word_string(&fields, FIELD_ADDRESS), *colon = strchr(address, ':');
+        if (colon == NULL || strtol(colon + 1, NULL, 16) != strtol(url->port, NULL, 10)) continue;
+        bool is_there = host_is_wildcard(url->name) || address + strspn(address, "0") == colon ||
+                        bytes_equal(bytes_of(address, (size_t)(colon - address)), bytes_from_string(wanted));
+        if (is_there) return word_string(&fields, FIELD_INODE);
+    }
+    return NULL;
+}
+
+static const char *name_process(const struct host *host, struct arena *arena, long pid)
+{
+    const char *path = arena_printf(arena, "%s/proc/%ld/comm", host->root, pid);
+    struct words name = host_split(arena, host_read(arena, path), '\n');
+    return arena_printf(arena, "process %ld (%s)", pid, name.count > 0 ? word_string(&name, 0) : "?");
+}
+
+bool host_is_listened_at(const struct host *host, struct arena *arena, int pid, const struct host_url *url)
+{
+    return !url->is_socket &&
+           (find_socket(host, arena, arena_printf(arena, "/proc/%d/net/tcp", pid), url) != NULL ||
+            find_socket(host, arena, arena_printf(arena, "/proc/%d/net/tcp6", pid), url) != NULL);
+}
+
+const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url)
+{
+    const char *inode = find_socket(host, arena, "/proc/net/tcp", url);
+    if (inode == NULL) inode = find_socket(host, arena, "/proc/net/tcp6", url);
+    if (inode == NULL) return NULL;
+    const char *wanted = arena_printf(arena, "socket:[%s]", inode);
+    struct words links = host_glob(host, arena, "/proc/[0-9]*/fd/*");
+    for (size_t i = 0; i < links.count; i++) {
+        char target[32] = "";
+        if (readlink(word_string(&links, i), target, sizeof(target) - 1) <= 0 || strcmp(target, wanted) != 0)
+            continue;
+        long pid = strtol(word_string(&links, i) + strlen(host->root) + strlen("/proc/"), NULL, 10);
+        return name_process(host, arena, pid);
+    }
+    return HOST_HIDDEN_PROCESS;
+}
+
+/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE ...", and puts "->" before one that
+ * is waited for. Some file systems give another device there than stat does. */
+const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but)
+{
+    enum { KIND = 1, PID = 4, FILE_ID = 5 };
+    struct stat file, held;
+    if (stat(path, &file) != 0) return NULL;
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/proc/locks")), '\n');
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count <= FILE_ID || strcmp(word_string(&fields, KIND), "FLOCK") != 0) continue;
+        const char *inode = strrchr(word_string(&fields, FILE_ID), ':');
+        long pid = strtol(word_string(&fields, PID), NULL, 10);
+        if (pid == but || inode == NULL || strtoull(inode + 1, NULL, 10) != file.st_ino) continue;
+        struct words links = host_glob(host, arena, arena_printf(arena, "/proc/%ld/fd/*", pid));
+        for (size_t k = 0; k < links.count; k++)
+            if (stat(word_string(&links, k), &held) == 0 && held.st_dev == file.st_dev &&
+                held.st_ino == file.st_ino)
+                return name_process(host, arena, pid);
+    }
+    return NULL;
+}

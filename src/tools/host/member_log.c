@@ -1,0 +1,334 @@
+#include "tools/host/member_log.h"
+
+#include "base/duration.h"
+#include "base/secret.h"
+#include "tools/host/host_internal.h"
+#include "tools/logs/log_reader.h"
+#include "tools/logs/loose_json.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    TAIL_SIZE = 512 * 1024,
+    FOLD_REACH = 12, /* different lines that may stand between two that are folded */
+};
+
+#define FILE_TIME_STEP (20 * MILLISECOND)
+
+/* ---- Lines ---- */
+
+static const char *copy(struct member_log *log, const char *text)
+{
+    return arena_string(log->arena, bytes_from_string(text));
+}
+
+static bool is_detail(struct bytes name)
+{
+    static const char *const shown_apart[] = {"level",  "ts",         "msg",   "caller",
+                                              "logger", "stacktrace", "error", "local-member-id"};
+    for (size_t i = 0; i < sizeof(shown_apart) / sizeof(shown_apart[0]); i++)
+        if (bytes_equal(name, bytes_from_string(shown_apart[i]))) return false;
+    return true;
+}
+
+static void take_fields(struct member_log *log, const struct log_line *read, struct member_log_line *line)
+{
+    struct buf text = {0};
+    line->error = copy(log, log_line_field(read, "error", &text));
+
+    buf_clear(&text);
+    if (line->error[0] != 0) buf_printf(&text, "error=%s", line->error);
+    for (struct loose_json json = loose_json_open(read->fields); loose_json_next(&json);) {
+        if (json.value.text.size == 0 || !is_detail(json.key)) continue;
+        if (text.size > 0) buf_append_string(&text, "  ");
+        buf_append_bytes(&text, json.key);
+        buf_append_byte(&text, '=');
+        loose_json_append(&text, json.value);
+    }
+    line->details = copy(log, buf_string(&text));
+    buf_deinit(&text);
+}
+
+struct filling {
+    struct member_log *log;
+    size_t capacity;
+};
+
+static void take_line(void *context, const struct log_line *read)
+{
+    const struct filling *filling = context;
+    struct member_log *log = filling->log;
+    /* Only if some lines of the text have several records. */
+    if (log->count == filling->capacity)
+        memmove(log->lines, log->lines + 1, --log->count * sizeof(log->lines[0]));
+
+    struct member_log_line line = {.wall = read->wall,
+                                   .level = read->level,
+                                   .message = copy(log, read->message),
+                                   .count = 1};
+    line.voice = read->voice == LOG_VOICE_SYSTEMD ? MEMBER_LOG_SYSTEMD
+                 : read->is_bare                  ? MEMBER_LOG_PRINTED
+                                                  : MEMBER_LOG_LOGGED;
+    take_fields(log, read, &line);
+
+    if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
+    line.first_wall = line.wall;
+    log->lines[log->count++] = line;
+}
+
+static void make_room(struct member_log *log)
+{
+    if (log->arena == NULL) log->arena = arena_new();
+    struct member_log_line *lines =
+        arena_alloc(log->arena, (log->count + MEMBER_LOG_LINES_MAX + 1) * sizeof(*lines));
+    if (log->count > 0) memcpy(lines, log->lines, log->count * sizeof(*lines));
+    log->lines = lines;
+}
+
+/* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
+static bool ends_line(uint8_t byte)
+{
+    return byte == '\n' || byte == 0;
+}
+
+void member_log_parse(struct member_log *log, struct bytes text)
+{
+    make_room(log);
+    size_t at = text.size;
+    for (size_t lines = 0; at > 0; at--)
+        if (ends_line(text.data[at - 1]) && at < text.size && text.data[at] != 0 &&
+            ++lines == MEMBER_LOG_LINES_MAX)
+            break;
+
+    struct filling filling = {log, log->count + MEMBER_LOG_LINES_MAX};
+    struct log_reader *reader = log_reader_new("", 0, &(struct log_sink){&filling, .on_line = take_line});
+    if (at < text.size) log_reader_feed(reader, bytes_of(text.data + at, text.size - at));
+    log_reader_finish(reader);
+}
+
+/* ---- Folding ---- */
+
+/* The size of the number that begins here; 0: none does. An address of IPv4 is a name, not a number. */
+static size_t number_size(const char *text)
+{
+    size_t size = isdigit((unsigned char)*text) ? strspn(text, "0123456789.") : 0, dots = 0;
+    for (size_t i = 0; i < size; i++) dots += text[i] == '.';
+    return dots < 3 ? size : 0;
+}
+
+static bool differ_only_in_numbers(const char *a, const char *b)
+{
+    while (*a != 0 && *b != 0) {
+        size_t in_a = number_size(a), in_b = number_size(b);
+        if (in_a == 0 || in_b == 0) {
+            in_a = in_b = isdigit((unsigned char)*a) ? strspn(a, "0123456789.") : 1;
+            if (strncmp(a, b, in_a) != 0) return false;
+        }
+        a += in_a;
+        b += in_b;
+    }
+    return *a == *b;
+}
+
+static struct bytes peer_of(const struct member_log_line *line)
+{
+    const char *field = strstr(line->details, "peer-id=");
+    return field == NULL ? BYTES_EMPTY : bytes_of(field, strcspn(field, " "));
+}
+
+static bool is_repeat(const struct member_log_line *a, const struct member_log_line *b)
+{
+    return a->level == b->level && differ_only_in_numbers(a->message, b->message) &&
+           differ_only_in_numbers(a->error, b->error) && bytes_equal(peer_of(a), peer_of(b));
+}
+
+void member_log_fold(struct member_log *log)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < log->count; i++) {
+        struct member_log_line line = log->lines[i];
+        for (size_t at = kept; at > 0 && kept - at < FOLD_REACH; at--) {
+            struct member_log_line *earlier = &log->lines[at - 1];
+            if (!is_repeat(earlier, &line)) continue;
+            line.count += earlier->count;
+            line.first_wall = earlier->first_wall;
+            memmove(earlier, earlier + 1, (kept-- - at) * sizeof(line));
+            break;
+        }
+        log->lines[kept++] = line;
+    }
+    log->count = kept;
+}
+
+/* ---- Sources ---- */
+
+/* Takes the text of a source. If there are lines already, it adds only those that came after them: what
+ * the process printed at its end, a later start that did not get as far as its log, and systemd's words.
+ * `written` is the time of the last lines if they have none. Returns whether any line was added. */
+static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
+{
+    size_t first = log->count, kept = first;
+    struct buf raw = *text; /* etcd logs its command line and its variables */
+    *text = (struct buf){0};
+    secret_mask_text(text, buf_bytes(&raw));
+    buf_deinit(&raw);
+    member_log_parse(log, buf_bytes(text));
+    buf_deinit(text);
+    for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].voice != MEMBER_LOG_LOGGED;)
+        log->lines[i].wall = log->lines[i].first_wall = written;
+    for (size_t i = first; i < log->count; i++) {
+        const struct member_log_line *line = &log->lines[i];
+        /* The times of files are coarse. */
+        int64_t slack = line->voice == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
+        if (first == 0 || kept > first || line->wall + slack > log->lines[first - 1].wall)
+            log->lines[kept++] = *line;
+    }
+    log->count = kept;
+    if (kept > first && name != NULL)
+        log->source =
+            arena_printf(log->arena, "%s%s%s", first > 0 ? log->source : "", first > 0 ? ", " : "", name);
+    return kept > first;
+}
+
+/* 0: there is no such file. */
+static int64_t time_of(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) != 0 ? 0 : status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
+}
+
+/* In the logs of k3s and k0s, most lines are those of Kubernetes. */
+static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
+{
+    static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
+    struct words lines = host_split(arena, buf_bytes(text), '\n');
+    buf_clear(text);
+    for (size_t i = 0; i < lines.count; i++) {
+        bool fits = false;
+        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
+            fits |= strstr(word_string(&lines, i), signs[k]) != NULL;
+        if (fits) buf_printf(text, "%s\n", word_string(&lines, i));
+    }
+}
+
+const char *host_log_failure(struct arena *arena, const char *path, int failure)
+{
+    if (failure == EACCES) return arena_printf(arena, "%s needs sudo", path);
+    if (failure == EPERM) return arena_printf(arena, "%s is not for the member's user to read", path);
+    return arena_printf(arena, "%s: %s", path, strerror(failure));
+}
+
+enum file_kind { FILE_OWN, FILE_SHARED, FILE_FRAMED /* of a container: each line has a time */ };
+
+/* `file` is the result of opening the path. */
+static bool read_file(struct member_log *log, int file, const char *path, enum file_kind kind)
+{
+    struct buf text = {0};
+    int failure = host_read_tail(file, TAIL_SIZE, &text);
+    if (log->problem == NULL || failure == EACCES)
+        log->problem = failure != 0 ? host_log_failure(log->arena, path, failure)
+                                    : arena_printf(log->arena, "%s is empty", path);
+    if (kind == FILE_SHARED) keep_lines_of_etcd(log->arena, &text);
+    return kind == FILE_FRAMED ? add_source(log, NULL, &text, 0)
+                               : add_source(log, path, &text, time_of(path));
+}
+
+static void read_own_file(struct member_log *log, const struct host_member *member, const char *path)
+{
+    enum file_kind kind = member->has_shared_log && path != member->log_file ? FILE_SHARED : FILE_OWN;
+    if (path[0] == 0 || read_file(log, host_member_open(member, path), path, kind) || log->count > 0) return;
+    /* logrotate leaves an empty file */
+    const char *rotated = arena_printf(log->arena, "%s.1", path);
+    int file = host_member_open(member, rotated);
+    if (file >= 0) (void)read_file(log, file, rotated, kind);
+}
+
+/* Each start of a container has a file. The one before the newest shows how the run before has ended. */
+static void read_container(struct member_log *log, const struct host *host, const char *pattern)
+{
+    struct words paths = host_glob(host, log->arena, pattern);
+    struct {
+        const char *path;
+        int64_t written;
+    } newest = {NULL, 0}, before = newest;
+    for (size_t i = 0; i < paths.count; i++) {
+        __typeof__(newest) file = {word_string(&paths, i), time_of(word_string(&paths, i))};
+        if (file.written > 0 && file.written >= newest.written)
+            before = newest, newest = file;
+        else if (file.written > 0 && file.written >= before.written)
+            before = file;
+    }
+    if (newest.path == NULL) {
+        log->problem = arena_printf(log->arena, "%s%s %s", host->root, pattern,
+                                    geteuid() == 0 ? "matches no file" : "needs sudo");
+        return;
+    }
+    size_t own = log->count;
+    if (before.path != NULL) (void)read_file(log, host_open(before.path), before.path, FILE_FRAMED);
+    size_t first = log->count;
+    if (own == 0) log->problem = NULL;
+    /* The words of the container before must not be taken for those of a silent one. */
+    if (!read_file(log, host_open(newest.path), newest.path, FILE_FRAMED)) {
+        log->count = own;
+        return;
+    }
+    log->lines[first].begins_container = own == 0;
+    log->source = own == 0 ? newest.path : arena_printf(log->arena, "%s, %s", log->source, newest.path);
+}
+
+/* Without a unit, such as in a user's session, the lines are those of the process. */
+static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member,
+                         int64_t timeout)
+{
+    struct buf text = {0};
+    bool has_unit = member->unit[0] != 0;
+    const char *match = has_unit ? arena_printf(log->arena, "--unit=%s", member->unit)
+                                 : arena_printf(log->arena, "_PID=%d", member->last_pid);
+    const char *const arguments[] = {match, arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX),
+                                     has_unit ? NULL : "--boot", NULL};
+    log->is_cut = !host_journal(host, arguments, timeout, &text);
+    if (member->has_shared_log) keep_lines_of_etcd(log->arena, &text);
+    const char *name =
+        arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
+    if (has_unit && log->problem == NULL)
+        log->problem = arena_printf(log->arena, "%s %s", name,
+                                    log->is_cut      ? "is too slow"
+                                    : geteuid() == 0 ? "has no lines"
+                                                     : "needs sudo, or has no lines");
+    (void)add_source(log, name, &text, 0);
+}
+
+void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member)
+{
+    member_log_read_within(log, host, member, HOST_JOURNAL_TIMEOUT);
+}
+
+void member_log_read_within(struct member_log *log, const struct host *host, const struct host_member *member,
+                            int64_t timeout)
+{
+    log->arena = arena_new();
+    log->source = "";
+    read_own_file(log, member, member->log_file);
+    /* While the member runs, its own file has all that matters. */
+    bool has_ended = member->pid == 0;
+    if ((has_ended || log->count == 0) && strcmp(member->output_file, member->log_file) != 0)
+        read_own_file(log, member, member->output_file);
+    if ((has_ended || log->count == 0) && member->log_pattern[0] != 0)
+        read_container(log, host, member->log_pattern);
+    if (member->unit[0] != 0 ? has_ended || log->count == 0 : member->last_pid != 0 && log->count == 0)
+        read_journal(log, host, member, timeout);
+    if (log->count > 0)
+        log->problem = NULL;
+    else if (log->problem == NULL)
+        log->problem = HOST_NO_LOG;
+}
+
+void member_log_deinit(struct member_log *log)
+{
+    arena_free(log->arena);
+    *log = (struct member_log){0};
+}

@@ -1,0 +1,589 @@
+#include "tools/host/postmortem.h"
+
+#include "base/duration.h"
+#include "base/visible.h"
+#include "net/loop.h"
+#include "tools/host/ending.h"
+#include "tools/host/host_internal.h"
+#include "tools/host/installer.h"
+#include "tools/host/member_log.h"
+#include "tools/host/survey.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/facts/facts.h"
+#include "tools/triage/units.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum {
+    KERNEL_LOG_MAX = 4 * 1024 * 1024,
+    KERNEL_RECORD_MAX = 8192,
+    DISK_FULL_BYTES = 64 * 1000 * 1000, /* the next segment of the log does not fit */
+};
+
+/* Clocks of the kernel and of the journal may differ a little. */
+#define CLOCK_SLACK (5 * SECOND)
+
+/* A run that has failed longer ago says nothing about the present start. */
+#define RESTART_REACH (10 * MINUTE)
+#define STOP_USUAL    (10 * SECOND)
+#define RECENT        (MINUTE / 2)
+
+#define STATE(name, ...) facts_add(inquest->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
+#define TEXT(...)        arena_printf(inquest->arena, __VA_ARGS__)
+
+struct inquest {
+    const struct host *host;
+    const struct host_member *member; /* NULL: none is known */
+    struct arena *arena;
+    struct facts *facts;
+    struct member_log log;
+    size_t run; /* the first line of the last run */
+};
+
+static const char *ago(struct arena *arena, int64_t wall)
+{
+    return wall == 0 ? "" : arena_printf(arena, " %s ago", units_age(clock_wall() - wall).text);
+}
+
+static const char *quote(const struct inquest *inquest, const struct member_log_line *line)
+{
+    return ending_quote(inquest->arena, line);
+}
+
+/* ---- The kernel ---- */
+
+/* The kernel's last word on having killed the member. */
+struct kill {
+    const char *text; /* NULL: none */
+    int64_t wall;
+};
+
+static void take_kill(const struct inquest *inquest, const char *line, int64_t wall, struct kill *kill)
+{
+    const char *at = strstr(line, "Killed process ");
+    if (at == NULL || wall < kill->wall) return;
+    char *end;
+    long pid = strtol(at + strlen("Killed process "), &end, 10);
+    const struct host_member *member = inquest->member;
+    if (!host_starts_with(end, arena_printf(inquest->arena, " (%s)", member->program))) return;
+    if (member->last_pid != 0 && pid != member->last_pid && inquest->host->count > 1) return;
+    const char *resident = strstr(at, "anon-rss:");
+    double bytes = resident == NULL ? -1 : strtod(resident + strlen("anon-rss:"), NULL) * 1024;
+    kill->wall = wall;
+    kill->text = arena_printf(inquest->arena, "the kernel killed process %ld (%s)%s at %s: %s", pid,
+                              member->program, ago(inquest->arena, wall), units_bytes(bytes).text,
+                              strstr(line, "cgroup") != NULL ? "the memory limit of its container or unit"
+                                                             : "the host had no memory left");
+}
+
+/* When this host was booted; 0: not known. */
+static int64_t boot_time(const struct inquest *inquest)
+{
+    struct bytes status = host_read(inquest->arena, host_path(inquest->host, inquest->arena, "/proc/stat"));
+    const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
+    return boot == NULL ? 0 : (uint32_t)strtoul(boot + strlen("btime "), NULL, 10) * SECOND;
+}
+
+/* Reads records "LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT". Returns false if the device cannot be opened. */
+static bool read_ring(const struct inquest *inquest, struct kill *kill)
+{
+    struct arena *arena = inquest->arena;
+    int64_t boot = boot_time(inquest);
+    int device = boot == 0
+                     ? -1
+                     : open(host_path(inquest->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (device < 0) return false;
+    struct buf text = {0};
+    for (ssize_t size = 1; size > 0 && text.size < KERNEL_LOG_MAX;) {
+        size = read(device, buf_reserve(&text, KERNEL_RECORD_MAX), KERNEL_RECORD_MAX);
+        if (size > 0) text.size += (size_t)size;
+    }
+    close(device);
+    struct words lines = host_split(arena, buf_bytes(&text), '\n');
+    buf_deinit(&text);
+    for (size_t i = 0; i < lines.count; i++) {
+        const char *line = word_string(&lines, i), *first = strchr(line, ',');
+        const char *second = first == NULL ? NULL : strchr(first + 1, ',');
+        double seconds = second == NULL ? -1 : (double)boot / 1e9 + strtod(second + 1, NULL) / 1e6;
+        if (seconds >= 0 && seconds < UINT32_MAX) take_kill(inquest, line, (int64_t)(seconds * 1e9), kill);
+    }
+    return true;
+}
+
+/* A kill before the last run began is an old story. */
+static struct kill find_kill(const struct inquest *inquest)
+{
+    struct kill kill = {NULL, 0};
+    if (!read_ring(inquest, &kill)) {
+        struct buf text = {0};
+        struct member_log log = {0};
+        (void)host_read_tail(host_open(host_path(inquest->host, inquest->arena, "/var/log/kern.log")),
+                             KERNEL_LOG_MAX, &text);
+        (void)host_journal(inquest->host, (const char *const[]){"--dmesg", "--lines=1000", NULL},
+                           HOST_JOURNAL_TIMEOUT, &text);
+        member_log_parse(&log, buf_bytes(&text));
+        for (size_t i = 0; i < log.count; i++)
+            take_kill(inquest, log.lines[i].message, log.lines[i].wall, &kill);
+        member_log_deinit(&log);
+        buf_deinit(&text);
+    }
+    int64_t alive = 0; /* when the member itself has last written a line */
+    for (size_t i = inquest->run; i < inquest->log.count; i++)
+        if (i == inquest->run || inquest->log.lines[i].details[0] != 0) alive = inquest->log.lines[i].wall;
+    if (alive == 0) alive = clock_wall() - HOUR;
+    return kill.wall + CLOCK_SLACK >= alive ? kill : (struct kill){NULL, 0};
+}
+
+/* ---- The ports ---- */
+
+/* The process that listens at one of these addresses of the member, which does not run; NULL: none does. */
+static const char *find_listener(const struct inquest *inquest, const char *addresses)
+{
+    struct words urls = host_split(inquest->arena, bytes_from_string(addresses), ',');
+    for (size_t i = 0; i < urls.count && !inquest->member->has_own_network; i++) {
+        const struct host_url url = host_url_parse(inquest->arena, word_string(&urls, i));
+        const char *listener = host_find_listener(inquest->host, inquest->arena, &url);
+        if (listener != NULL) return listener;
+    }
+    return NULL;
+}
+
+/* The address in "listen tcp 127.0.0.1:2381: bind: ..."; NULL: the error has none. */
+static const char *refused_address(struct arena *arena, const char *error)
+{
+    const char *start = strstr(error, "listen tcp "), *end = start == NULL ? NULL : strstr(start, ": ");
+    if (end == NULL) return NULL;
+    start += strlen("listen tcp ");
+    return end > start ? arena_string(arena, bytes_of(start, (size_t)(end - start))) : NULL;
+}
+
+/* ---- The disk ---- */
+
+/* A directory that does not exist yet would be on the disk of its parent. */
+static struct fact look_at_disk(struct arena *arena, const char *directory)
+{
+    struct statvfs disk;
+    char *path = arena_printf(arena, "%s", directory);
+    while (statvfs(path, &disk) != 0) {
+        char *slash = strrchr(path, '/');
+        if (slash == NULL || slash == path) return (struct fact){.kind = F_NONE};
+        *slash = 0;
+    }
+    double left = (double)disk.f_bavail * (double)disk.f_frsize;
+    bool lacks_inodes = disk.f_files > 0 && disk.f_favail == 0;
+    return (struct fact){.kind = left < DISK_FULL_BYTES || lacks_inodes ? F_HOST_DISK_FULL : F_HOST_DISK,
+                         .text = arena_printf(arena, "disk of %s: %s free of %s%s%s", path,
+                                              units_bytes(left).text,
+                                              units_bytes((double)disk.f_blocks * (double)disk.f_frsize).text,
+                                              lacks_inodes ? ", no inodes left" : "",
+                                              (disk.f_flag & ST_RDONLY) != 0 ? ", read-only" : "")};
+}
+
+/* Counts the segments of the log, and finds when one was last written. */
+static size_t count_segments(struct arena *arena, const char *directory, int64_t *written)
+{
+    size_t count = 0;
+    DIR *folder = opendir(directory);
+    if (folder == NULL) return 0;
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        const char *ending = strrchr(entry->d_name, '.');
+        struct stat status;
+        if (ending == NULL || strcmp(ending, ".wal") != 0) continue;
+        count++;
+        bool is_there = stat(arena_printf(arena, "%s/%s", directory, entry->d_name), &status) == 0;
+        if (is_there && status.st_mtime * SECOND > *written) *written = status.st_mtime * SECOND;
+    }
+    closedir(folder);
+    return count;
+}
+
+static struct fact read_data(struct arena *arena, const struct host_member *member)
+{
+    const char *directory = member->settings[HOST_DATA_DIR], *log = member->settings[HOST_WAL_DIR];
+    struct stat database;
+    int64_t written = 0;
+    /* The way into a container has ended with its process. */
+    if (directory[0] == 0 || (member->pid == 0 && strstr(directory, arena_printf(arena, "/proc/%d/root/",
+                                                                                 member->last_pid)) != NULL))
+        return (struct fact){.kind = F_NONE};
+    bool has_database = stat(arena_printf(arena, "%s/member/snap/db", directory), &database) == 0;
+    if (!has_database && errno == EACCES)
+        return (struct fact){.kind = F_HOST_DATA,
+                             .text = arena_printf(arena, "data directory %s needs sudo", directory)};
+    size_t segments =
+        count_segments(arena, log[0] != 0 ? log : arena_printf(arena, "%s/member/wal", directory), &written);
+    if (!has_database && segments == 0)
+        return (struct fact){.kind = F_HOST_DATA_NONE,
+                             .text = arena_printf(arena, "data directory %s %s", directory,
+                                                  access(directory, F_OK) == 0 ? "has no data"
+                                                                               : "does not exist")};
+    return (
+        struct fact){.kind = has_database && segments > 0 ? F_HOST_DATA : F_HOST_DATA_PART,
+                     .text =
+                         arena_printf(arena, "data directory %s: database file %s, %zu WAL %s%s%s", directory,
+                                      has_database ? units_bytes((double)database.st_size).text : "MISSING",
+                                      segments, segments == 1 ? "file" : "files",
+                                      written != 0 ? ", written" : "", ago(arena, written))};
+}
+
+enum { STORAGE_FACTS = 3 };
+
+/* Those that cannot be known have no kind. */
+static void look_at_storage(struct arena *arena, const struct host_member *member,
+                            struct fact found[STORAGE_FACTS])
+{
+    found[0] = look_at_disk(arena, member->settings[HOST_WAL_DIR]);
+    found[1] = look_at_disk(arena, member->settings[HOST_DATA_DIR]);
+    struct host_loan loan = member->is_strangers ? host_borrow_rights(&member->user) : (struct host_loan){0};
+    found[2] = read_data(arena, member);
+    host_return_rights(&loan);
+}
+
+static void add_line(struct buf *out, const char *label, const char *text)
+{
+    buf_printf(out, "%s: ", label);
+    visible_line(out, bytes_from_string(text));
+    buf_append_byte(out, '\n');
+}
+
+void postmortem_describe(const struct host_member *member, struct buf *out)
+{
+    struct arena *arena = arena_new();
+    struct fact storage[STORAGE_FACTS];
+    add_line(out, "found in", member->origin);
+    add_line(out, "process", member->pid == 0 ? "none" : arena_printf(arena, "%d", member->pid));
+    for (size_t i = 0; i < HOST_SETTINGS; i++)
+        if (member->settings[i][0] != 0)
+            add_line(out, host_setting_name((enum host_setting)i), member->settings[i]);
+    look_at_storage(arena, member, storage);
+    for (size_t i = 0; i < STORAGE_FACTS; i++)
+        if (storage[i].kind != F_NONE)
+            add_line(out, i + 1 < STORAGE_FACTS ? "disk" : "data", storage[i].text);
+    arena_free(arena);
+}
+
+/* ---- A member without a process ---- */
+
+static const char *how_to_start(const struct inquest *inquest)
+{
+    const struct host_member *member = inquest->member;
+    const char *restart = installer_step(inquest->host, member, INSTALLER_RESTART, inquest->arena);
+    if (!member->is_pod || installer_is_parked(inquest->host, member) || installer_of(member) == HOST_BY_RKE2)
+        return restart[0] != 0 ? restart : "start it again";
+    if (installer_of(member) != HOST_BY_HAND && !host_runs(inquest->host, inquest->arena, "kubelet"))
+        return "systemctl start kubelet: no kubelet runs that would start it, and journalctl -u kubelet "
+               "tells why";
+    return "the kubelet starts it by itself";
+}
+
+/* The log ends before the boot. */
+static void look_at_boot(const struct inquest *inquest)
+{
+    const struct member_log *log = &inquest->log;
+    const char *unit = inquest->member->unit;
+    int64_t boot = boot_time(inquest), last = log->count == 0 ? 0 : log->lines[log->count - 1].wall;
+    if (last == 0 || last + CLOCK_SLACK >= boot) return;
+    STATE(HOST_BOOTED, .value = (double)(clock_wall() - boot) / 1e9);
+    /* wants, requires */
+    if (unit[0] != 0 &&
+        host_glob(inquest->host, inquest->arena, TEXT("/etc/systemd/system/*.[wr][ae]*s/%s", unit)).count ==
+            0)
+        STATE(HOST_DISABLED, .text = unit);
+}
+
+/* The log tells what was, and the host what is now. */
+static void look_at_ports(const struct inquest *inquest, const struct ending *ending)
+{
+    const char *const *settings = inquest->member->settings;
+    const char *address =
+        ending->sign == SIGN_PORT_TAKEN ? refused_address(inquest->arena, ending->cause) : NULL;
+    const char *listener = find_listener(inquest, address != NULL ? address
+                                                                  : TEXT("%s,%s", settings[HOST_LISTEN_URLS],
+                                                                         settings[HOST_PEER_URLS]));
+    if (ending->sign == SIGN_PORT_TAKEN) STATE(HOST_PORT_WANTED, .text = ending->cause);
+    if (listener != NULL)
+        STATE(HOST_LISTENER, .text = listener);
+    else if (address != NULL && !inquest->member->has_own_network)
+        STATE(HOST_PORT_FREE, .text = address);
+}
+
+/* If something listens at its port, that may be the member under another name, unless its log says otherwise. Returns
+ * whether it is gone. */
+static bool look_at_end(const struct inquest *inquest, const struct postmortem_subject *subject)
+{
+    const struct member_log *log = &inquest->log;
+    const struct ending ending = ending_of(log, inquest->run, log->count, inquest->arena);
+    struct fact storage[STORAGE_FACTS];
+    if (!subject->is_refused && !(subject->is_unstarted && ending.line != NULL) &&
+        ending.sign != SIGN_PORT_TAKEN)
+        return false;
+    STATE(HOST_GONE);
+    if (ending.kind == ENDING_ERROR)
+        STATE(HOST_ERROR, .text = ending.cause, .sign = ending.sign);
+    else if (log->count > 0)
+        STATE(HOST_END, .text = ending.cause, .sign = ending.sign);
+    if (ending.prelude != NULL && ending.prelude != ending.line)
+        STATE(HOST_PRELUDE, .text = quote(inquest, ending.prelude));
+    if ((sign_entry(ending.sign)->effects & NO_START) == 0) STATE(START_HINT, .text = how_to_start(inquest));
+    const char *kill =
+        ending.kind == ENDING_UNKNOWN || ending.kind == ENDING_ABRUPT || ending.sign == SIGN_NO_MEMORY
+            ? find_kill(inquest).text
+            : NULL;
+    if (kill != NULL) STATE(HOST_KILL, .text = kill, .sign = SIGN_NO_MEMORY);
+    if (inquest->member->mistake[0] != 0) STATE(HOST_MISTAKE, .text = inquest->member->mistake);
+    if (ending.sign == SIGN_WRONG_FLAGS || ending.sign == SIGN_FLAGS_REFUSED ||
+        ending.sign == SIGN_WRONG_PEERS || ending.sign == SIGN_PORT_TWICE)
+        STATE(HOST_WRONG_IN,
+              .text = installer_step(inquest->host, inquest->member, INSTALLER_SETTINGS, inquest->arena));
+    if (installer_is_parked(inquest->host, inquest->member))
+        STATE(HOST_PARKED, .text = host_plain_path(inquest->host, inquest->member->origin));
+    if (log->count == 0 && geteuid() != 0) STATE(HOST_DENIED);
+    look_at_ports(inquest, &ending);
+    look_at_boot(inquest);
+    look_at_storage(inquest->arena, inquest->member, storage);
+    for (size_t i = 0; i < STORAGE_FACTS; i++)
+        if (storage[i].kind != F_NONE) facts_add(inquest->facts, storage[i]);
+    return true;
+}
+
+/* ---- A member with a process ---- */
+
+/* The newest line of the last run with this sign; NULL: there is none. */
+static const struct member_log_line *find_step(const struct inquest *inquest, enum sign sign)
+{
+    for (size_t i = inquest->log.count; i-- > inquest->run;)
+        if (sign_of(AT_LINE, inquest->log.lines[i].message) == sign) return &inquest->log.lines[i];
+    return NULL;
+}
+
+/* Why a member that waits at its start does not get together with the others. That one of them is down says least. */
+static void look_at_peers(const struct inquest *inquest)
+{
+    const struct member_log_line *waits = find_step(inquest, SIGN_RUN_WAITS),
+                                 *told = find_step(inquest, SIGN_RUN_HEARS_END);
+    int best = 0;
+    if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
+    STATE(HOST_WAITS, .text = quote(inquest, waits));
+    if (told != NULL) STATE(HOST_PEER_ENDED, .text = told->error);
+    for (size_t i = inquest->log.count; i-- > inquest->run;) {
+        const struct member_log_line *line = &inquest->log.lines[i];
+        if (line->level < LOG_WARN || clock_wall() - line->wall >= RECENT ||
+            sign_of(AT_LINE, line->message) == SIGN_RUN_REFUSES_CLIENT)
+            continue;
+        enum sign sign = sign_of(AT_PEER, line->error[0] != 0 ? line->error : line->message);
+        Cetcdpb__Resource resource = sign_entry(sign)->resource;
+        int weight = resource == CETCDPB__RESOURCE__UNSPECIFIED ? 0
+                     : resource == CETCDPB__RESOURCE__LINK      ? 1
+                     : sign == SIGN_PEER_ALERT                  ? 2
+                                                                : 3;
+        if (weight <= best) continue;
+        best = weight;
+        STATE(HOST_HINDRANCE, .text = quote(inquest, line), .sign = sign);
+    }
+}
+
+/* A lock counts in the log if only further attempts follow it. */
+static void look_at_locks(const struct inquest *inquest)
+{
+    const struct member_log *log = &inquest->log;
+    const char *rival = host_find_locker(inquest->host, inquest->arena,
+                                         TEXT("%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]),
+                                         inquest->member->pid);
+    size_t end = log->count;
+    while (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_OPENS) end--;
+    if (rival != NULL)
+        STATE(HOST_LOCKED_OUT, .text = TEXT("%s has locked its database", rival));
+    else if (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_LOCKED_OUT)
+        STATE(HOST_LOCKED_OUT, .text = quote(inquest, &log->lines[end - 1]));
+}
+
+static void look_at_process(const struct inquest *inquest, const struct postmortem_subject *subject)
+{
+    const struct host_member *member = inquest->member;
+    const struct member_log *log = &inquest->log;
+    const struct member_log_line *stop = subject->is_refused ? find_step(inquest, SIGN_RUN_STOPS) : NULL;
+    const struct host_url url = host_url_parse(inquest->arena, subject->endpoint);
+    STATE(HOST_PROCESS, .text = TEXT("%d", member->pid));
+    if (log->count > 0) STATE(HOST_LAST_LINE, .text = quote(inquest, &log->lines[log->count - 1]));
+    if (member->is_stopped) STATE(HOST_STOPPED);
+    if (member->tracer > 0) STATE(HOST_TRACED, .text = TEXT("%d", member->tracer));
+    if (member->is_frozen) STATE(HOST_FROZEN);
+    if (stop != NULL && stop->wall != 0 && clock_wall() - stop->wall > STOP_USUAL)
+        STATE(HOST_STOP_HANGS, .value = (double)(clock_wall() - stop->wall) / 1e9);
+    if (subject->is_refused && host_is_listened_at(inquest->host, inquest->arena, member->pid, &url))
+        STATE(HOST_LISTENS);
+    if (ending_has_served(log, inquest->run, log->count) || !(subject->is_late || subject->is_refused))
+        return;
+    if (subject->is_late) {
+        look_at_peers(inquest);
+        look_at_locks(inquest);
+    }
+    const struct ending before = ending_before(log, inquest->run, inquest->arena);
+    if (before.kind >= ENDING_ABRUPT && clock_wall() - before.line->wall <= RESTART_REACH)
+        STATE(HOST_RUN_BEFORE, .text = before.cause, .sign = before.sign);
+}
+
+/* ---- The whole ---- */
+
+/* Returns whether the member is gone. */
+static bool look_at_member(struct inquest *inquest, const struct postmortem_subject *subject)
+{
+    const struct host_member *member = inquest->member;
+    struct member_log *log = &inquest->log;
+    member_log_read(log, inquest->host, member);
+    inquest->run = ending_run_start(log, log->count);
+    STATE(HOST_NAME,
+          .text = host_setting_is_lost(member, HOST_NAME) ? "the member" : member->settings[HOST_NAME]);
+    facts_add(inquest->facts, (struct fact){.kind = log->count > 0 ? F_HOST_LOG : F_HOST_NO_LOG,
+                                            .text = log->count > 0 ? log->source : log->problem});
+    if (member->pid == 0) return look_at_end(inquest, subject);
+    look_at_process(inquest, subject);
+    return false;
+}
+
+/* Whether this host's member is now reached in another way than the one that was found. */
+static bool has_changed(const struct inquest *inquest, const char *endpoint, bool was_complete)
+{
+    struct arena *arena = inquest->arena;
+    struct host_access now;
+    if (!host_choose(inquest->host, endpoint, true, arena, &now) || !now.is_complete) return false;
+    if (model_same_endpoint(now.endpoint, endpoint) && (was_complete || now.cert[0] == 0) &&
+        host_url_parse(arena, now.endpoint).is_secure == host_url_parse(arena, endpoint).is_secure)
+        return false;
+    STATE(HOST_CHANGED, .text = now.note);
+    return true;
+}
+
+static void look_at_obstacle(const struct inquest *inquest, const char *obstacle)
+{
+    const struct host *host = inquest->host;
+    bool none_runs = host->count == 0 || host->members[0].pid == 0;
+    STATE(HOST_OBSTACLE, .text = obstacle);
+    if (none_runs && host->mistake != NULL) STATE(HOST_MANIFEST);
+    if (geteuid() != 0 && (host->denied != NULL || host->count == 1)) STATE(HOST_DENIED);
+}
+
+/* Names the program that is at an endpoint of this host in place of a member. */
+static void look_for_stranger(const struct inquest *inquest, const char *endpoint)
+{
+    const struct host_url url = host_url_parse(inquest->arena, endpoint);
+    const char *listener = !url.is_socket && host_is_own(url.name)
+                               ? host_find_listener(inquest->host, inquest->arena, &url)
+                               : NULL;
+    if (listener != NULL && strstr(listener, "etcd") == NULL && strcmp(listener, HOST_HIDDEN_PROCESS) != 0)
+        STATE(HOST_STRANGER, .text = listener);
+}
+
+static void hold_inquest(struct inquest *inquest, const struct postmortem_subject *subject,
+                         const char *obstacle)
+{
+    const struct host *host = inquest->host;
+    const struct host_member *member =
+        host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
+    if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
+        has_changed(inquest, subject->endpoint, obstacle == NULL))
+        return;
+    /* The member that is meant may be down just because it has no address to connect to. */
+    if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
+    /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
+    bool has_others =
+        host->denied != NULL || host->mistake != NULL || (host->count > 0 && host->members[0].pid != 0);
+    bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);
+    inquest->member = member;
+    if (member != NULL && (is_known || obstacle == NULL) && look_at_member(inquest, subject)) return;
+    if (obstacle != NULL)
+        look_at_obstacle(inquest, obstacle);
+    else if (subject->is_guess && subject->is_mute && (member == NULL || member->pid == 0))
+        look_for_stranger(inquest, subject->endpoint);
+}
+
+void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
+                      struct buf *out)
+{
+    if (!subject->is_silent) return;
+    struct inquest inquest = {.host = host, .arena = arena_new()};
+    inquest.facts = facts_new(inquest.arena);
+    hold_inquest(&inquest, subject, subject->is_guess ? obstacle : NULL);
+    facts_write(inquest.facts, out);
+    member_log_deinit(&inquest.log);
+    arena_free(inquest.arena);
+}
+
+struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
+{
+    const struct model_fetch *status = &member->status;
+    bool is_silent = status->asked && !status->good,
+         is_unstarted = member->listed && member->endpoint[0] == 0;
+    bool refuses = status->trouble == MODEL_REFUSED ||
+                   (!member->metrics.good && member->metrics.trouble == MODEL_REFUSED) ||
+                   status->sign == SIGN_NO_SOCKET;
+    bool says_nothing = status->trouble == MODEL_HANGS || status->trouble == MODEL_UNREACHABLE;
+    struct postmortem_subject subject = {.serial = member->serial,
+                                         .cluster_id = member->cluster_id,
+                                         .lacks_login = is_silent && failure_is_refusal(status->trouble),
+                                         .is_silent = is_silent || is_unstarted,
+                                         .is_refused = is_silent && refuses,
+                                         .is_mute = is_silent && !refuses && status->answered == 0 &&
+                                                    (says_nothing || status->trouble == MODEL_OTHER_TROUBLE ||
+                                                     status->sign == SIGN_LACKS_TLS),
+                                         .is_late = is_silent && says_nothing && !member->metrics.good,
+                                         .is_unstarted = is_unstarted,
+                                         .is_learner = member->is_learner,
+                                         .is_guess =
+                                             is_silent && member->from_user && model->members_up == 0};
+    memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
+    memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i] != member && member->endpoint[0] != 0 &&
+            model_same_endpoint(model->members[i]->client_url, member->endpoint))
+            memcpy(subject.name, member->name, sizeof(member->name));
+    return subject;
+}
+
+static void update_survey(struct postmortem *postmortem, struct model *model)
+{
+    struct postmortem_subject subjects[MODEL_MEMBERS_MAX];
+    struct buf account = {0};
+    uint64_t occasion = survey_occasion(model);
+    if (occasion == 0 || occasion == postmortem->occasion) return;
+
+    for (size_t i = 0; i < model->member_count; i++)
+        subjects[i] = postmortem_subject_of(model, model->members[i]);
+
+    struct survey_terms terms = survey_terms_of(model);
+    if (postmortem->log_budget > 0) terms.log_budget = postmortem->log_budget - postmortem->log_spent;
+    int64_t granted = terms.log_budget;
+    survey_write(&postmortem->host, subjects, model->member_count, &terms, &account);
+    postmortem->log_spent += granted - terms.log_budget;
+
+    model_apply_local(model, 0, buf_string(&account));
+    postmortem->occasion = survey_occasion(model);
+    buf_deinit(&account);
+}
+
+int64_t postmortem_explain(void *context, struct model *model)
+{
+    struct postmortem *postmortem = context;
+    if (!postmortem->is_scanned) host_scan(&postmortem->host);
+    postmortem->is_scanned = true;
+
+    int64_t begun = clock_monotonic();
+    update_survey(postmortem, model);
+
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
+        if (!subject.is_silent) continue;
+        struct buf account = {0};
+        if (model->members[i]->local[0] == 0)
+            postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &account);
+        if (account.size > 0) model_apply_local(model, subject.serial, buf_string(&account));
+        buf_deinit(&account);
+    }
+    return clock_monotonic() - begun;
+}

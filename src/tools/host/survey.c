@@ -1,0 +1,217 @@
+#include "tools/host/survey_internal.h"
+
+#include "base/duration.h"
+#include "base/shell_word.h"
+#include "net/loop.h"
+#include "tools/host/ending.h"
+#include "tools/triage/collect/collect.h"
+
+#include <sys/param.h>
+#include <sys/stat.h>
+
+enum { REPEATED = 3 };
+
+bool survey_is_alone(const struct survey *survey)
+{
+    size_t listed = 0;
+    for (size_t i = 0; i < survey->row_count; i++) listed += survey->rows[i].peer_url[0] != 0;
+    return listed == 1 && !survey->subject->is_silent && survey->subject->peer_url[0] != 0;
+}
+
+/* ---- The last minute of the log ---- */
+
+/* A health check or a port scanner is rejected too, but shows no certificate. */
+static struct fact fact_of(const struct survey *survey, const struct member_log_line *line)
+{
+    const char *words = ending_quote(survey->arena, line);
+    enum sign message = sign_of(AT_MESSAGE, line->message), step = sign_of(AT_LINE, line->message);
+    enum sign caller = sign_of(AT_CALLER, words), peer = sign_of(AT_PEER, words),
+              system = sign_of(AT_SYSTEM, words);
+    bool is_of_peer = message == SIGN_REJECTS_PEER || step == SIGN_RUN_WAITS;
+    bool is_mended = line->wall < survey->renewed;
+
+    if (caller == SIGN_CALLER_UNKNOWN && survey_is_alone(survey))
+        return (struct fact){.kind = F_HOST_CALLED, .text = words};
+    if (message == SIGN_REJECTS_CLIENT && caller != SIGN_NONE && !is_mended)
+        return (struct fact){.kind = F_HOST_REJECTS, .text = words, .sign = caller};
+    if (is_of_peer && peer != SIGN_PEER_SCHEME &&
+        sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES && !is_mended)
+        return (struct fact){.kind = F_HOST_PEER_TLS, .text = words, .sign = peer};
+    if (system == SIGN_NO_DESCRIPTORS || system == SIGN_HOST_DESCRIPTORS || system == SIGN_NO_SPACE ||
+        system == SIGN_READ_ONLY)
+        return (struct fact){.kind = F_HOST_LACKS, .text = words, .sign = system};
+    return (struct fact){.kind = F_NONE};
+}
+
+/* A trouble is present if its line comes again and again, and the next one is not overdue. */
+static void survey_log(const struct survey *survey)
+{
+    static const struct {
+        enum fact_kind kind;
+        int64_t pause; /* clients back off; members do not */
+    } troubles[] = {{F_HOST_REJECTS, MINUTE / 2},
+                    {F_HOST_CALLED, MINUTE / 2},
+                    {F_HOST_PEER_TLS, 10 * SECOND},
+                    {F_HOST_LACKS, 10 * SECOND}};
+    const struct member_log *log = &survey->log;
+    struct facts *seen = facts_new(survey->arena);
+    int64_t now = clock_wall();
+
+    for (size_t i = ending_run_start(log, log->count); i < log->count; i++) {
+        const struct member_log_line *line = &log->lines[i];
+        if (line->wall < now - MINUTE || line->wall > now + MINUTE) continue;
+        struct fact fact = fact_of(survey, line);
+        if (fact.kind == F_NONE) continue;
+
+        const struct fact *before = facts_own(seen, 0, fact.kind);
+        fact.value = before == NULL ? 1 : before->value + 1;
+        fact.age = (double)(now - line->wall) / 1e9;
+        facts_add(seen, fact);
+    }
+
+    for (size_t i = 0; i < sizeof(troubles) / sizeof(troubles[0]); i++) {
+        const struct fact *last = facts_own(seen, 0, troubles[i].kind);
+        if (last != NULL && last->value >= REPEATED && last->age < (double)troubles[i].pause / 1e9)
+            facts_add(survey->facts, *last);
+    }
+}
+
+/* The folder of a process gets its time when it is first looked at, which is never before the start. */
+static void survey_start(const struct survey *survey)
+{
+    const struct member_log *log = &survey->log;
+    size_t run = ending_run_start(log, log->count);
+    struct stat process;
+    int64_t started = INT64_MAX;
+
+    if (run < log->count && log->lines[run].wall != 0 &&
+        sign_of(AT_LINE, log->lines[run].message) == SIGN_RUN_BEGINS)
+        started = log->lines[run].wall;
+    else if (stat(TEXT("%s/proc/%d", survey->host->root, survey->member->pid), &process) == 0)
+        started = (process.st_mtime + 1) * SECOND;
+    if (started < survey->renewed) STATE(HOST_STARTED, .value = (double)started / 1e9);
+}
+
+/* ---- The whole ---- */
+
+static bool is_client_of(const struct survey *survey, const struct host_api_server *server)
+{
+    for (size_t i = 0; i < server->endpoints.count; i++)
+        if (host_member_at(survey->host, word_string(&server->endpoints, i), "", "") == survey->member)
+            return true;
+    return false;
+}
+
+static void read_log(struct survey *survey)
+{
+    if (survey->subject->is_silent && !survey->subject->lacks_login) {
+        member_log_read(&survey->log, survey->host, survey->member);
+        return;
+    }
+
+    int64_t begun = clock_monotonic(), *budget = &survey->terms->log_budget;
+    member_log_read_within(&survey->log, survey->host, survey->member, *budget);
+    *budget -= MIN(*budget, clock_monotonic() - begun);
+    if (survey->log.is_cut)
+        STATE(HOST_LOG_CUT, .text = "the newest lines of the log on this host, since journalctl is slow");
+}
+
+/* k3s and RKE2 add and remove their members themselves. */
+static void survey_replacement(const struct survey *survey)
+{
+    const struct host_member *member = survey->member;
+    if (member->distribution != HOST_BY_HAND || host_setting_is_lost(member, HOST_NAME)) return;
+
+    struct buf name = {0};
+    shell_word_append(&name, member->settings[HOST_NAME]);
+    STATE(HOST_NAME, .text = member->settings[HOST_NAME]);
+    STATE(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", buf_string(&name)));
+    buf_deinit(&name);
+
+    /* The settings are edited while the member is stopped, and a manifest is then in another place. */
+    struct host_member stopped = *member;
+    if (member->is_pod)
+        stopped.origin = host_path(survey->host, survey->arena,
+                                   TEXT(HOST_PARKED_MANIFESTS "/%s", host_base_name(member->origin)));
+    if (installer_of(member) != HOST_BY_HAND)
+        STATE(HOST_SETTINGS_IN,
+              .text = installer_step(survey->host, &stopped, INSTALLER_SETTINGS, survey->arena));
+    STATE(HOST_SET_ASIDE, .text = installer_set_aside(survey->host, member, survey->arena));
+    STATE(HOST_START, .text = STEP(START));
+}
+
+static void survey_member(struct survey *survey)
+{
+    survey->facts = facts_new(survey->arena);
+    host_account_write_member(survey->out, survey->subject->serial);
+
+    STATE(HOST_INSTALLER, .text = STEP(NAME));
+    if (!installer_is_parked(survey->host, survey->member)) STATE(HOST_STOP, .text = STEP(STOP));
+    STATE(HOST_RESTART, .text = STEP(RESTART));
+    STATE(HOST_CHANGE_FLAG, .text = STEP(CHANGE_FLAG));
+    STATE(HOST_READ_LOG, .text = STEP(READ_LOG));
+    if (STEP(RENEW)[0] != 0) STATE(HOST_RENEW_ALL, .text = STEP(RENEW));
+    survey_replacement(survey);
+
+    read_log(survey);
+    survey_certificates(survey);
+    STATE(HOST_RENEWED, .value = (double)survey->renewed / 1e9);
+    survey_peers(survey);
+    survey_start(survey);
+    if (!survey->subject->is_refused) survey_log(survey);
+
+    member_log_deinit(&survey->log);
+    facts_write(survey->facts, survey->out);
+}
+
+void survey_write(struct host *host, const struct postmortem_subject *subjects, size_t count,
+                  struct survey_terms *terms, struct buf *out)
+{
+    /* A silent member may have two rows: the address that was given, and the one in the member list. The latter counts. */
+    const struct postmortem_subject *own[HOST_MEMBERS_MAX] = {NULL};
+    for (const struct postmortem_subject *row = subjects; row < subjects + count; row++) {
+        const struct host_member *member = host_member_at(host, row->endpoint, row->name, row->peer_url);
+        if (member == NULL || member->is_strangers || member->denied[0] != 0) continue;
+        if (own[member - host->members] == NULL || row->peer_url[0] != 0) own[member - host->members] = row;
+    }
+
+    for (size_t i = 0; i < host->count; i++) {
+        if (own[i] == NULL) continue;
+        struct survey survey = {.host = host,
+                                .member = &host->members[i],
+                                .subject = own[i],
+                                .rows = subjects,
+                                .row_count = count,
+                                .terms = terms,
+                                .arena = arena_new(),
+                                .out = out};
+        const struct host_api_server server = host_find_api_server(host, survey.arena);
+        if (is_client_of(&survey, &server)) survey.api_server = server;
+        survey_member(&survey);
+        arena_free(survey.arena);
+    }
+}
+
+/* A member that answers mostly has unlisted peers because they were removed, and their hosts may be gone. */
+struct survey_terms survey_terms_of(const struct model *model)
+{
+    int64_t dial = collect_dial_timeout(&model->intent), delay = model->own_delay;
+    return (struct survey_terms){.timeout_if_silent = dial + delay,
+                                 .timeout_if_alone =
+                                     (model->intent.dial_timeout > 0 ? dial : MIN(dial, SECOND)) + delay,
+                                 .timeout_in_cluster = MIN(dial, SECOND / 3) + delay,
+                                 .log_budget = HOST_JOURNAL_TIMEOUT,
+                                 .login = model->login};
+}
+
+uint64_t survey_occasion(const struct model *model)
+{
+    uint64_t hash = 1;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        bool is_silent = member->status.asked && !member->status.good;
+        if (member->status.good && !model->member_list.asked) return 0;
+        hash = hash * 1000003 + 4 * member->serial + (member->listed ? 2 : 0) + is_silent;
+    }
+    return model_waits_for_endpoints(model) ? 0 : hash;
+}

@@ -1,0 +1,331 @@
+/* Checks every certificate of an installation as the other side of its connections would, and says how to renew them. */
+#include "tools/host/survey_internal.h"
+
+#include "base/duration.h"
+
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { FILES_MAX = 32, SPARES_LISTED = 4 };
+
+struct file {
+    const char *path;
+    enum certificate_role role;
+    enum certificate_state state; /* apart from its dates */
+    STACK_OF(X509) * chain;
+    int64_t written;
+    bool is_leftover; /* no setting names it, and the installer does not use it */
+};
+
+struct inventory {
+    struct survey *survey;
+    struct file files[FILES_MAX];
+    size_t count;
+    STACK_OF(X509) * relied_on; /* borrowed from the files: those on the way from a certificate to its CA */
+};
+
+static int64_t seconds_of(const ASN1_TIME *time)
+{
+    struct tm parts;
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+}
+
+/* ---- Reading and checking ---- */
+
+/* Returns NULL if there is no path. A file that has several roles counts in its first one. */
+static struct file *add_file(struct inventory *inventory, const char *path, enum certificate_role role)
+{
+    const struct survey *survey = inventory->survey;
+    if (path == NULL || path[0] == 0 || inventory->count == FILES_MAX) return NULL;
+    /* The way into a container has ended with its process. */
+    if (survey->member->pid == 0 && host_starts_with(host_plain_path(survey->host, path), "/proc/"))
+        return NULL;
+    for (size_t i = 0; i < inventory->count; i++)
+        if (strcmp(inventory->files[i].path, path) == 0) return &inventory->files[i];
+
+    struct file *file = &inventory->files[inventory->count++];
+    struct stat status;
+    int opened = path == survey->api_server.cert || path == survey->api_server.ca
+                     ? host_open(path)
+                     : host_member_open(survey->member, path);
+    *file = (struct file){.path = path, .role = role};
+    if (opened < 0)
+        file->state = errno == ENOENT ? CERTIFICATE_MISSING : CERTIFICATE_UNREADABLE;
+    else if (fstat(opened, &status) == 0)
+        file->written = status.st_ctime * SECOND + status.st_ctim.tv_nsec;
+
+    file->chain = host_read_chain(opened);
+    if (opened >= 0 && sk_X509_num(file->chain) == 0) file->state = CERTIFICATE_DAMAGED;
+    return file;
+}
+
+/* The dates are judged for each certificate by itself. */
+static int ignore_dates(int is_good, X509_STORE_CTX *context)
+{
+    int error = X509_STORE_CTX_get_error(context);
+    return is_good || error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
+}
+
+static int compare_ends(const X509 *const *a, const X509 *const *b)
+{
+    return ASN1_TIME_compare(X509_get0_notAfter(*b), X509_get0_notAfter(*a));
+}
+
+/* True also if that cannot be known. Of two copies of a CA, the one that lasts longer counts. */
+static bool is_vouched_for(struct inventory *inventory, const struct file *file,
+                           const struct file *authorities)
+{
+    if (authorities == NULL || sk_X509_num(authorities->chain) == 0) return true;
+    STACK_OF(X509) *trusted = sk_X509_dup(authorities->chain);
+    (void)sk_X509_set_cmp_func(trusted, compare_ends);
+    sk_X509_sort(trusted);
+
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    bool is_good = X509_STORE_CTX_init(context, NULL, sk_X509_value(file->chain, 0), file->chain) == 1;
+    if (is_good) {
+        X509_STORE_CTX_set0_trusted_stack(context, trusted);
+        X509_STORE_CTX_set_flags(context, X509_V_FLAG_PARTIAL_CHAIN);
+        X509_STORE_CTX_set_verify_cb(context, ignore_dates);
+        is_good = X509_verify_cert(context) == 1;
+    }
+    for (int i = 0; is_good && !file->is_leftover && i < sk_X509_num(X509_STORE_CTX_get0_chain(context)); i++)
+        sk_X509_push(inventory->relied_on, sk_X509_value(X509_STORE_CTX_get0_chain(context), i));
+
+    X509_STORE_CTX_free(context);
+    sk_X509_free(trusted);
+    return is_good;
+}
+
+static enum certificate_state check_key(const struct survey *survey, const struct file *file,
+                                        const char *path)
+{
+    if (path[0] == 0) return CERTIFICATE_GOOD;
+    int opened = path == survey->api_server.key ? host_open(path) : host_member_open(survey->member, path);
+    if (opened < 0) return errno == ENOENT ? CERTIFICATE_WRONG_KEY : CERTIFICATE_NOT_CHECKED;
+
+    enum host_key key = host_check_key(opened, sk_X509_value(file->chain, 0));
+    return key == HOST_KEY_FITS    ? CERTIFICATE_GOOD
+           : key == HOST_KEY_WRONG ? CERTIFICATE_WRONG_KEY
+                                   : CERTIFICATE_NOT_CHECKED;
+}
+
+enum pair_trait {
+    SERVES = 1 << 0,   /* otherwise it is shown by the side that connects */
+    KNOWN_CA = 1 << 1, /* otherwise the other side may trust other authorities than this host does */
+    LEFTOVER = 1 << 2,
+};
+
+static void add_pair(struct inventory *inventory, struct host_pair pair, enum certificate_role role,
+                     const struct file *authorities, unsigned traits)
+{
+    size_t known = inventory->count;
+    struct file *file = add_file(inventory, pair.cert, role);
+    if (file == NULL || ((traits & LEFTOVER) != 0 && inventory->count == known)) return;
+    file->is_leftover = (traits & LEFTOVER) != 0;
+    if (file->role == CERTIFICATE_OF_CA) file->role = role; /* it vouches for itself */
+    if (file->state > CERTIFICATE_NOT_CHECKED) return;
+
+    uint32_t use = (traits & SERVES) != 0 ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
+    bool is_vouched = is_vouched_for(inventory, file, authorities);
+    if (!is_vouched && (traits & KNOWN_CA) != 0)
+        file->state = CERTIFICATE_WRONG_ISSUER;
+    else if ((X509_get_extended_key_usage(sk_X509_value(file->chain, 0)) & (use | XKU_ANYEKU)) == 0)
+        file->state = CERTIFICATE_WRONG_USE;
+    else
+        file->state = check_key(inventory->survey, file, pair.key);
+    if (!is_vouched && file->state == CERTIFICATE_GOOD) file->state = CERTIFICATE_NOT_CHECKED;
+}
+
+/* The role in which the installer uses a file that no setting names; CERTIFICATE_ROLES: it does not use it. */
+static enum certificate_role installed_role(const struct survey *survey, const char *path)
+{
+    static const struct {
+        enum host_installer installer;
+        enum certificate_role role;
+        const char *name;
+    } files[] = {{HOST_BY_KUBEADM, CERTIFICATE_OF_CLIENT, "healthcheck-client.crt"},
+                 {HOST_BY_KUBEADM, CERTIFICATE_OF_API_SERVER, "apiserver-etcd-client.crt"},
+                 {HOST_BY_K3S, CERTIFICATE_OF_API_SERVER, "client.crt"},
+                 {HOST_BY_RKE2, CERTIFICATE_OF_API_SERVER, "client.crt"}};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+        if (files[i].installer == installer_of(survey->member) &&
+            strcmp(files[i].name, host_base_name(path)) == 0 &&
+            (files[i].role != CERTIFICATE_OF_API_SERVER || survey->api_server.cert == NULL))
+            return files[i].role;
+    return CERTIFICATE_ROLES;
+}
+
+/* The certificates of clients that lie in the usual places. */
+static void add_clients(struct inventory *inventory, const struct file *ca)
+{
+    const struct survey *survey = inventory->survey;
+    const struct host_member *member = survey->member;
+    struct host_pair pairs[HOST_PAIRS_MAX];
+    size_t count = host_list_pairs(member, survey->arena, pairs);
+
+    for (const struct host_pair *pair = pairs; pair < pairs + count; pair++) {
+        bool is_own = strcmp(pair->cert, member->settings[HOST_CERT]) == 0 ||
+                      strcmp(pair->cert, member->settings[HOST_PEER_CERT]) == 0;
+        if (is_own || access(pair->cert, F_OK) != 0) continue;
+
+        enum certificate_role role = installed_role(survey, pair->cert);
+        if (role != CERTIFICATE_ROLES)
+            add_pair(inventory, *pair, role, ca, KNOWN_CA);
+        else if (access(pair->key, F_OK) == 0)
+            add_pair(inventory, *pair, CERTIFICATE_OF_CLIENT, ca,
+                     pair->cert == member->client_cert ? 0 : LEFTOVER);
+    }
+}
+
+static void take_inventory(struct inventory *inventory)
+{
+    const struct survey *survey = inventory->survey;
+    const struct host_api_server *api = &survey->api_server;
+    const char *const *settings = survey->member->settings;
+    unsigned shared = STEP(RENEW)[0] != 0 ? KNOWN_CA : 0; /* such installers give all hosts the same CAs */
+
+    const struct file *ca = add_file(inventory, settings[HOST_CA], CERTIFICATE_OF_CA);
+    const struct file *peer_ca = add_file(inventory, settings[HOST_PEER_CA], CERTIFICATE_OF_CA);
+    const struct file *api_ca = add_file(inventory, api->ca, CERTIFICATE_OF_CA);
+    add_pair(inventory, (struct host_pair){settings[HOST_CERT], settings[HOST_KEY]}, CERTIFICATE_OF_SERVER,
+             api_ca != NULL ? api_ca : ca, SERVES | (api_ca != NULL ? KNOWN_CA : shared));
+    add_pair(inventory, (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]},
+             CERTIFICATE_OF_PEER, peer_ca, SERVES | shared);
+    add_pair(inventory, (struct host_pair){settings[HOST_PEER_CLIENT_CERT], settings[HOST_PEER_CLIENT_KEY]},
+             CERTIFICATE_OF_PEER, peer_ca, shared);
+    add_pair(inventory, (struct host_pair){api->cert, api->key}, CERTIFICATE_OF_API_SERVER, ca, KNOWN_CA);
+    add_pair(inventory, (struct host_pair){settings[HOST_CLIENT_CERT], settings[HOST_CLIENT_KEY]},
+             CERTIFICATE_OF_CLIENT, ca, KNOWN_CA);
+    if (host_wants_certificate(survey->member)) add_clients(inventory, ca);
+}
+
+/* ---- The result ---- */
+
+/* A bundle may keep CAs that nothing here relies on any more. */
+static bool is_needed(const struct inventory *inventory, const struct file *file, int at)
+{
+    if (file->is_leftover) return false;
+    if (file->role == CERTIFICATE_OF_CA ? sk_X509_num(file->chain) <= 1 : at == 0) return true;
+    for (int i = 0; i < sk_X509_num(inventory->relied_on); i++)
+        if (sk_X509_value(inventory->relied_on, i) == sk_X509_value(file->chain, at)) return true;
+    return false;
+}
+
+static struct model_certificate row_of(const struct inventory *inventory, const struct file *file, int at)
+{
+    const struct survey *survey = inventory->survey;
+    const X509 *certificate = sk_X509_value(file->chain, at);
+    struct model_certificate row = {.role = at == 0 ? file->role : CERTIFICATE_OF_CA,
+                                    .state = at == 0 ? file->state : CERTIFICATE_GOOD,
+                                    .is_needed = is_needed(inventory, file, at),
+                                    .position = (unsigned)at + 1,
+                                    .path = host_plain_path(survey->host, file->path)};
+    if (certificate == NULL) return row;
+
+    int64_t now = time(NULL);
+    row.begins = seconds_of(X509_get0_notBefore(certificate));
+    row.ends = seconds_of(X509_get0_notAfter(certificate));
+    if (row.state <= CERTIFICATE_NOT_CHECKED)
+        row.state = row.ends < now     ? CERTIFICATE_EXPIRED
+                    : row.begins > now ? CERTIFICATE_NOT_YET_VALID
+                    : row.ends - now < CERTIFICATE_SOON_DAYS * (24 * HOUR / SECOND) ? CERTIFICATE_ENDS_SOON
+                                                                                    : row.state;
+    return row;
+}
+
+/* With its own key, a CA stays the issuer of all that it has signed. "": that is not possible here. */
+static const char *extend_authority(const struct survey *survey, const struct file *file)
+{
+    const char *dot = strrchr(file->path, '.');
+    if (dot == NULL || sk_X509_num(file->chain) != 1 ||
+        (X509_get_extension_flags(sk_X509_value(file->chain, 0)) & EXFLAG_SS) == 0)
+        return "";
+
+    const char *stem = TEXT("%.*s", (int)(dot - file->path), file->path), *key = TEXT("%s.key", stem);
+    if (access(key, F_OK) != 0) key = TEXT("%s-key.pem", stem);
+    if (access(key, F_OK) != 0 || check_key(survey, file, key) != CERTIFICATE_GOOD) return "";
+
+    const char *name = installer_path(survey->host, host_base_name(file->path), survey->arena);
+    return TEXT("cd %s && cp %s %s.old && openssl x509 -in %s.old -signkey %s -days 3650 -out %s",
+                installer_path(survey->host, host_beside(survey->arena, file->path, ""), survey->arena), name,
+                name, name, installer_path(survey->host, host_base_name(key), survey->arena), name);
+}
+
+static void advise_on_authorities(const struct survey *survey, const struct file *last, size_t count)
+{
+    const char *command = count == 1 ? extend_authority(survey, last) : "";
+    if (STEP(ROTATE_CA)[0] != 0)
+        STATE(HOST_RENEW_CA, .text = TEXT("replace the CA as the manual of %s describes under \"%s\"",
+                                          STEP(NAME), STEP(ROTATE_CA)));
+    else if (command[0] != 0)
+        STATE(HOST_RENEW_CA,
+              .text = TEXT("extend the CA with `%s`, and copy it to all members and clients", command));
+    else
+        STATE(HOST_RENEW_CA, .text = "have each of these CAs signed again with the same key, and replace it "
+                                     "in the files of all members and clients");
+}
+
+/* An installer renews a certificate from the old one, so that must be there, and be of the right kind. */
+static void advise_on_leaves(const struct survey *survey, bool are_renewable)
+{
+    bool is_rancher = survey->member->distribution != HOST_BY_HAND;
+    if (STEP(RENEW)[0] != 0 && (are_renewable || is_rancher))
+        STATE(HOST_RENEW, .text = TEXT("run `%s`", STEP(RENEW)));
+    else
+        STATE(HOST_RENEW, .text = "restore each of these certificates with its key, or issue it again "
+                                  "(certificates.md); the member needs no restart for that");
+    if (is_rancher) STATE(HOST_RENEW_STOPS);
+}
+
+static void advise_on_clients(const struct survey *survey)
+{
+    const char *unit = survey->api_server.unit;
+    if (unit != NULL && unit[0] != 0)
+        STATE(HOST_RESTART_CLIENTS, .text = TEXT("the API server with `systemctl restart %s`",
+                                                 installer_path(survey->host, unit, survey->arena)));
+    else if (unit != NULL && STEP(RESTART_CLIENTS)[0] != 0)
+        STATE(HOST_RESTART_CLIENTS, .text = TEXT("the control plane with `%s`", STEP(RESTART_CLIENTS)));
+    else if (survey->member->distribution == HOST_BY_HAND)
+        STATE(HOST_RESTART_CLIENTS, .text = "any client that uses these files, such as an API server");
+}
+
+void survey_certificates(struct survey *survey)
+{
+    struct inventory inventory = {.survey = survey, .relied_on = sk_X509_new_null()};
+    const char *const *settings = survey->member->settings;
+    const struct file *authority = NULL;
+    size_t authorities = 0, leaves = 0;
+    bool are_renewable = true;
+    take_inventory(&inventory);
+
+    for (const struct file *file = inventory.files; file < inventory.files + inventory.count; file++)
+        for (int at = 0, spares = 0; at < MAX(1, sk_X509_num(file->chain)); at++) {
+            const struct model_certificate row = row_of(&inventory, file, at);
+            if (row.is_needed || spares++ < SPARES_LISTED) host_account_write_certificate(survey->out, &row);
+            if (row.is_needed) survey->renewed = MAX(survey->renewed, file->written);
+            if (!row.is_needed || row.state < CERTIFICATE_ENDS_SOON) continue;
+
+            if (row.role == CERTIFICATE_OF_CA) authority = file;
+            *(row.role == CERTIFICATE_OF_CA ? &authorities : &leaves) += 1;
+            are_renewable &= row.role == CERTIFICATE_OF_CA || row.state < CERTIFICATE_WRONG_USE;
+            /* No installer makes these. */
+            are_renewable &=
+                file->path != settings[HOST_CLIENT_CERT] && file->path != settings[HOST_PEER_CLIENT_CERT];
+        }
+
+    if (authority != NULL && authority->state != CERTIFICATE_GOOD && authority->role == CERTIFICATE_OF_CA)
+        STATE(HOST_RENEW_CA, .text = "copy the CA from another member or from a backup");
+    else if (authority != NULL)
+        advise_on_authorities(survey, authority, authorities);
+    if (leaves > 0) advise_on_leaves(survey, are_renewable);
+    advise_on_clients(survey);
+
+    sk_X509_free(inventory.relied_on);
+    for (size_t i = 0; i < inventory.count; i++) sk_X509_pop_free(inventory.files[i].chain, X509_free);
+    ERR_clear_error();
+}

@@ -1,0 +1,37 @@
+/* What the parts of the survey share. */
+#ifndef TOOLS_HOST_SURVEY_INTERNAL_H
+#define TOOLS_HOST_SURVEY_INTERNAL_H
+
+#include "tools/host/host_internal.h"
+#include "tools/host/installer.h"
+#include "tools/host/member_log.h"
+#include "tools/host/survey.h"
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/facts/facts.h"
+
+#define STATE(name, ...) facts_add(survey->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
+#define TEXT(...)        arena_printf(survey->arena, __VA_ARGS__)
+#define STEP(name)       installer_step(survey->host, survey->member, INSTALLER_##name, survey->arena)
+
+/* Of one member. */
+struct survey {
+    const struct host *host;
+    const struct host_member *member;
+    const struct postmortem_subject *subject, *rows; /* its own row, and all */
+    size_t row_count;
+    struct survey_terms *terms;
+    struct host_api_server api_server; /* if it is this member's client */
+    struct member_log log;
+    int64_t renewed; /* wall; when the newest of the certificates was written */
+
+    struct arena *arena;
+    struct facts *facts;
+    struct buf *out; /* for the lines that are no facts */
+};
+
+void survey_certificates(struct survey *survey);
+void survey_peers(const struct survey *survey);
+/* Whether the member answers, and lists no other. */
+bool survey_is_alone(const struct survey *survey);
+
+#endif

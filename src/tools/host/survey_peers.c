@@ -1,0 +1,401 @@
+/* Asks the peers that this host knows of, and that the member list lacks, for their own list. If the member here is silent,
+ * that tells where the cluster can be asked. If it answers, it shows whether the member has left its cluster behind. */
+#include "tools/host/survey_internal.h"
+
+#include "base/duration.h"
+#include "base/shell_word.h"
+#include "client/client.h"
+#include "client/endpoint.h"
+#include "http/http1.h"
+#include "net/loop.h"
+#include "tls/tls.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { PEERS_MAX = 12, LIST_BYTES_MAX = 256 * 1024 };
+
+/* One question for the member list, and its answer. */
+struct inquiry {
+    const struct survey *survey;
+    const char *url;
+    bool is_over;
+    bool is_verified;                    /* by TLS, against the member's CA */
+    uint64_t cluster_id;                 /* 0: no answer */
+    struct words peer_urls, client_urls; /* one of each for a member; "": it has none */
+};
+
+static bool has_url(const struct words *urls, const char *url)
+{
+    for (size_t i = 0; i < urls->count && url[0] != 0; i++)
+        if (model_same_endpoint(word_string(urls, i), url)) return true;
+    return false;
+}
+
+/* ---- Whom to ask ---- */
+
+static struct words own_peer_urls(const struct survey *survey)
+{
+    const char *const *settings = survey->member->settings;
+    const char *urls =
+        settings[settings[HOST_ADVERTISE_PEER_URLS][0] != 0 ? HOST_ADVERTISE_PEER_URLS : HOST_PEER_URLS];
+    return host_split(survey->arena, bytes_from_string(urls), ',');
+}
+
+/* Any user of this host can take the port of a member that is down, and name endpoints that would get the password. */
+static bool is_strangers(const struct survey *survey, const char *url)
+{
+    const struct peer_users trusted = host_trusted_users(survey->host);
+    uid_t owner;
+    return host_has_url(url) && !(host_find_owner(url, &owner) && peer_users_has(&trusted, owner));
+}
+
+static void add_unknown(const struct survey *survey, struct words *urls, const char *url)
+{
+    const struct words own = own_peer_urls(survey);
+    if (!host_starts_with(url, "http") || urls->count == PEERS_MAX || has_url(urls, url) ||
+        has_url(&own, url))
+        return;
+    for (const struct postmortem_subject *row = survey->rows; row < survey->rows + survey->row_count; row++)
+        if (model_same_endpoint(row->peer_url, url) || model_same_endpoint(row->endpoint, url)) return;
+    words_add(urls, survey->arena, bytes_from_string(url));
+}
+
+static void add_logged(const struct survey *survey, const struct member_log *log, struct words *urls)
+{
+    for (size_t i = log->count; i-- > 0;) {
+        const struct member_log_line *line = &log->lines[i];
+        if (line->voice != MEMBER_LOG_LOGGED || sign_of(AT_LINE, line->message) != SIGN_RUN_ADDS_PEER)
+            continue;
+        const char *url = strstr(TEXT("%s %s", line->message, line->details), "http");
+        if (url == NULL) continue;
+        size_t size = strcspn(url, "\", ");
+        add_unknown(survey, urls, TEXT("%.*s", (int)size - (url[size - 1] == ']'), url));
+    }
+}
+
+/* A run names its peers in its first lines, unless it crashes before. */
+static void add_from_old_containers(const struct survey *survey, struct words *urls)
+{
+    enum { FILES_MAX = 64, HEAD_BYTES = 128 * 1024 };
+    if (survey->member->log_pattern[0] == 0) return;
+
+    const struct words paths = host_glob(survey->host, survey->arena, survey->member->log_pattern);
+    char *head = arena_alloc(survey->arena, HEAD_BYTES);
+    for (size_t i = 0; i < paths.count && i < FILES_MAX; i++) {
+        int file = host_open(word_string(&paths, i));
+        if (file < 0) continue;
+        ssize_t size = read(file, head, HEAD_BYTES);
+        close(file);
+
+        struct member_log log = {0};
+        if (size > 0) member_log_parse(&log, bytes_of(head, (size_t)size));
+        add_logged(survey, &log, urls);
+        member_log_deinit(&log);
+    }
+}
+
+/* The flags of a cluster's first member name only itself. Its data and its logs have those that joined later. */
+static struct words unknown_peers(const struct survey *survey, const struct words *stored)
+{
+    struct words urls = {0},
+                 items = host_split(survey->arena,
+                                    bytes_from_string(survey->member->settings[HOST_INITIAL_CLUSTER]), ',');
+    for (size_t i = 0; i < items.count; i++) {
+        const char *sign = strchr(word_string(&items, i), '=');
+        if (sign != NULL) add_unknown(survey, &urls, sign + 1);
+    }
+
+    for (size_t i = 0; i < stored->count; i++) add_unknown(survey, &urls, word_string(stored, i));
+    add_logged(survey, &survey->log, &urls);
+    if (urls.count == 0 && (survey->subject->is_silent || survey_is_alone(survey)))
+        add_from_old_containers(survey, &urls);
+    return urls;
+}
+
+/* ---- Asking ---- */
+
+/* Whether the peers are needed to find the cluster at all. */
+static bool lacks_list(const struct survey *survey)
+{
+    return survey->subject->peer_url[0] == 0;
+}
+
+static int64_t timeout_of(const struct survey *survey)
+{
+    if (lacks_list(survey)) return survey->terms->timeout_if_silent;
+    return survey_is_alone(survey) ? survey->terms->timeout_if_alone : survey->terms->timeout_in_cluster;
+}
+
+static void take_member(struct inquiry *inquiry, const char *peer_url, const char *client_url)
+{
+    if (inquiry->peer_urls.count == MODEL_MEMBERS_MAX) return;
+    words_add(&inquiry->peer_urls, inquiry->survey->arena,
+              bytes_from_string(peer_url == NULL ? "" : peer_url));
+    words_add(&inquiry->client_urls, inquiry->survey->arena,
+              bytes_from_string(client_url == NULL ? "" : client_url));
+}
+
+/* An address of loopback leads to another member only if that has no other. */
+static const char *better_url(const struct inquiry *inquiry, const char *best, const char *next)
+{
+    return best == NULL || host_is_loopback(host_url_parse(inquiry->survey->arena, best).name) ? next : best;
+}
+
+static void on_headers(struct http1_client_request *request, int status, const struct http_header *headers,
+                       size_t count)
+{
+    struct inquiry *inquiry = http1_client_request_context(request);
+    for (size_t i = 0; i < count && status == 200; i++)
+        if (bytes_equal(headers[i].name, BYTES_LITERAL("x-etcd-cluster-id")))
+            inquiry->cluster_id = strtoull(arena_string(inquiry->survey->arena, headers[i].value), NULL, 16);
+}
+
+static void on_page(struct http1_client_request *request, const struct error *error)
+{
+    struct inquiry *inquiry = http1_client_request_context(request);
+    struct bytes body = http1_client_request_body(request);
+    inquiry->is_over = true;
+    if (error != NULL) return;
+
+    /* The ids do not fit into jansson's integers. */
+    json_t *list = json_loadb((const char *)body.data, body.size, JSON_DECODE_INT_AS_REAL, NULL);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *member = json_array_get(list, i), *urls = json_object_get(member, "clientURLs");
+        const char *best = NULL;
+        for (size_t k = 0; k < json_array_size(urls); k++)
+            best = better_url(inquiry, best, json_string_value(json_array_get(urls, k)));
+        take_member(inquiry, json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0)), best);
+    }
+    json_decref(list);
+}
+
+static void on_list(void *context, struct client_reply *reply)
+{
+    struct inquiry *inquiry = context;
+    const Etcdserverpb__MemberListResponse *list = (const void *)reply->response;
+    inquiry->is_over = true;
+    if (reply->error != NULL || list->header == NULL) return;
+
+    inquiry->cluster_id = list->header->cluster_id;
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        const char *best = NULL;
+        for (size_t k = 0; k < member->n_clienturls; k++)
+            best = better_url(inquiry, best, member->clienturls[k]);
+        take_member(inquiry, member->n_peerurls > 0 ? member->peerurls[0] : NULL, best);
+    }
+}
+
+static bool lists_this_member(const struct inquiry *inquiry)
+{
+    const struct words own = own_peer_urls(inquiry->survey);
+    for (size_t i = 0; i < own.count; i++)
+        if (has_url(&inquiry->peer_urls, word_string(&own, i))) return true;
+    return false;
+}
+
+/* An address in an old configuration may belong to an unrelated cluster by now, but one that the API server uses may not.
+ * A first member that starts anew computes the cluster id that it had before, so equal ids prove nothing. */
+static bool is_telling(const struct inquiry *inquiry)
+{
+    const struct survey *survey = inquiry->survey;
+    if (inquiry->cluster_id == 0 ||
+        !(lists_this_member(inquiry) || has_url(&survey->api_server.endpoints, inquiry->url)))
+        return false;
+    return lacks_list(survey) || inquiry->cluster_id != survey->subject->cluster_id ||
+           (survey_is_alone(survey) && inquiry->peer_urls.count > 1);
+}
+
+/* Returns the first answer that tells something; NULL: none does. */
+static const struct inquiry *await_answer(struct loop *loop, const struct inquiry *inquiries, size_t count)
+{
+    for (;; loop_run_once(loop, SECOND)) {
+        size_t over = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (inquiries[i].is_over && is_telling(&inquiries[i])) return &inquiries[i];
+            over += inquiries[i].is_over;
+        }
+        if (over == count) return NULL;
+    }
+}
+
+static struct inquiry *new_inquiries(const struct survey *survey, const struct words *urls)
+{
+    struct inquiry *inquiries = arena_zalloc(survey->arena, PEERS_MAX * sizeof(*inquiries));
+    for (size_t i = 0; i < urls->count; i++)
+        inquiries[i] = (struct inquiry){.survey = survey,
+                                        .url = word_string(urls, i),
+                                        .is_over = is_strangers(survey, word_string(urls, i))};
+    return inquiries;
+}
+
+/* Asks as the member itself does when it joins, with no files but those that it may read. */
+static const struct inquiry *ask_peer_ports(const struct survey *survey, struct loop *loop,
+                                            const struct words *urls)
+{
+    static const struct http1_client_handler handler = {.on_response = on_headers, .on_done = on_page};
+    enum { CERT, KEY, CA, FILES };
+    bool has_two = survey->member->settings[HOST_PEER_CLIENT_CERT][0] != 0;
+    const enum host_setting settings[FILES] = {has_two ? HOST_PEER_CLIENT_CERT : HOST_PEER_CERT,
+                                               has_two ? HOST_PEER_CLIENT_KEY : HOST_PEER_KEY, HOST_PEER_CA};
+    int files[FILES];
+    const char *paths[FILES];
+    struct tls *tls = NULL;
+    for (size_t i = 0; i < FILES; i++) {
+        files[i] = host_member_open(survey->member, survey->member->settings[settings[i]]);
+        paths[i] = files[i] < 0 ? NULL : TEXT("/proc/self/fd/%d", files[i]);
+    }
+    if (paths[CERT] != NULL && paths[KEY] != NULL)
+        error_free(client_tls_new(&(struct client_tls_options){.certificate_file = paths[CERT],
+                                                               .key_file = paths[KEY],
+                                                               .ca_file = paths[CA]},
+                                  &log_discard, &tls));
+
+    struct inquiry *inquiries = new_inquiries(survey, urls);
+    struct http1_client *connections[PEERS_MAX] = {NULL};
+    for (size_t i = 0; i < urls->count; i++) {
+        struct endpoint endpoint;
+        bool is_secure = host_url_parse(survey->arena, inquiries[i].url).is_secure;
+        inquiries[i].is_over = inquiries[i].is_over || (is_secure && tls == NULL) ||
+                               !endpoint_parse(inquiries[i].url, &endpoint);
+        if (inquiries[i].is_over) continue;
+
+        inquiries[i].is_verified = is_secure && paths[CA] != NULL;
+        connections[i] = http1_client_new(
+            loop, &(struct http1_client_config){.address = endpoint.address,
+                                                .security = is_secure ? tls_http1_security(tls) : NULL});
+        http1_client_request(connections[i], &(struct http1_client_options){.method = "GET",
+                                                                            .target = "/members",
+                                                                            .deadline = clock_monotonic() +
+                                                                                        timeout_of(survey),
+                                                                            .gather_limit = LIST_BYTES_MAX,
+                                                                            .handler = &handler,
+                                                                            .context = &inquiries[i]});
+        endpoint_deinit(&endpoint);
+    }
+    const struct inquiry *answer = await_answer(loop, inquiries, urls->count);
+
+    for (size_t i = 0; i < urls->count; i++) http1_client_free(connections[i]);
+    tls_free(tls);
+    for (size_t i = 0; i < FILES; i++)
+        if (files[i] >= 0) close(files[i]);
+    return answer;
+}
+
+static const struct inquiry *ask_client_ports(const struct survey *survey, struct loop *loop,
+                                              const struct words *urls)
+{
+    struct inquiry *inquiries = new_inquiries(survey, urls);
+    struct host_access found = {.ca = "", .cert = "", .key = ""};
+    struct client *clients[PEERS_MAX] = {NULL};
+    (void)host_find_credentials(survey->member, survey->arena, &found);
+
+    for (size_t i = 0; i < urls->count; i++) {
+        const Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+        const struct client_options options = {.endpoints = &inquiries[i].url,
+                                               .endpoint_count = 1,
+                                               .tls = {.ca_file = found.ca[0] != 0 ? found.ca : NULL,
+                                                       .certificate_file =
+                                                           found.cert[0] != 0 ? found.cert : NULL,
+                                                       .key_file = found.key[0] != 0 ? found.key : NULL}};
+        if (!inquiries[i].is_over) error_free(client_new(loop, &options, &clients[i]));
+        inquiries[i].is_over = clients[i] == NULL;
+        inquiries[i].is_verified = host_starts_with(inquiries[i].url, "https://") && found.ca[0] != 0;
+        if (clients[i] != NULL)
+            client_call(clients[i], CLIENT_MEMBER_LIST, &request.base,
+                        &(struct client_call_options){.deadline = client_now() + timeout_of(survey)}, on_list,
+                        &inquiries[i]);
+    }
+    const struct inquiry *answer = await_answer(loop, inquiries, urls->count);
+
+    for (size_t i = 0; i < urls->count; i++) client_free(clients[i]);
+    return answer;
+}
+
+/* ---- The result ---- */
+
+/* Without TLS, whoever has a former peer's address could choose where the password goes. */
+static bool may_ask(const struct inquiry *answer, const char *url)
+{
+    enum model_login login = answer->survey->terms->login;
+    return login == MODEL_LOGIN_NONE ||
+           (login == MODEL_LOGIN_VERIFIED && answer->is_verified && host_starts_with(url, "https://"));
+}
+
+static void tell_unasked(const struct survey *survey, const char *urls)
+{
+    struct buf word = {0};
+    shell_word_append(&word, urls);
+    STATE(HOST_UNVERIFIED,
+          .text =
+              TEXT("the other members were not asked, since no certificate proves who would get your login. "
+                   "If these addresses are theirs, give --endpoints=%s",
+                   buf_string(&word)));
+    buf_deinit(&word);
+}
+
+/* A client uses TLS for all its endpoints or for none. */
+static void take_endpoints(const struct survey *survey, const struct inquiry *answer)
+{
+    const struct words own = own_peer_urls(survey);
+    const struct host_url given = host_url_parse(survey->arena, survey->subject->endpoint);
+    const char *unasked = NULL;
+    for (size_t i = 0; i < answer->client_urls.count; i++) {
+        const char *url = word_string(&answer->client_urls, i);
+        bool is_alike =
+            given.scheme[0] == 0 || host_url_parse(survey->arena, url).is_secure == given.is_secure;
+        if (!host_starts_with(url, "http") || !is_alike || has_url(&own, word_string(&answer->peer_urls, i)))
+            continue;
+
+        if (may_ask(answer, url))
+            host_account_write_endpoint(survey->out, url);
+        else
+            unasked = unasked == NULL ? url : TEXT("%s,%s", unasked, url);
+    }
+    if (unasked != NULL) tell_unasked(survey, unasked);
+}
+
+void survey_peers(const struct survey *survey)
+{
+    const struct postmortem_subject *subject = survey->subject;
+    bool is_listed = subject->peer_url[0] != 0;
+    const struct words own = own_peer_urls(survey);
+    struct host_stored_peers stored = {0};
+    if (own.count > 0) STATE(HOST_PEER_URL, .text = word_string(&own, 0));
+    if (subject->is_silent && !subject->lacks_login)
+        stored = host_read_stored_peers(survey->host, survey->member, survey->arena);
+    if (stored.is_complete && stored.urls.count == 1 && has_url(&own, word_string(&stored.urls, 0)))
+        STATE(HOST_DATA_ALONE);
+
+    if (subject->is_silent ? is_listed || !subject->is_guess || subject->lacks_login
+                           : !is_listed && !subject->is_learner)
+        return;
+
+    struct words peers = unknown_peers(survey, &stored.urls), endpoints = {0};
+    for (size_t i = 0; i < survey->api_server.endpoints.count; i++)
+        add_unknown(survey, &endpoints, word_string(&survey->api_server.endpoints, i));
+    /* The peer certificate may be the very fault. Members mostly have the same client port. */
+    for (size_t i = 0; i < peers.count && subject->is_silent; i++) {
+        struct host_url url = host_url_parse(survey->arena, subject->endpoint);
+        const struct host_url peer = host_url_parse(survey->arena, word_string(&peers, i));
+        url.name = peer.name;
+        if (peer.is_secure) add_unknown(survey, &endpoints, host_url_text(survey->arena, &url));
+    }
+    if (peers.count + endpoints.count == 0) return;
+
+    struct loop *loop = loop_new();
+    const struct inquiry *answer = ask_peer_ports(survey, loop, &peers);
+    if (answer == NULL) answer = ask_client_ports(survey, loop, &endpoints);
+    loop_free(loop);
+
+    if (answer != NULL && is_listed)
+        STATE(REPLACE_AT, .text = host_url_parse(survey->arena, answer->url).name);
+    if (answer != NULL && !is_listed)
+        take_endpoints(survey, answer);
+    else if (answer != NULL)
+        STATE(HOST_APART, .text = answer->url, .value = (double)answer->peer_urls.count);
+    else if (subject->is_silent && peers.count > 0)
+        STATE(HOST_PEERS_SILENT, .text = word_string(&peers, 0), .value = (double)peers.count);
+}

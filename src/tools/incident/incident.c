@@ -1,0 +1,421 @@
+#include "tools/incident/incident.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/moment.h"
+#include "base/text.h"
+#include "base/visible.h"
+#include "flight/chunk.h"
+#include "tools/host/member_log.h"
+#include "tools/host/postmortem.h"
+#include "tools/logs/log_files.h"
+#include "tools/playback/fetch.h"
+#include "tools/playback/playback.h"
+#include "tools/triage/judge/examine.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { VERDICTS_MAX = 16 };
+
+/* Each has an equal share of a budget, and what those before it have left over. */
+enum stage { STAGE_FETCH, STAGE_HOST, STAGE_PLAYBACK, STAGES };
+
+struct incident {
+    struct arena *arena;
+    struct history *history;
+    struct flights *flights;
+    struct span wanted; /* with the lead-in */
+    struct model_intent intent;
+    incident_progress_fn *on_progress;
+    void *context;
+    struct incident_verdict verdicts[VERDICTS_MAX];
+    size_t verdict_count;
+
+    enum stage stage;
+    int64_t deadlines[STAGES]; /* monotonic */
+    bool is_cut[STAGES];
+
+    /* Of a running cluster. */
+    struct known_member {
+        struct postmortem_subject subject;
+        uint64_t id;
+        const char *label;
+        int64_t started;  /* 0: not known */
+        const char *lack; /* why it has given no recorder; or NULL */
+    } members[MODEL_MEMBERS_MAX];
+    size_t member_count;
+    int64_t now;
+    int64_t last_line; /* of the log that is being read */
+    const char *log_problem;
+};
+
+struct incident *incident_new(struct span wanted, incident_progress_fn *on_progress, void *context)
+{
+    struct incident *incident = mem_alloc(sizeof(*incident));
+    *incident =
+        (struct incident){.arena = arena_new(),
+                          .history = history_new(wanted),
+                          .flights = flights_new(),
+                          .wanted = {wanted.begin > HISTORY_LEAD_IN ? wanted.begin - HISTORY_LEAD_IN : 0,
+                                     wanted.end < INT64_MAX - HISTORY_LEAD_IN ? wanted.end + HISTORY_LEAD_IN
+                                                                              : INT64_MAX},
+                          .deadlines = {INT64_MAX, INT64_MAX, INT64_MAX},
+                          .on_progress = on_progress,
+                          .context = context};
+    return incident;
+}
+
+void incident_free(struct incident *incident)
+{
+    if (incident == NULL) return;
+    flights_free(incident->flights);
+    history_free(incident->history);
+    arena_free(incident->arena);
+    free(incident);
+}
+
+void incident_set_budget(struct incident *incident, int64_t budget)
+{
+    for (int i = 0; i < STAGES; i++) incident->deadlines[i] = clock_monotonic() + budget * (i + 1) / STAGES;
+}
+
+const char *incident_limit(struct incident *incident)
+{
+    bool lacks_host = incident->is_cut[STAGE_HOST];
+    bool lacks_recorders = incident->is_cut[STAGE_FETCH] || incident->is_cut[STAGE_PLAYBACK];
+    if (!lacks_host && !lacks_recorders) return NULL;
+    return arena_printf(incident->arena,
+                        "a part of the past, since %s%s%s took too long to read; --since 1h waits for them",
+                        lacks_recorders ? "the flight recorders" : "",
+                        lacks_recorders && lacks_host ? " and " : "",
+                        lacks_host ? "the logs on this host" : "");
+}
+
+static const char *keep(struct incident *incident, const char *text)
+{
+    struct buf line = {0};
+    visible_line(&line, bytes_from_string(text != NULL ? text : ""));
+    const char *kept = arena_string(incident->arena, buf_bytes(&line));
+    buf_deinit(&line);
+    return kept;
+}
+
+static void note_error(struct incident *incident, struct error *error)
+{
+    if (error != NULL && error->kind != ERROR_NOT_FOUND)
+        history_add_note(incident->history, "%s", error->text);
+    error_free(error);
+}
+
+static void take_line(void *context, const struct log_line *line)
+{
+    struct incident *incident = context;
+    if (line->wall > incident->last_line) incident->last_line = line->wall;
+    history_add_line(incident->history, line);
+}
+
+static bool take_progress(void *context, uint64_t done, uint64_t total)
+{
+    struct incident *incident = context;
+    incident->is_cut[incident->stage] |= clock_monotonic() >= incident->deadlines[incident->stage];
+    if (incident->is_cut[incident->stage]) return false;
+    return incident->on_progress == NULL || incident->on_progress(incident->context, done, total);
+}
+
+/* ---- Files ---- */
+
+static void take_summary(void *context, const struct log_summary *summary)
+{
+    struct incident *incident = context;
+    history_add_summary(incident->history, summary);
+}
+
+/* The other files of a bundle would count as lines that were not understood. */
+static bool claims(void *context, const char *file, struct bytes head)
+{
+    (void)context;
+    static const char *const names[] = {"report.*",     "timeline.txt", "facts.t??", "metrics.txt",
+                                        "version.json", "health.json",  "vars.json"};
+    const char *name = strrchr(file, '/');
+    for (size_t i = 0;
+         i < sizeof(names) / sizeof(names[0]) && name != NULL && strstr(file, BUNDLE_FOLDER) != NULL; i++)
+        if (fnmatch(names[i], name + 1, 0) == 0) return true;
+    return flight_is_file(head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
+}
+
+static const char *text_in(struct incident *incident, const json_t *object, const char *name)
+{
+    return keep(incident, json_string_value(json_object_get(object, name)));
+}
+
+static void take_report(struct incident *incident, const char *file, struct bytes content)
+{
+    json_t *report = json_loadb((const char *)content.data, content.size, 0, NULL);
+    const json_t *members = json_object_get(report, "members"),
+                 *finding = json_array_get(json_object_get(report, "findings"), 0);
+    for (size_t i = 0; i < json_array_size(members) && i < MODEL_MEMBERS_MAX; i++) {
+        const json_t *member = json_array_get(members, i);
+        uint64_t id = strtoull(text_in(incident, member, "id"), NULL, 16);
+        if (id != 0)
+            history_add_member(incident->history, id, text_in(incident, member, "name"), (struct span){0, 0});
+    }
+
+    struct moment made;
+    struct error *error =
+        moment_parse(text_in(incident, report, "time"), 0, &made); /* older bundles have none */
+    if (error == NULL) history_add_end(incident->history, made.time);
+    error_free(error);
+
+    if (report == NULL || incident->verdict_count == VERDICTS_MAX)
+        history_add_note(incident->history, "%s: %s", file,
+                         report == NULL ? "it is not valid JSON" : "there are too many bundles");
+    else
+        incident->verdicts[incident->verdict_count++] =
+            (struct incident_verdict){keep(incident, file), text_in(incident, report, "health"),
+                                      text_in(incident, finding, "text"),
+                                      text_in(incident, finding, "advice")};
+    json_decref(report);
+}
+
+static void take_encoded_flight(struct incident *incident, const char *file, struct bytes text)
+{
+    struct buf content = {0};
+    if (text_parse_base64(text, &content))
+        note_error(incident, flights_add_file(incident->flights, file, buf_bytes(&content)));
+    else
+        history_add_summary(incident->history,
+                            &(struct log_summary){.file = file, .problem = "it is not valid base64"});
+    buf_deinit(&content);
+}
+
+static void take_file(void *context, const char *file, struct bytes content)
+{
+    struct incident *incident = context;
+    if (flight_is_file(content))
+        note_error(incident, flights_add_file(incident->flights, file, content));
+    else if (fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0)
+        take_encoded_flight(incident, file, content);
+    else if (fnmatch("*/" BUNDLE_REPORT, file, 0) == 0)
+        take_report(incident, file, content);
+}
+
+static bool may_have(struct incident *incident, const char *folder, const char *name)
+{
+    return access(arena_printf(incident->arena, "%s/%s", folder, name), F_OK) == 0 || errno == EACCES;
+}
+
+/* Of a data directory's folder "member", only the recorder is read. The WAL may have a folder of its own. */
+static bool skips(void *context, const char *path)
+{
+    struct incident *incident = context;
+    const char *name = strrchr(path, '/') + 1;
+    if (fnmatch("*-*.wal", name, 0) == 0 || fnmatch("[01].tmp", name, 0) == 0 ||
+        strcmp(name, "lost+found") == 0)
+        return true;
+    if (strcmp(name, "member") != 0 ||
+        !(may_have(incident, path, FLIGHT_FOLDER) || may_have(incident, path, "snap")))
+        return false;
+
+    struct error *error =
+        flights_add_directory(incident->flights,
+                              arena_printf(incident->arena, "%.*s", (int)(name - 1 - path), path));
+    if (error == NULL || error->kind == ERROR_NOT_FOUND || error->kind == ERROR_CORRUPT) {
+        note_error(incident, error);
+        return true;
+    }
+
+    take_summary(incident,
+                 &(struct log_summary){.file = path,
+                                       .problem = error->system == EACCES ? "it needs sudo" : error->text});
+    error_free(error);
+    return true;
+}
+
+struct error *incident_read_files(struct incident *incident, const char *const *paths, size_t count)
+{
+    return log_files_read(paths, count,
+                          &(struct log_sink){.context = incident,
+                                             .on_line = take_line,
+                                             .on_end = take_summary,
+                                             .skips = skips,
+                                             .claims = claims,
+                                             .on_file = take_file,
+                                             .on_progress = take_progress});
+}
+
+const struct incident_verdict *incident_verdict(const struct incident *incident, size_t index)
+{
+    return index < incident->verdict_count ? &incident->verdicts[index] : NULL;
+}
+
+/* ---- A cluster ---- */
+
+static void copy_members(struct incident *incident, const struct model *model)
+{
+    incident->now = model->wall;
+    incident->intent = (struct model_intent){.far = keep(incident, model->intent.far),
+                                             .standby = keep(incident, model->intent.standby)};
+    incident->member_count = model->member_count;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        double uptime = model_uptime(model, member);
+        incident->members[i] = (struct known_member){.subject = postmortem_subject_of(model, member),
+                                                     .id = member->has_id ? member->id : 0,
+                                                     .label = keep(incident, model_member_label(member).text),
+                                                     .started = uptime >= 0 && uptime < 1e9
+                                                                    ? model->wall - (int64_t)(uptime * 1e9)
+                                                                    : 0};
+        if (member->has_id)
+            history_add_member(incident->history, member->id, member->name, (struct span){0, 0});
+    }
+}
+
+void incident_copy_cluster(struct incident *incident, const struct model *model, struct flights *flights,
+                           const char *lacks)
+{
+    struct buf content = {0};
+    copy_members(incident, model);
+    for (size_t i = 0; i < flights_count(flights); i++) {
+        buf_clear(&content);
+        flights_export(flights, i, &content);
+        note_error(incident, flights_add_file(incident->flights, flights_member(flights, i)->name,
+                                              buf_bytes(&content)));
+    }
+    if (lacks[0] != 0) history_add_note(incident->history, "%s", lacks);
+    buf_deinit(&content);
+}
+
+static void take_lack(void *context, const struct model_member *member, enum flight_lack lack,
+                      const char *why)
+{
+    struct incident *incident = context;
+    if (lack == FLIGHT_PARTIAL)
+        history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
+    for (size_t i = 0; i < incident->member_count && lack != FLIGHT_PARTIAL; i++)
+        if (incident->members[i].subject.serial == member->serial)
+            incident->members[i].lack = keep(incident, why);
+}
+
+/* A log that cannot be read only matters if the recorder is missing, too. */
+static void take_local_summary(void *context, const struct log_summary *summary)
+{
+    struct incident *incident = context;
+    if (summary->problem != NULL && summary->lines == 0)
+        incident->log_problem = arena_printf(incident->arena, "%s%s%s", summary->file,
+                                             summary->file[0] != 0 ? ": " : "", summary->problem);
+    else
+        history_add_summary(incident->history, summary);
+}
+
+static bool take_recorder_file(void *context, const char *path, struct bytes content)
+{
+    struct incident *incident = context;
+    note_error(incident, flights_add_file(incident->flights, path, content));
+    return take_progress(incident, 0, 0);
+}
+
+static void read_local_recorder(struct incident *incident, const struct host_member *local)
+{
+    const char *folder =
+        arena_printf(incident->arena, "%s/member/" FLIGHT_FOLDER, local->settings[HOST_DATA_DIR]);
+    const char *problem =
+        host_member_read_folder(local, folder, incident->arena, take_recorder_file, incident);
+    if (problem != NULL) history_add_note(incident->history, "%s", problem);
+}
+
+/* Returns whether this host has the member's past. */
+static bool read_local(struct incident *incident, const struct host *host, const struct host_member *local,
+                       uint64_t id, bool needs_recorder)
+{
+    size_t recorders = flights_count(incident->flights);
+    const char *name = local->settings[HOST_NAME];
+    if (needs_recorder && !local->is_strangers && local->settings[HOST_DATA_DIR][0] != 0)
+        read_local_recorder(incident, local);
+
+    history_expect(incident->history, id, name);
+    member_log_stream(host, local, incident->wanted.begin,
+                      &(struct log_sink){.context = incident,
+                                         .on_line = take_line,
+                                         .on_end = take_local_summary,
+                                         .on_progress = take_progress});
+    history_expect(incident->history, 0, NULL);
+
+    /* A log that is quiet is not missing. */
+    if (local->pid != 0 && !incident->is_cut[STAGE_HOST] && incident->last_line != 0 &&
+        incident->last_line < incident->now)
+        history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});
+    return incident->last_line != 0 || flights_count(incident->flights) > recorders;
+}
+
+static void note_lack(struct incident *incident, const struct known_member *member, bool is_local)
+{
+    bool has_started = member->started > incident->wanted.begin;
+    const char *log = !is_local                       ? "run this on its host, or on a copy of its log"
+                      : incident->log_problem != NULL ? incident->log_problem
+                                                      : "its log has no line of that time";
+    history_add_note(incident->history, "%s: %s; %s%s%s", member->label, member->lack, log,
+                     has_started ? ". It last started at " : "",
+                     has_started ? moment_brief(member->started, incident->now).text : "");
+}
+
+void incident_read_host(struct incident *incident, const struct host *host)
+{
+    incident->stage = STAGE_HOST;
+    for (const struct known_member *member = incident->members;
+         member < incident->members + incident->member_count; member++) {
+        const struct postmortem_subject *subject = &member->subject;
+        const struct host_member *local =
+            host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
+        incident->last_line = 0;
+        incident->log_problem = NULL;
+        bool is_here = local != NULL && read_local(incident, host, local, member->id,
+                                                   member->lack != NULL || subject->is_silent);
+        if (!is_here && member->lack != NULL) note_lack(incident, member, local != NULL);
+    }
+}
+
+void incident_read_cluster(struct incident *incident, struct examination *examination,
+                           const struct host *host)
+{
+    copy_members(incident, examine_model(examination));
+    incident->is_cut[STAGE_FETCH] =
+        !flight_fetch_examined(incident->flights, examination, incident->wanted.begin,
+                               incident->deadlines[STAGE_FETCH],
+                               &(struct flight_fetch_handler){.context = incident, .on_lack = take_lack});
+    incident_read_host(incident, host);
+}
+
+/* ---- The result ---- */
+
+struct flights *incident_flights(struct incident *incident)
+{
+    return incident->flights;
+}
+
+static bool take_model(void *context, const struct model *model, int64_t step)
+{
+    struct incident *incident = context;
+    history_add_model(incident->history, model, step);
+    return take_progress(incident, 0, 0);
+}
+
+const struct timeline *incident_timeline(struct incident *incident)
+{
+    struct flights *flights = incident->flights;
+    incident->stage = STAGE_PLAYBACK;
+    for (size_t i = 0; i < flights_count(flights); i++) {
+        const struct flight_member *member = flights_member(flights, i);
+        for (size_t k = 0; k < member->span_count; k++)
+            history_add_member(incident->history, member->id, member->name,
+                               (struct span){member->spans[k].since, member->spans[k].until});
+    }
+    flights_tell_events(flights, 0, INT64_MAX, &(struct log_sink){.context = incident, .on_line = take_line});
+    playback_run(flights, (struct flight_span){incident->wanted.begin, incident->wanted.end},
+                 &incident->intent, take_model, incident);
+    return timeline_of(incident->history);
+}

@@ -1,0 +1,48 @@
+/* log_clock: reads the times in a log, and completes those that lack a zone or a year from the others. */
+#ifndef TOOLS_LOGS_LOG_CLOCK_H
+#define TOOLS_LOGS_LOG_CLOCK_H
+
+#include "tools/logs/log_line.h"
+
+enum log_stamp_form {
+    LOG_STAMP_NONE,
+    LOG_STAMP_ISO,    /* 2026-01-02T03:04:05.678+01:00, 2026-01-02 03:04:05 CET */
+    LOG_STAMP_GO,     /* 2026/01/02 03:04:05 */
+    LOG_STAMP_SYSLOG, /* Jan  2 03:04:05, also in other languages, or followed by the year */
+    LOG_STAMP_KLOG,   /* 0102 03:04:05.678901 */
+    LOG_STAMP_EPOCH,  /* 1767323045.678, 1.767323045678e+09, or milli-, micro- or nanoseconds */
+};
+
+/* A time as it is written. */
+struct log_stamp {
+    enum log_stamp_form form;
+    int year, month, day; /* 0: the year or month is not known */
+    bool has_zone, has_fraction;
+    int64_t time;   /* since that day began */
+    int64_t offset; /* east of UTC */
+};
+
+/* Returns the end of the time that the text begins with; or NULL, and then leaves `stamp` alone. */
+const char *log_stamp_read(const char *text, struct log_stamp *stamp);
+
+struct log_zone {
+    bool is_known;
+    int64_t offset;
+};
+
+/* What the lines of one file have shown so far. Begin with zeros and `modified`. */
+struct log_clock {
+    int64_t modified;
+    int64_t recent; /* the time of a line nearby; 0: none */
+    bool knows_year;
+    struct log_zone own, frame;
+    int64_t local_quarter, local_offset; /* caches the local zone for a quarter of an hour */
+};
+
+/* Sets wall, lacks_zone and lacks_year from a record's own time and that of its frame. Without either, they stay. */
+void log_clock_tell(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
+                    struct log_line *line);
+/* Takes what `clock` does not know yet from one that has seen later lines. */
+void log_clock_learn(struct log_clock *clock, const struct log_clock *later);
+
+#endif

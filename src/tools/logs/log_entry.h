@@ -1,0 +1,75 @@
+/* log_entry: takes one line of text apart. Private to this folder.
+ *
+ * A *record* is what a logging library has written (records.c). A *frame* is what others have put around it, such as the
+ * journal's "Jan 02 03:04:05 host etcd[12]: " or Docker's JSON object (frames.c). A record is looked for at every word
+ * and in every quoted string, so unknown frames do no harm. Known ones add their time and origin, and are also taken off
+ * *bare* text, which is no record (bare.c). */
+#ifndef TOOLS_LOGS_LOG_ENTRY_H
+#define TOOLS_LOGS_LOG_ENTRY_H
+
+#include "tools/logs/log_clock.h"
+#include "tools/logs/loose_json.h"
+
+enum { LOG_NAME_SIZE = 128, LOG_QUOTING_MAX = 4, LOG_LABELS_MAX = 16 };
+
+enum log_entry_kind {
+    LOG_ENTRY_UNKNOWN,
+    LOG_ENTRY_BARE,  /* but it is clear what it is */
+    LOG_ENTRY_PIECE, /* a container runtime has split a line, and `message` is not its last part */
+    LOG_ENTRY_RECORD,
+};
+
+/* Points into the line and the parser. */
+struct log_entry {
+    enum log_entry_kind kind;
+    struct log_stamp own, frame;
+    enum log_level level;
+    enum log_voice voice;
+    struct loose_value message;
+    struct bytes fields;
+    const char *rest; /* of the line, which may have more records; or NULL */
+    bool is_framed;   /* by the journal, a container runtime, or an export */
+    bool is_open;     /* the line ends within a JSON object */
+    bool is_headless; /* it begins within one */
+    bool names_pod;   /* a log store has added that to the record's fields */
+    bool ends_pieces; /* it includes the parser's `pieces` */
+};
+
+/* Begin with zeros. */
+struct log_parser {
+    struct log_entry entry;
+    char origin[LOG_NAME_SIZE], program[LOG_NAME_SIZE];
+    struct buf pieces; /* the caller collects them here */
+
+    struct buf unquoted[LOG_QUOTING_MAX], fields, value;
+    size_t depth;        /* how many of `unquoted` are in use */
+    size_t failures;     /* objects in this line that were no record */
+    bool keeps_newlines; /* the file's JSON frames do, so a line without one is a piece */
+    char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown frames that have stood before records */
+    size_t label_count;
+};
+
+/* ---- frames.c ---- */
+
+/* Sets `entry`, `origin` and `program`. */
+void log_parse_line(struct log_parser *parser, const char *text);
+/* Looks for another record in the entry's `rest`. */
+bool log_parse_rest(struct log_parser *parser);
+void log_parser_deinit(struct log_parser *parser);
+
+/* ---- records.c. These fill the entry if they return true. ---- */
+
+/* Walks to the end of the object. */
+bool log_read_zap(struct log_entry *entry, struct loose_json *json);
+/* Formats that begin with their time. `text` follows it. */
+bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, const char *text);
+/* Formats that begin with a letter. */
+bool log_read_lettered(struct log_parser *parser, const char *text);
+
+/* ---- bare.c ---- */
+
+void log_read_bare(struct log_entry *entry, const char *program, const char *text);
+/* Removes colours, and undoes what syslog, browsers and word processors do to tabs, spaces and quotes. */
+void log_clean(struct buf *text);
+
+#endif

@@ -1,0 +1,30 @@
+/* log_files: reads the logs in files, folders, pipes and archives.
+ *
+ * Files are known by their content, not their names: gzip, zstd, tar and zip, also within each other. Nothing is written
+ * to disk. Each file ends in one call of the sink: on_file if it was claimed, or else on_end, whose `problem` says what
+ * a file that is no log is instead, and how to convert it. An archive itself only gets on_end if it has a problem.
+ *
+ * libarchive is not used: it would bring half a dozen further libraries into the static programs, for two headers. */
+#ifndef TOOLS_LOGS_LOG_FILES_H
+#define TOOLS_LOGS_LOG_FILES_H
+
+#include "base/error.h"
+#include "tools/logs/log_line.h"
+
+enum {
+    LOG_FILES_HEAD = 4096,                  /* how much `claims` sees */
+    LOG_FILES_CLAIM_MAX = 64 * 1024 * 1024, /* a larger claimed file gets on_end with a problem */
+};
+
+/* "-" is standard input. Folders are read with all below them, in natural order ("2.log" before "10.log"), but without
+ * the pipes and devices in them. A file that is reached twice is read once.
+ *
+ * Fails before it reads anything if one of the paths is missing or forbidden, and with ERROR_CANCELED if on_progress
+ * has returned false. */
+struct error *log_files_read(const char *const *paths, size_t count, const struct log_sink *sink)
+    __attribute__((warn_unused_result));
+
+/* What an unpacked file that begins so is instead of a log; NULL: it may be one. */
+const char *log_files_why_no_log(struct bytes head);
+
+#endif

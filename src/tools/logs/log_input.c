@@ -1,0 +1,193 @@
+#include "tools/logs/log_input.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+#define ZLIB_CONST
+#include <zlib.h>
+#include <zstd.h>
+
+#define CUT_OFF "it is cut off; the part before that was read"
+#define DAMAGED "its compressed data are damaged; the part before that was read"
+
+struct log_input {
+    void (*fill)(struct log_input *input); /* makes some progress, or sets has_ended */
+    size_t start, end;                     /* of the bytes in the window that are not taken yet */
+    bool has_ended;
+    const char *problem;
+
+    int file;
+    bool (*on_read)(void *context, size_t size);
+    void *context;
+
+    struct log_input *outer;
+    uint64_t left;
+    enum log_packing packing;
+    z_stream zlib;
+    ZSTD_DStream *zstd;
+
+    uint8_t window[];
+};
+
+static struct log_input *input_new(struct log_input settings)
+{
+    struct log_input *input = mem_alloc(sizeof(*input) + LOG_INPUT_WINDOW);
+    *input = settings;
+    return input;
+}
+
+static void end_with(struct log_input *input, const char *problem)
+{
+    input->has_ended = true;
+    input->problem = problem;
+}
+
+static void end_early(struct log_input *input)
+{
+    end_with(input, input->outer->problem != NULL ? input->outer->problem : CUT_OFF);
+}
+
+static void fill_from_file(struct log_input *input)
+{
+    ssize_t size = read(input->file, input->window + input->end, LOG_INPUT_WINDOW - input->end);
+    if (size < 0 && errno == EAGAIN)
+        (void)poll(&(struct pollfd){.fd = input->file, .events = POLLIN}, 1, -1);
+    else if (size == 0 || (size < 0 && errno != EINTR))
+        end_with(input, size == 0 ? NULL : strerror(errno));
+
+    size_t added = size > 0 ? (size_t)size : 0;
+    input->end += added;
+    if (!input->has_ended && input->on_read != NULL && !input->on_read(input->context, added))
+        end_with(input, "reading was stopped");
+}
+
+static void fill_from_part(struct log_input *input)
+{
+    input->has_ended = input->left == 0;
+    if (input->has_ended) return;
+
+    struct bytes bytes = log_input_peek(input->outer, 1);
+    if (bytes.size == 0) end_early(input);
+    if (bytes.size > input->left) bytes.size = (size_t)input->left;
+    if (bytes.size > LOG_INPUT_WINDOW - input->end) bytes.size = LOG_INPUT_WINDOW - input->end;
+
+    bytes_copy(input->window + input->end, bytes);
+    input->end += bytes.size;
+    input->left -= bytes.size;
+    input->outer->start += bytes.size;
+}
+
+static void fill_from_zlib(struct log_input *input)
+{
+    struct bytes packed = log_input_peek(input->outer, 1);
+    z_stream *zlib = &input->zlib;
+    zlib->next_in = packed.data;
+    zlib->avail_in = (uInt)packed.size;
+    zlib->next_out = input->window + input->end;
+    zlib->avail_out = (uInt)(LOG_INPUT_WINDOW - input->end);
+
+    int status = inflate(zlib, Z_NO_FLUSH);
+    input->outer->start += packed.size - zlib->avail_in;
+    input->end = LOG_INPUT_WINDOW - zlib->avail_out;
+
+    if (status == Z_STREAM_END)
+        input->has_ended = log_input_packing(input->outer) != input->packing || inflateReset(zlib) != Z_OK;
+    else if (status == Z_BUF_ERROR)
+        end_early(input);
+    else if (status != Z_OK)
+        end_with(input, DAMAGED);
+}
+
+static void fill_from_zstd(struct log_input *input)
+{
+    struct bytes packed = log_input_peek(input->outer, 1);
+    ZSTD_inBuffer from = {packed.data, packed.size, 0};
+    ZSTD_outBuffer to = {input->window + input->end, LOG_INPUT_WINDOW - input->end, 0};
+
+    size_t status = ZSTD_decompressStream(input->zstd, &to, &from);
+    input->outer->start += from.pos;
+    input->end += to.pos;
+
+    if (ZSTD_isError(status))
+        end_with(input, DAMAGED);
+    else if (status == 0)
+        input->has_ended = log_input_packing(input->outer) != LOG_PACKING_ZSTD;
+    else if (packed.size == 0 && to.pos == 0)
+        end_early(input);
+}
+
+struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context)
+{
+    return input_new(
+        (struct log_input){.fill = fill_from_file, .file = file, .on_read = on_read, .context = context});
+}
+
+struct log_input *log_input_of_part(struct log_input *outer, uint64_t size)
+{
+    return input_new((struct log_input){.fill = fill_from_part, .outer = outer, .left = size});
+}
+
+struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing)
+{
+    enum { WITH_GZIP_HEADER = 16 };
+    bool is_zstd = packing == LOG_PACKING_ZSTD;
+    struct log_input *input = input_new((struct log_input){.fill = is_zstd ? fill_from_zstd : fill_from_zlib,
+                                                           .outer = outer,
+                                                           .packing = packing});
+
+    if (is_zstd) input->zstd = ZSTD_createDStream();
+    int bits = packing == LOG_PACKING_GZIP ? MAX_WBITS + WITH_GZIP_HEADER : -MAX_WBITS;
+    if (is_zstd ? input->zstd == NULL : inflateInit2(&input->zlib, bits) != Z_OK)
+        end_with(input, strerror(ENOMEM));
+    return input;
+}
+
+void log_input_free(struct log_input *input)
+{
+    if (input->fill == fill_from_zlib) inflateEnd(&input->zlib);
+    ZSTD_freeDStream(input->zstd);
+    free(input);
+}
+
+struct bytes log_input_peek(struct log_input *input, size_t least)
+{
+    if (least > LOG_INPUT_WINDOW) least = LOG_INPUT_WINDOW;
+    if (input->end - input->start < least) {
+        memmove(input->window, input->window + input->start, input->end - input->start);
+        input->end -= input->start;
+        input->start = 0;
+        while (input->end < least && !input->has_ended) input->fill(input);
+    }
+    return bytes_of(input->window + input->start, input->end - input->start);
+}
+
+bool log_input_skip(struct log_input *input, uint64_t size)
+{
+    while (size > 0) {
+        size_t ready = log_input_peek(input, 1).size;
+        if (ready == 0) return false;
+        if (ready > size) ready = (size_t)size;
+        input->start += ready;
+        size -= ready;
+    }
+    return true;
+}
+
+enum log_packing log_input_packing(struct log_input *input)
+{
+    struct bytes head = log_input_peek(input, 4);
+    if (bytes_starts_with(head, BYTES_LITERAL("\x1f\x8b"))) return LOG_PACKING_GZIP;
+
+    /* pzstd begins with a frame that is to be skipped. */
+    bool is_zstd = bytes_starts_with(head, BYTES_LITERAL("\x28\xb5\x2f\xfd")) ||
+                   bytes_starts_with(head, BYTES_LITERAL("\x50\x2a\x4d\x18"));
+    return is_zstd ? LOG_PACKING_ZSTD : LOG_PACKING_NONE;
+}
+
+const char *log_input_problem(const struct log_input *input)
+{
+    return input->problem;
+}

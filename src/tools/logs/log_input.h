@@ -1,0 +1,35 @@
+/* log_input: a stream of bytes that can be looked at before it is taken: a file, a part of another stream, or what
+ * another stream unpacks to. It never seeks, so pipes and nested archives work like files. */
+#ifndef TOOLS_LOGS_LOG_INPUT_H
+#define TOOLS_LOGS_LOG_INPUT_H
+
+#include "base/buf.h"
+
+enum { LOG_INPUT_WINDOW = 128 * 1024 };
+
+enum log_packing {
+    LOG_PACKING_NONE,
+    LOG_PACKING_GZIP,
+    LOG_PACKING_ZSTD,
+    LOG_PACKING_DEFLATE, /* without a header, as in zip */
+};
+
+struct log_input;
+
+/* Reads from the descriptor's position, and does not close it. `on_read` may be NULL; it returns false to stop. */
+struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context);
+/* These two borrow `outer`, and take no more from it than belongs to them. */
+struct log_input *log_input_of_part(struct log_input *outer, uint64_t size);
+struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing);
+void log_input_free(struct log_input *input);
+
+/* The next bytes: at least `least` (up to LOG_INPUT_WINDOW) unless the stream ends. Valid until the next peek or skip. */
+struct bytes log_input_peek(struct log_input *input, size_t least);
+/* Returns false if the stream ends before that. */
+bool log_input_skip(struct log_input *input, uint64_t size);
+/* By the next bytes. */
+enum log_packing log_input_packing(struct log_input *input);
+/* Why the stream has ended early; or NULL. */
+const char *log_input_problem(const struct log_input *input);
+
+#endif

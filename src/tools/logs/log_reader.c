@@ -1,0 +1,517 @@
+/* Bytes become UTF-8, that becomes rows (the lines of the file), and rows become entries. An entry may take several rows:
+ * pieces of a container runtime, JSON that is wrapped or pretty-printed, or the fields of the journal. */
+#include "tools/logs/log_reader.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "tools/logs/log_entry.h"
+#include "tools/logs/scan.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+enum {
+    HEAD_SIZE = 1024 * 1024,
+    SLICE_SIZE = 16 * 1024,
+    SAMPLE_SIZE = 4096,
+    HELD_ROWS_MAX = 256,
+    SCOUTED_LINES = 200, /* with a zone: after so many, looking further ahead is not worth its time */
+};
+
+enum encoding { ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
+
+struct log_reader {
+    char *file;
+    struct log_sink sink;
+    struct log_summary summary;
+    struct log_parser parser;
+    struct log_clock clock;
+
+    struct buf head;
+    bool has_begun;
+    enum encoding encoding;
+    struct buf undecoded, slice;
+
+    struct buf row;
+    uint64_t number;
+    bool follows_return; /* the last row has ended with \r */
+    bool is_overlong;    /* the rest of this row is dropped */
+
+    struct buf held, joined; /* rows of an unfinished JSON object: each with a zero after it; as one line */
+    uint64_t held_number;
+    size_t held_count;
+    bool is_pretty;
+
+    struct buf journal; /* the fields of an entry so far, as JSON */
+    uint64_t journal_number;
+
+    struct log_stamp pieces_time;
+    uint64_t pieces_number;
+
+    struct log_line line; /* the last one */
+    char origin[LOG_NAME_SIZE];
+    struct buf message;
+};
+
+/* ---- Entries ---- */
+
+static void keep_piece(struct log_reader *reader, uint64_t number)
+{
+    struct log_parser *parser = &reader->parser;
+    if (parser->pieces.size == 0) reader->pieces_number = number;
+    reader->pieces_time = parser->entry.frame;
+    loose_json_append(&parser->pieces, parser->entry.message);
+    if (parser->pieces.size > LOG_LINE_MAX) parser->pieces.size = LOG_LINE_MAX;
+}
+
+/* Passes the parser's entry on. */
+static void emit(struct log_reader *reader, uint64_t number)
+{
+    struct log_parser *parser = &reader->parser;
+    const struct log_entry *entry = &parser->entry;
+    struct log_line *line = &reader->line;
+    if (entry->kind == LOG_ENTRY_PIECE) {
+        keep_piece(reader, number);
+        return;
+    }
+    if (entry->ends_pieces && parser->pieces.size > 0) {
+        number = reader->pieces_number;
+        buf_clear(&parser->pieces);
+    }
+
+    buf_clear(&reader->message);
+    loose_json_append(&reader->message, entry->message);
+    while (reader->message.size > 0 && reader->message.data[reader->message.size - 1] <= ' ')
+        reader->message.size--;
+    line->message = buf_string(&reader->message);
+    line->is_bare = entry->kind != LOG_ENTRY_RECORD;
+    if (line->is_bare && line->message[0] == 0) return;
+
+    /* The journal indents the further lines of a message, and gives them no frame. */
+    bool goes_on = line->is_bare && !entry->is_framed && parser->origin[0] == 0 && line->message[0] == ' ';
+    bool keeps_voice = goes_on && (line->voice == LOG_VOICE_SYSTEMD || line->voice == LOG_VOICE_KERNEL);
+    bool keeps_origin = goes_on || (parser->origin[0] == 0 && number == line->number);
+    if (!keeps_origin) memcpy(reader->origin, parser->origin, sizeof(reader->origin));
+    if (!keeps_voice) line->voice = entry->voice;
+    line->number = number;
+    line->level = entry->level;
+    line->fields = entry->fields;
+    log_clock_tell(&reader->clock, &entry->own, &entry->frame, line);
+
+    reader->summary.lines++;
+    reader->summary.unknown += entry->kind == LOG_ENTRY_UNKNOWN && !keeps_voice;
+    reader->sink.on_line(reader->sink.context, line);
+}
+
+/* The same, with the records that follow it in its line. */
+static void emit_all(struct log_reader *reader, uint64_t number)
+{
+    do emit(reader, number);
+    while (log_parse_rest(&reader->parser));
+}
+
+static void flush_pieces(struct log_reader *reader)
+{
+    struct log_parser *parser = &reader->parser;
+    if (parser->pieces.size == 0) return;
+
+    char *text = (char *)buf_take(&parser->pieces, NULL);
+    log_parse_line(parser, text);
+    parser->entry.frame = reader->pieces_time;
+    memcpy(parser->origin, reader->origin, sizeof(parser->origin));
+    emit_all(reader, reader->pieces_number);
+    free(text);
+}
+
+/* ---- JSON in several rows ---- */
+
+static size_t width_of(const char *row)
+{
+    size_t width = 0;
+    for (; *row != 0; row++) width += (*row & 0xc0) != 0x80;
+    return width;
+}
+
+/* A terminal wraps all rows at one width, and a copy loses spaces at their ends. Mail wraps in place of a space. */
+static const char *join_held(struct log_reader *reader)
+{
+    enum { RAGGED = 3 };
+    size_t widest = 0, narrowest = SIZE_MAX, first_size = strlen(buf_string(&reader->held));
+    bool has_one_size = true;
+    const char *row = buf_string(&reader->held);
+    for (size_t i = 0; i + 1 < reader->held_count; i++, row += strlen(row) + 1) {
+        size_t width = width_of(row);
+        if (width > widest) widest = width;
+        if (width < narrowest) narrowest = width;
+        has_one_size &= strlen(row) == first_size;
+    }
+
+    buf_clear(&reader->joined);
+    row = buf_string(&reader->held);
+    for (size_t i = 0; i < reader->held_count; i++, row += strlen(row) + 1) {
+        bool is_short = !has_one_size && (width_of(row) < widest || widest - narrowest >= RAGGED);
+        buf_append_string(&reader->joined, reader->is_pretty ? scan_blanks(row) : row);
+        if (is_short && !reader->is_pretty && strchr(row, 0)[-1] != ' ')
+            buf_append_byte(&reader->joined, ' ');
+    }
+    return buf_string(&reader->joined);
+}
+
+static void hold(struct log_reader *reader, const char *row)
+{
+    if (reader->held_count++ == 0) {
+        buf_clear(&reader->held);
+        reader->held_number = reader->number;
+        reader->is_pretty = row[strspn(row, " \t[{},")] == 0;
+    }
+    buf_append(&reader->held, row, strlen(row) + 1);
+}
+
+/* Without the sign by which a pager or a person shows that it is cut. */
+static struct bytes without_cut_mark(const char *row)
+{
+    static const char *const marks[] = {">", "...", "…"};
+    size_t size = strlen(row);
+    while (size > 0 && scan_is_blank(row[size - 1])) size--;
+    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+        if (size > strlen(marks[i]) && scan_over(row + size - strlen(marks[i]), marks[i]) != NULL)
+            return bytes_of(row, size - strlen(marks[i]));
+    return bytes_of(row, size);
+}
+
+/* The object has no end, so the first row was cut off, and the others have nothing to do with it. */
+static void flush_held(struct log_reader *reader)
+{
+    const char *row = (const char *)reader->held.data;
+    for (size_t i = 0; i < reader->held_count; i++, row += strlen(row) + 1) {
+        buf_clear(&reader->joined);
+        buf_append_bytes(&reader->joined, i == 0 ? without_cut_mark(row) : bytes_from_string(row));
+        log_parse_line(&reader->parser, buf_string(&reader->joined));
+        emit_all(reader, reader->held_number + i);
+    }
+    reader->held_count = 0;
+}
+
+static bool continues_held(struct log_reader *reader, const char *row)
+{
+    if (*row == 0 || reader->held_count == HELD_ROWS_MAX || reader->held.size + strlen(row) > LOG_LINE_MAX)
+        return false;
+    if (reader->is_pretty) return strchr(" \t\"}]", *row) != NULL;
+
+    const struct log_entry *entry = &reader->parser.entry;
+    log_parse_line(&reader->parser, row);
+    return !entry->is_framed &&
+           (entry->is_headless || (entry->kind != LOG_ENTRY_RECORD && entry->level != LOG_FATAL)) &&
+           strstr(row, "{\"level\"") == NULL;
+}
+
+/* Returns false if the row is no part of an object that has begun before it. */
+static bool add_to_held(struct log_reader *reader, const char *row)
+{
+    if (reader->held_count == 0) return false;
+    if (!continues_held(reader, row)) {
+        flush_held(reader);
+        return false;
+    }
+
+    hold(reader, row);
+    if (strchr(row, '}') == NULL) return true;
+    log_parse_line(&reader->parser, join_held(reader));
+    if (reader->parser.entry.is_open) return true;
+
+    reader->held_count = 0;
+    emit_all(reader, reader->held_number);
+    return true;
+}
+
+/* ---- journalctl's export and verbose, with a row for each field ---- */
+
+static void add_journal_field(struct log_reader *reader, struct bytes name, struct bytes value)
+{
+    struct buf *journal = &reader->journal;
+    if (journal->size > LOG_LINE_MAX) return;
+    if (journal->size == 0 || bytes_equal(name, BYTES_LITERAL("MESSAGE")))
+        reader->journal_number = reader->number;
+
+    buf_append_byte(journal, journal->size == 0 ? '{' : ',');
+    text_json_quote(journal, name, false);
+    buf_append_byte(journal, ':');
+    text_json_quote(journal, value, false);
+}
+
+static void flush_journal(struct log_reader *reader)
+{
+    if (reader->journal.size == 0) return;
+    buf_append_byte(&reader->journal, '}');
+    log_parse_line(&reader->parser, buf_string(&reader->journal));
+    emit(reader, reader->journal_number);
+    buf_clear(&reader->journal);
+}
+
+/* Returns false if the row is no part of such an entry. */
+static bool add_to_journal(struct log_reader *reader, const char *row)
+{
+    bool begins_export = SCAN_OVER_ANY(row, "__CURSOR=", "__REALTIME_TIMESTAMP=") != NULL;
+    if (scan_over(row, "__CURSOR=") != NULL) flush_journal(reader);
+    if (begins_export || reader->journal.size > 0) {
+        const char *name = scan_blanks(row),
+                   *end = name + strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+        if (*end == '=' && end > name) {
+            add_journal_field(reader, scan_span(name, end), bytes_from_string(end + 1));
+            return true;
+        }
+        flush_journal(reader);
+    }
+
+    /* "Fri 2026-01-02 03:04:05.678901 CET [s=CURSOR]" */
+    const char *time = scan_is_letter(*row) ? scan_blanks(scan_to_blank(row)) : "";
+    const char *cursor = scan_over(time, "####-") != NULL ? strstr(time, " [s=") : NULL;
+    if (cursor != NULL) add_journal_field(reader, BYTES_LITERAL("time"), scan_span(time, cursor));
+    return cursor != NULL;
+}
+
+/* ---- Rows ---- */
+
+/* Skips the marks of a quotation. Markdown's fences, grep's separators and the brackets of an array become empty. */
+static const char *skip_markup(const char *row, bool is_in_object)
+{
+    while (row[0] == '>' && (!is_in_object || row[1] == ' ' || row[1] == '>')) row += 1 + (row[1] == ' ');
+
+    const char *text = scan_blanks(row), *end = SCAN_OVER_ANY(text, "```", "~~~");
+    while (end != NULL && (scan_is_letter(*end) || *end == *text)) end++;
+    if (end == NULL && !is_in_object) end = SCAN_OVER_ANY(text, "--", "[", "]");
+    return *text == 0 || (end != NULL && *scan_blanks(end) == 0) ? "" : row;
+}
+
+static void take_row(struct log_reader *reader)
+{
+    log_clean(&reader->row);
+    const char *row = skip_markup(buf_string(&reader->row), reader->held_count > 0);
+    if (add_to_held(reader, row) || add_to_journal(reader, row) || *row == 0) return;
+
+    log_parse_line(&reader->parser, row);
+    if (reader->parser.entry.is_open)
+        hold(reader, row);
+    else
+        emit_all(reader, reader->number);
+}
+
+/* A full row is one long record, which is cut, or many, as in an exported array. Of those it takes the first half. */
+static void take_full_row(struct log_reader *reader)
+{
+    struct log_parser *parser = &reader->parser;
+    const char *start = buf_string(&reader->row), *taken = start;
+    flush_held(reader);
+    flush_journal(reader);
+
+    log_parse_line(parser, start);
+    do {
+        bool is_whole = parser->entry.rest != NULL && *parser->entry.rest != 0;
+        if (is_whole || taken == start) emit(reader, reader->number);
+        if (!is_whole) break;
+        taken = parser->entry.rest;
+    } while (taken - start < LOG_LINE_MAX / 2 && log_parse_rest(parser));
+
+    reader->is_overlong = taken == start;
+    buf_consume(&reader->row, reader->is_overlong ? reader->row.size : (size_t)(taken - start));
+}
+
+static void add_to_row(struct log_reader *reader, const char *text, size_t size)
+{
+    while (size > 0 && !reader->is_overlong) {
+        size_t room = LOG_LINE_MAX - reader->row.size, part = size < room ? size : room;
+        buf_append(&reader->row, text, part);
+        text += part;
+        size -= part;
+        if (size > 0) take_full_row(reader);
+    }
+}
+
+/* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
+static void end_row(struct log_reader *reader, char ending)
+{
+    bool is_empty = reader->row.size == 0 && !reader->is_overlong;
+    bool has_ended = is_empty && (reader->follows_return || ending == 0);
+    reader->follows_return = ending == '\r';
+    if (has_ended) return;
+
+    take_row(reader);
+    buf_clear(&reader->row);
+    reader->is_overlong = false;
+    reader->number += ending != 0;
+}
+
+/* ---- Encodings ---- */
+
+static enum encoding encoding_of(struct bytes head)
+{
+    if (bytes_starts_with(head, BYTES_LITERAL("\xff\xfe"))) return ENCODING_UTF16_LE;
+    if (bytes_starts_with(head, BYTES_LITERAL("\xfe\xff"))) return ENCODING_UTF16_BE;
+
+    size_t units = (head.size < SAMPLE_SIZE ? head.size : SAMPLE_SIZE) / 2, little = 0, big = 0;
+    for (size_t i = 0; i < units; i++) {
+        little += head.data[2 * i] >= '\t' && head.data[2 * i + 1] == 0;
+        big += head.data[2 * i] == 0 && head.data[2 * i + 1] >= '\t';
+    }
+    return little > units * 3 / 4 + 1 ? ENCODING_UTF16_LE
+           : big > units * 3 / 4 + 1  ? ENCODING_UTF16_BE
+                                      : ENCODING_BYTES;
+}
+
+bool log_reader_takes(struct bytes head)
+{
+    enum { BYTES_PER_CONTROL = 25 }; /* in random bytes, it is 10 */
+    if (encoding_of(head) != ENCODING_BYTES) return true;
+
+    size_t controls = 0, seen = 0;
+    for (size_t i = 0; i < head.size && seen < SAMPLE_SIZE; i++) {
+        uint8_t byte = head.data[i];
+        if (byte == 0 && (i == 0 || head.data[i - 1] == 0)) continue;
+        seen++;
+        controls += byte < '\t' || (byte > '\r' && byte < ' ' && byte != '\033');
+    }
+    return controls <= 1 + seen / BYTES_PER_CONTROL;
+}
+
+static uint32_t unit_at(const struct log_reader *reader, size_t at)
+{
+    const uint8_t *unit = reader->undecoded.data + at;
+    return (uint32_t)(reader->encoding == ENCODING_UTF16_LE ? unit[1] << 8 | unit[0]
+                                                            : unit[0] << 8 | unit[1]);
+}
+
+/* iconv would need modules that a static program cannot load. */
+static void decode_utf16(struct log_reader *reader, struct bytes bytes)
+{
+    size_t at = 0;
+    buf_append_bytes(&reader->undecoded, bytes);
+    for (; at + 2 <= reader->undecoded.size; at += 2) {
+        uint32_t code = unit_at(reader, at);
+        bool is_high = (code & 0xfc00) == 0xd800;
+        if (is_high && at + 4 > reader->undecoded.size) break;
+
+        if (is_high && (unit_at(reader, at + 2) & 0xfc00) == 0xdc00) {
+            at += 2;
+            code = 0x10000 + ((code & 0x3ff) << 10) + (unit_at(reader, at) & 0x3ff);
+        } else if ((code & 0xf800) == 0xd800) {
+            code = 0xfffd;
+        }
+        text_utf8_encode(&reader->slice, code);
+    }
+    buf_consume(&reader->undecoded, at);
+}
+
+/* Reads the first bytes of the text, and returns the others. */
+static struct bytes take_slice(struct log_reader *reader, struct bytes text)
+{
+    size_t size = text.size < SLICE_SIZE ? text.size : SLICE_SIZE;
+    buf_clear(&reader->slice);
+    if (reader->encoding == ENCODING_BYTES)
+        buf_append(&reader->slice, text.data, size);
+    else
+        decode_utf16(reader, bytes_of(text.data, size));
+
+    for (const char *at = buf_string(&reader->slice), *end = at + reader->slice.size; at < end;) {
+        size_t length = strcspn(at, "\r\n");
+        add_to_row(reader, at, length);
+        at += length;
+        if (at < end) end_row(reader, *at++);
+    }
+    return bytes_of(text.data + size, text.size - size);
+}
+
+/* ---- The reader ---- */
+
+struct log_reader *log_reader_new(const char *file, int64_t modified, const struct log_sink *sink)
+{
+    struct log_reader *reader = mem_zalloc(1, sizeof(*reader));
+    reader->file = mem_strdup(file);
+    reader->sink = *sink;
+    reader->summary.file = reader->file;
+    reader->clock.modified = modified > 0 ? modified : time(NULL) * SECOND;
+    reader->number = 1;
+    reader->line =
+        (struct log_line){.file = reader->file, .origin = reader->origin, .program = reader->parser.program};
+    return reader;
+}
+
+static void flush(struct log_reader *reader)
+{
+    end_row(reader, 0);
+    flush_held(reader);
+    flush_journal(reader);
+    flush_pieces(reader);
+}
+
+static void reader_free(struct log_reader *reader)
+{
+    struct buf *buffers[] = {&reader->undecoded, &reader->slice,   &reader->row,    &reader->held,
+                             &reader->joined,    &reader->journal, &reader->message};
+    for (size_t i = 0; i < sizeof(buffers) / sizeof(buffers[0]); i++) buf_deinit(buffers[i]);
+    log_parser_deinit(&reader->parser);
+    free(reader->file);
+    free(reader);
+}
+
+/* A second reader, which runs ahead to find the year, the zones and the kind of frames. */
+struct scout {
+    struct log_reader *reader;
+    struct log_clock *clock;
+    size_t lines_with_zone;
+};
+
+static void on_scouted_line(void *context, const struct log_line *line)
+{
+    struct scout *scout = context;
+    log_clock_learn(scout->clock, &scout->reader->clock);
+    scout->lines_with_zone += line->wall != 0 && !line->lacks_zone;
+}
+
+static void begin(struct log_reader *reader)
+{
+    struct scout scout = {.clock = &reader->clock};
+    struct bytes text = buf_bytes(&reader->head);
+    scout.reader =
+        log_reader_new("", reader->clock.modified, &(struct log_sink){&scout, .on_line = on_scouted_line});
+    scout.reader->encoding = reader->encoding = encoding_of(text);
+    while (text.size > 0 && scout.lines_with_zone < SCOUTED_LINES) text = take_slice(scout.reader, text);
+    flush(scout.reader);
+
+    const struct log_parser *seen = &scout.reader->parser;
+    reader->parser.keeps_newlines = seen->keeps_newlines;
+    reader->parser.label_count = seen->label_count;
+    memcpy(reader->parser.labels, seen->labels, sizeof(seen->labels));
+    reader_free(scout.reader);
+
+    reader->has_begun = true;
+    for (text = buf_bytes(&reader->head); text.size > 0;) text = take_slice(reader, text);
+    buf_deinit(&reader->head);
+}
+
+void log_reader_feed(struct log_reader *reader, struct bytes text)
+{
+    if (!reader->has_begun) {
+        size_t room = HEAD_SIZE - reader->head.size;
+        buf_append(&reader->head, text.data, text.size < room ? text.size : room);
+        if (text.size < room) return;
+        begin(reader);
+        text = bytes_of(text.data + room, text.size - room);
+    }
+    while (text.size > 0) text = take_slice(reader, text);
+}
+
+void log_reader_finish_with(struct log_reader *reader, const char *problem)
+{
+    if (!reader->has_begun) begin(reader);
+    flush(reader);
+
+    reader->summary.problem = problem;
+    if (reader->sink.on_end != NULL) reader->sink.on_end(reader->sink.context, &reader->summary);
+    reader_free(reader);
+}
+
+void log_reader_finish(struct log_reader *reader)
+{
+    log_reader_finish_with(reader, NULL);
+}

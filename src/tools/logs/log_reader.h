@@ -1,0 +1,28 @@
+/* log_reader: turns the text of one log into lines, whatever its format, frames and encoding. No I/O.
+ *
+ * doc/incidents.md lists what it reads. The result does not depend on how the text is divided among calls, and memory
+ * stays below a few megabytes. The first megabyte is held back and read twice, so that lines without a year or zone get
+ * them from lines that follow. */
+#ifndef TOOLS_LOGS_LOG_READER_H
+#define TOOLS_LOGS_LOG_READER_H
+
+#include "tools/logs/log_line.h"
+
+enum { LOG_LINE_MAX = 64 * 1024 }; /* longer records are cut */
+
+struct log_reader;
+
+/* `modified` is when the file was last written, in nanoseconds since 1970; 0: now. It dates a log that names no year.
+ * The name and the sink are copied. */
+struct log_reader *log_reader_new(const char *file, int64_t modified, const struct log_sink *sink)
+    __attribute__((returns_nonnull));
+void log_reader_feed(struct log_reader *reader, struct bytes text);
+/* Passes on the last lines, calls on_end, and frees the reader. */
+void log_reader_finish(struct log_reader *reader);
+/* The same, with the summary's `problem`, which may be NULL. */
+void log_reader_finish_with(struct log_reader *reader, const char *problem);
+
+/* Whether a file that begins so is text, in UTF-16 or in an encoding that includes ASCII. */
+bool log_reader_takes(struct bytes head);
+
+#endif

@@ -1,0 +1,145 @@
+#include "tools/logs/loose_json.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+
+enum { ESCAPE_SIZE = 6, REPLACEMENT_CHARACTER = 0xfffd };
+
+static struct bytes between(const uint8_t *start, const uint8_t *end)
+{
+    return bytes_of(start, (size_t)(end - start));
+}
+
+static const uint8_t *skip_blanks(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && *at <= ' ') at++;
+    return at;
+}
+
+const uint8_t *loose_json_find_quote(const uint8_t *at, const uint8_t *end)
+{
+    for (const uint8_t *quote; (quote = bytes_find_byte(between(at, end), '"')) != NULL; at = quote + 1) {
+        const uint8_t *escapes = quote;
+        while (escapes > at && escapes[-1] == '\\') escapes--;
+        if ((quote - escapes) % 2 == 0) return quote;
+    }
+    return end;
+}
+
+/* Whether the next member, or the object's end, comes here. */
+static bool ends_member(const uint8_t *at, const uint8_t *end)
+{
+    at = skip_blanks(at, end);
+    if (at == end || *at == '}') return true;
+    if (*at != ',') return false;
+
+    at = skip_blanks(at + 1, end);
+    return at == end || *at == '"';
+}
+
+static void read_string(struct loose_json *json, const uint8_t *start)
+{
+    const uint8_t *end = json->end, *quote = loose_json_find_quote(start, end);
+    for (; quote < end && !ends_member(quote + 1, end); quote = loose_json_find_quote(quote + 1, end)) {
+        if (!bytes_starts_with(between(quote - 1, end), BYTES_LITERAL("{\"level\":"))) continue;
+
+        /* The writer died in this line, and its successor has appended to it. */
+        json->at = quote - 1;
+        json->value = (struct loose_value){between(start, json->at), .is_string = true, .is_cut = true};
+        return;
+    }
+    json->value = (struct loose_value){between(start, quote), .is_string = true, .is_cut = quote == end};
+    json->at = quote + (quote < end);
+}
+
+static void read_other(struct loose_json *json, const uint8_t *start)
+{
+    const uint8_t *at = start, *end = json->end;
+    for (size_t depth = 0; at < end; at += at < end) {
+        if (depth == 0 && (*at == ',' || *at == '}' || *at == ']' || *at <= ' ')) break;
+        if (*at == '{' || *at == '[') depth++;
+        if (*at == '}' || *at == ']') depth--;
+        if (*at == '"') at = loose_json_find_quote(at + 1, end);
+    }
+    json->value = (struct loose_value){between(start, at), .is_cut = at == end};
+    json->at = at;
+}
+
+struct loose_json loose_json_open(struct bytes text)
+{
+    if (text.size == 0 || text.data[0] != '{')
+        return (struct loose_json){.at = text.data, .state = LOOSE_BROKEN};
+    return (struct loose_json){.at = text.data + 1, .end = text.data + text.size};
+}
+
+static bool stop(struct loose_json *json, const uint8_t *at)
+{
+    json->state = at == json->end ? LOOSE_CUT : *at == '}' ? LOOSE_CLOSED : LOOSE_BROKEN;
+    if (json->state != LOOSE_BROKEN) json->at = at + (json->state == LOOSE_CLOSED);
+    return false;
+}
+
+bool loose_json_next(struct loose_json *json)
+{
+    if (json->state != LOOSE_READING) return false;
+    const uint8_t *end = json->end, *at = skip_blanks(json->at, end);
+    if (at < end && *at == ',') at = skip_blanks(at + 1, end);
+    if (at == end || *at != '"') return stop(json, at);
+
+    const uint8_t *quote = loose_json_find_quote(at + 1, end);
+    json->key = between(at + 1, quote);
+    at = skip_blanks(quote + (quote < end), end);
+    if (at == end || *at != ':') return stop(json, at);
+
+    at = skip_blanks(at + 1, end);
+    if (at < end && *at == '"')
+        read_string(json, at + 1);
+    else
+        read_other(json, at);
+    return true;
+}
+
+/* Reads \uXXXX. */
+static bool read_unit(const uint8_t *at, const uint8_t *end, uint32_t *unit)
+{
+    if (end - at < ESCAPE_SIZE || at[0] != '\\' || at[1] != 'u') return false;
+    *unit = 0;
+    for (int i = 2; i < ESCAPE_SIZE; i++) {
+        if (!isxdigit(at[i])) return false;
+        *unit = *unit * 16 + (uint32_t)(at[i] <= '9' ? at[i] - '0' : (at[i] | ' ') - 'a' + 10);
+    }
+    return true;
+}
+
+/* Returns the end of the escape that begins at `at`. */
+static const uint8_t *append_escape(struct buf *out, const uint8_t *at, const uint8_t *end)
+{
+    static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                          ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+    uint32_t code, low;
+    if (!read_unit(at, end, &code)) {
+        uint8_t meaning = at + 1 < end ? meanings[at[1]] : 0;
+        buf_append_byte(out, meaning != 0 ? meaning : '\\');
+        return at + 1 + (meaning != 0);
+    }
+
+    at += ESCAPE_SIZE;
+    if ((code & 0xfc00) == 0xd800 && read_unit(at, end, &low) && (low & 0xfc00) == 0xdc00) {
+        text_utf8_encode(out, 0x10000 + ((code & 0x3ff) << 10) + (low & 0x3ff));
+        return at + ESCAPE_SIZE;
+    }
+    text_utf8_encode(out, code == 0 || (code & 0xf800) == 0xd800 ? REPLACEMENT_CHARACTER : code);
+    return at;
+}
+
+void loose_json_append(struct buf *out, struct loose_value value)
+{
+    struct bytes rest = value.text;
+    for (const uint8_t *escape; value.is_string && (escape = bytes_find_byte(rest, '\\')) != NULL;) {
+        const uint8_t *end = rest.data + rest.size;
+        buf_append_bytes(out, between(rest.data, escape));
+        rest = between(append_escape(out, escape, end), end);
+    }
+    buf_append_bytes(out, rest);
+}

@@ -1,0 +1,279 @@
+/* The formats of logging libraries. */
+#include "tools/logs/log_entry.h"
+
+#include "base/text.h"
+#include "tools/logs/scan.h"
+
+#include <strings.h>
+
+#define IS(bytes, literal) bytes_equal(bytes, BYTES_LITERAL(literal))
+
+/* By its first letters. */
+static enum log_level level_of(const char *word)
+{
+    switch (word[0] | ' ') {
+    case 'd':
+        return (word[1] | ' ') == 'p' ? LOG_FATAL : LOG_DEBUG;
+    case 't':
+        return LOG_DEBUG;
+    case 'w':
+        return LOG_WARN;
+    case 'e':
+        return LOG_ERROR;
+    case 'c':
+    case 'f':
+    case 'p':
+        return LOG_FATAL;
+    default:
+        return LOG_INFO;
+    }
+}
+
+/* NULL: the text does not begin with the name of a level. */
+static const char *skip_level(const char *text)
+{
+    static const char *const names[] = {"info",  "warning", "warn",  "error",
+                                        "debug", "fatal",   "panic", "dpanic"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if ((*text | ' ') == names[i][0] && strncasecmp(text, names[i], strlen(names[i])) == 0)
+            return text + strlen(names[i]);
+    return NULL;
+}
+
+static bool take(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
+                 enum log_voice voice, struct bytes message)
+{
+    entry->kind = LOG_ENTRY_RECORD;
+    entry->own = *stamp;
+    entry->level = level_of(level);
+    entry->voice = voice;
+    entry->message = (struct loose_value){.text = message};
+    return true;
+}
+
+/* ---- zap ---- */
+
+/* etcd's client library logs in the same formats, from within API servers and etcdctl. */
+static enum log_voice voice_of(struct bytes logger, struct bytes caller)
+{
+    bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) || IS(logger, "client") ||
+                     bytes_starts_with(caller, BYTES_LITERAL("clientv3/")) ||
+                     scan_has(caller, "/retry_interceptor.go");
+    return is_client ? LOG_VOICE_OTHER : LOG_VOICE_MEMBER;
+}
+
+bool log_read_zap(struct log_entry *entry, struct loose_json *json)
+{
+    const char *start = (const char *)json->at - 1, *level = NULL, *other_time = NULL;
+    struct loose_value message = {0};
+    struct bytes logger = BYTES_EMPTY, caller = BYTES_EMPTY;
+    struct log_stamp stamp = {0};
+
+    while (loose_json_next(json)) {
+        const char *value = (const char *)json->value.text.data;
+        if (IS(json->key, "msg") && !message.is_string) message = json->value;
+        if (json->value.is_cut) continue;
+        if (IS(json->key, "level") && level == NULL) level = scan_blanks(value);
+        if (IS(json->key, "ts") && stamp.form == LOG_STAMP_NONE) (void)log_stamp_read(value, &stamp);
+        if (IS(json->key, "time") || IS(json->key, "@timestamp") || IS(json->key, "timestamp"))
+            other_time = value;
+        if (IS(json->key, "kubernetes") || IS(json->key, "pod") || IS(json->key, "pod_name"))
+            entry->names_pod = true;
+        if (IS(json->key, "logger")) logger = json->value.text;
+        if (IS(json->key, "caller")) caller = json->value.text;
+    }
+    if (!message.is_string) return false;
+
+    /* The JSON of logrus and slog has "time" and no caller; that of Kubernetes has no level. */
+    bool has_other_time =
+        stamp.form == LOG_STAMP_NONE && other_time != NULL && log_stamp_read(other_time, &stamp) != NULL;
+    bool is_other = (has_other_time && caller.size == 0) || (level == NULL && stamp.form == LOG_STAMP_EPOCH);
+    take(entry, &stamp, level != NULL ? level : "info", is_other ? LOG_VOICE_OTHER : voice_of(logger, caller),
+         BYTES_EMPTY);
+    entry->message = message;
+    entry->rest = (const char *)json->at;
+    entry->fields = scan_span(start, entry->rest);
+    return true;
+}
+
+/* "etcdserver/util.go:170" */
+static bool is_caller(const char *word)
+{
+    const char *end = scan_to_blank(word), *number = end;
+    while (number > word && scan_is_digit(number[-1])) number--;
+    return number < end && number - word > 4 &&
+           (scan_over(number - 4, ".go:") != NULL || scan_over(number - 3, ".c:") != NULL);
+}
+
+/* Cuts the fields off the message. Unlike JSON within a message, they follow a tab or have a space after their colons. */
+static void split_console(struct log_entry *entry, const char *message)
+{
+    for (const char *at = message; (at = strstr(at, "{\"")) != NULL; at++) {
+        const char *key_end = strchr(at + 2, '"');
+        if (at[-1] != '\t' && (at[-1] != ' ' || (key_end != NULL && scan_over(key_end, "\": ") == NULL)))
+            continue;
+
+        struct loose_json json = loose_json_open(bytes_from_string(at));
+        while (loose_json_next(&json)) continue;
+        entry->is_open |= json.state == LOOSE_CUT;
+        entry->rest = (const char *)json.at;
+        entry->fields = scan_span(at, entry->rest);
+        entry->message.text = scan_span(message, at);
+        while (at > message && scan_is_blank(*--at)) entry->message.text.size--;
+        return;
+    }
+}
+
+/* TIME  LEVEL  [LOGGER]  [CALLER]  MESSAGE  [{FIELDS}], with tabs. If they have become spaces, it needs the caller. */
+static bool read_console(struct log_entry *entry, const struct log_stamp *stamp, const char *level)
+{
+    const char *gap = skip_level(level);
+    if (gap == NULL || !scan_is_blank(*gap)) return false;
+
+    struct log_stamp inner;
+    const char *first = scan_blanks(gap), *second = scan_blanks(scan_to_blank(first));
+    const char *caller = is_caller(first) ? first : is_caller(second) ? second : NULL;
+    if (caller == NULL && (*gap != '\t' || *first == '{' || log_stamp_read(first, &inner) != NULL))
+        return false;
+
+    const char *message = caller != NULL                         ? scan_blanks(scan_to_blank(caller))
+                          : second[-1] == '\t' && *second != '{' ? second
+                                                                 : first;
+    enum log_voice voice = voice_of(scan_span(first, scan_to_blank(first)), scan_span(first, message));
+    take(entry, stamp, level, voice, bytes_from_string(message));
+    split_console(entry, message);
+    return true;
+}
+
+/* ---- Others ---- */
+
+/* TIME W | PACKAGE: MESSAGE */
+static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp, const char *level)
+{
+    static const char next[] = " ####-##-## ##:##:##.###### ";
+    if (*level == 0 || scan_over(level + 1, " |") == NULL || strchr("CEWNIDT", *level) == NULL) return false;
+    const char *message = scan_blanks(level + 3);
+
+    /* A paste may have lost its line breaks. */
+    for (const char *bar = message; entry->rest == NULL && (bar = strstr(bar, " | ")) != NULL; bar++)
+        if ((size_t)(bar - message) >= sizeof(next) && scan_over(bar - sizeof(next), next) != NULL)
+            entry->rest = bar - sizeof(next);
+    return take(entry, stamp, level, LOG_VOICE_MEMBER,
+                entry->rest != NULL ? scan_span(message, entry->rest) : bytes_from_string(message));
+}
+
+/* TIME INFO: MESSAGE, of raft and of newer releases of gRPC. */
+static bool read_go(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
+                    enum log_voice voice)
+{
+    const char *end = stamp->form == LOG_STAMP_GO ? skip_level(level) : NULL;
+    return end != NULL && *end == ':' &&
+           take(entry, stamp, level, voice, bytes_from_string(scan_blanks(end + 1)));
+}
+
+bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, const char *text)
+{
+    const char *level = scan_blanks(text);
+    return level > text && (read_capnslog(entry, stamp, level) || read_console(entry, stamp, level) ||
+                            read_go(entry, stamp, level, LOG_VOICE_OTHER));
+}
+
+/* raft2020/01/02 03:04:05 INFO: MESSAGE. Only its panics name no level. */
+static bool read_raft(struct log_entry *entry, const char *text)
+{
+    struct log_stamp stamp;
+    const char *at =
+        scan_over(text, "raft####/") != NULL ? log_stamp_read(text + strlen("raft"), &stamp) : NULL;
+    if (at == NULL) return false;
+    at = scan_blanks(at);
+    return read_go(entry, &stamp, at, LOG_VOICE_MEMBER) ||
+           take(entry, &stamp, "panic", LOG_VOICE_MEMBER, bytes_from_string(at));
+}
+
+/* WARNING: 2020/01/02 03:04:05 MESSAGE */
+static bool read_grpc(struct log_entry *entry, const char *text)
+{
+    struct log_stamp stamp;
+    const char *at = SCAN_OVER_ANY(text, "INFO: ", "WARNING: ", "ERROR: ", "FATAL: ");
+    at = at == NULL ? NULL : log_stamp_read(at, &stamp);
+    return at != NULL && stamp.form == LOG_STAMP_GO &&
+           take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(at)));
+}
+
+/* W0102 03:04:05.678901    12 file.go:34] MESSAGE */
+static bool read_klog(struct log_entry *entry, const char *text)
+{
+    struct log_stamp stamp;
+    if (scan_over(text + 1, "#### ") == NULL || strchr("IWEF", *text) == NULL) return false;
+    const char *at = log_stamp_read(text + 1, &stamp);
+    if (at == NULL) return false;
+
+    at = scan_to_blank(scan_blanks(scan_digits(scan_blanks(at))));
+    return at[-1] == ']' && take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(at)));
+}
+
+/* WARN[0012] MESSAGE, or with the time in the brackets: logrus on a terminal. */
+static bool read_logrus_terminal(struct log_entry *entry, const char *text)
+{
+    struct log_stamp stamp = {0};
+    const char *at = SCAN_OVER_ANY(text, "INFO[", "WARN[", "ERRO[", "FATA[", "DEBU[", "PANI[");
+    if (at == NULL) return false;
+
+    const char *end = log_stamp_read(at, &stamp);
+    if (end == NULL) end = scan_digits(at);
+    return *end == ']' && take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(end + 1)));
+}
+
+/* Reads the value of NAME=VALUE, and returns its end. */
+static const char *read_logrus_value(const char *at, const char *end, struct loose_value *value)
+{
+    bool is_quoted = *at == '"';
+    const char *stop =
+        is_quoted ? (const char *)loose_json_find_quote((const uint8_t *)at + 1, (const uint8_t *)end)
+                  : scan_to_blank(at);
+    *value = (struct loose_value){scan_span(at + is_quoted, stop), .is_string = is_quoted};
+    return stop + (*stop == '"');
+}
+
+/* time="TIME" level=fatal msg="MESSAGE" NAME=VALUE... */
+static bool read_logrus(struct log_parser *parser, const char *text)
+{
+    struct log_stamp stamp;
+    const char *at = SCAN_OVER_ANY(text, "time=\"", "time=");
+    at = at == NULL ? NULL : log_stamp_read(at, &stamp);
+    const char *level = at == NULL ? NULL : SCAN_OVER_ANY(at, "\" level=", " level=");
+    at = level == NULL ? NULL : scan_over(scan_to_blank(level), " msg=");
+    if (at == NULL) return false;
+
+    const char *end = strchr(at, 0);
+    take(&parser->entry, &stamp, level, LOG_VOICE_OTHER, BYTES_EMPTY);
+    at = read_logrus_value(at, end, &parser->entry.message);
+
+    struct buf *fields = &parser->fields;
+    buf_clear(fields);
+    for (const char *equals; *at == ' ' && (equals = strchr(at, '=')) != NULL;) {
+        struct loose_value value;
+        buf_append_byte(fields, fields->size == 0 ? '{' : ',');
+        text_json_quote(fields, scan_span(at + 1, equals), false);
+        buf_append_byte(fields, ':');
+
+        at = read_logrus_value(equals + 1, end, &value);
+        buf_clear(&parser->value);
+        loose_json_append(&parser->value, value);
+        text_json_quote(fields, buf_bytes(&parser->value), false);
+    }
+    if (fields->size > 0) buf_append_byte(fields, '}');
+    parser->entry.fields = buf_bytes(fields);
+    return true;
+}
+
+bool log_read_lettered(struct log_parser *parser, const char *text)
+{
+    struct log_entry *entry = &parser->entry;
+    if (*text >= 'a') return read_raft(entry, text) || read_logrus(parser, text);
+
+    /* Somebody has removed or rewritten the time. */
+    if (scan_over(text + 1, " | ") != NULL && scan_to_blank(text + 4)[-1] == ':')
+        return read_capnslog(entry, &(struct log_stamp){0}, text);
+    return read_klog(entry, text) || read_grpc(entry, text) || read_logrus_terminal(entry, text);
+}

@@ -1,0 +1,76 @@
+/* scan: small steps through a string. They do not depend on the locale. */
+#ifndef TOOLS_LOGS_SCAN_H
+#define TOOLS_LOGS_SCAN_H
+
+#include "base/bytes.h"
+
+static inline bool scan_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static inline bool scan_is_letter(char c)
+{
+    return (c | ' ') >= 'a' && (c | ' ') <= 'z';
+}
+
+static inline bool scan_is_blank(char c)
+{
+    return c == ' ' || c == '\t';
+}
+
+/* A letter, a digit, or a byte of a character beyond ASCII. */
+static inline bool scan_is_in_word(char c)
+{
+    return scan_is_letter(c) || scan_is_digit(c) || (c & 0x80) != 0;
+}
+
+/* These three return the end of what they skip, which may be nothing. */
+
+static inline const char *scan_blanks(const char *at)
+{
+    while (scan_is_blank(*at)) at++;
+    return at;
+}
+
+static inline const char *scan_digits(const char *at)
+{
+    while (scan_is_digit(*at)) at++;
+    return at;
+}
+
+static inline const char *scan_to_blank(const char *at)
+{
+    while (*at != 0 && !scan_is_blank(*at)) at++;
+    return at;
+}
+
+/* What follows `start`; NULL: the text does not begin so. In `start`, # stands for any digit. */
+static inline const char *scan_over(const char *at, const char *start)
+{
+    for (; *start != 0; at++, start++)
+        if (*start == '#' ? !scan_is_digit(*at) : *at != *start) return NULL;
+    return at;
+}
+
+/* The same for the first that fits of a list that ends with NULL. */
+static inline const char *scan_over_any(const char *at, const char *const *starts)
+{
+    const char *end = NULL;
+    while (end == NULL && *starts != NULL) end = scan_over(at, *starts++);
+    return end;
+}
+
+#define SCAN_OVER_ANY(at, ...) scan_over_any(at, (const char *const[]){__VA_ARGS__, NULL})
+
+static inline struct bytes scan_span(const char *start, const char *end)
+{
+    return bytes_of(start, (size_t)(end - start));
+}
+
+static inline bool scan_has(struct bytes text, const char *part)
+{
+    return bytes_find(text, bytes_from_string(part)) != NULL;
+}
+
+#endif

@@ -1,0 +1,168 @@
+#include "tools/playback/fetch.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "client/client.h"
+#include "flight/tier.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/judge/examine.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define PIECE_TIMEOUT (10 * SECOND)
+
+enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* more than a member has */
+
+struct inquiry {
+    struct flight_fetch *fetch;
+    uint64_t serial;
+    struct client_call *call; /* NULL: it is over */
+    size_t pieces, bytes;
+    bool has_lack;
+};
+
+struct flight_fetch {
+    struct flights *flights;
+    struct client *client;
+    const struct model *model; /* NULL: it is canceled */
+    struct flight_span span;
+    struct flight_fetch_handler handler;
+    struct inquiry inquiries[MODEL_MEMBERS_MAX];
+    size_t open;
+};
+
+static void tell_lack(struct inquiry *inquiry, const struct model_member *member, enum flight_lack lack,
+                      const char *why)
+{
+    const struct flight_fetch_handler *handler = &inquiry->fetch->handler;
+    if (!inquiry->has_lack && handler->on_lack != NULL) handler->on_lack(handler->context, member, lack, why);
+    inquiry->has_lack = true;
+}
+
+static void tell_refusal(struct inquiry *inquiry, const struct model_member *member)
+{
+    tell_lack(inquiry, member, FLIGHT_REFUSED, "its flight recorder needs the root role");
+}
+
+static void take_error(struct inquiry *inquiry, const struct model_member *member,
+                       const struct client_error *error)
+{
+    if (error->code == GRPC_UNIMPLEMENTED)
+        tell_lack(inquiry, member, FLIGHT_UNSUPPORTED, "it has no flight recorder");
+    else if (failure_is_refusal(failure_of_call(error)))
+        tell_refusal(inquiry, member);
+    else
+        tell_lack(inquiry, member, error->code == GRPC_FAILED_PRECONDITION ? FLIGHT_OFF : FLIGHT_UNREACHABLE,
+                  failure_words(error));
+}
+
+static client_reply_fn on_reply;
+
+static void ask(struct inquiry *inquiry, const struct model_member *member, uint64_t position)
+{
+    struct flight_fetch *fetch = inquiry->fetch;
+    Cetcdpb__FlightReadRequest request = CETCDPB__FLIGHT_READ_REQUEST__INIT;
+    const struct client_call_options options = {.endpoint = member->endpoint,
+                                                .is_automatic = true,
+                                                .is_probe = true,
+                                                .deadline = client_now() + PIECE_TIMEOUT};
+    request.since = fetch->span.since;
+    request.until = fetch->span.until;
+    request.position = position;
+    fetch->open++;
+    inquiry->call =
+        client_call(fetch->client, CLIENT_FLIGHT_READ, &request.base, &options, on_reply, inquiry);
+}
+
+static void take_piece(struct inquiry *inquiry, const struct model_member *member,
+                       const Cetcdpb__FlightReadResponse *piece)
+{
+    struct error *error =
+        flights_add_file(inquiry->fetch->flights, "its answer", message_bytes(piece->chunks));
+    if (error != NULL || piece->problem[0] != 0)
+        tell_lack(inquiry, member, FLIGHT_PARTIAL, error != NULL ? error->text : piece->problem);
+    error_free(error);
+
+    inquiry->bytes += piece->chunks.len;
+    if (++inquiry->pieces > PIECES_MAX || inquiry->bytes > BYTES_MAX)
+        tell_lack(inquiry, member, FLIGHT_PARTIAL, "it sends more than a flight recorder holds");
+    else if (piece->next != 0)
+        ask(inquiry, member, piece->next);
+}
+
+static void on_reply(void *context, struct client_reply *reply)
+{
+    struct inquiry *inquiry = context;
+    struct flight_fetch *fetch = inquiry->fetch;
+    const struct model_member *member =
+        fetch->model == NULL ? NULL : model_member_by_serial(fetch->model, inquiry->serial);
+    inquiry->call = NULL;
+    if (member != NULL && reply->error != NULL) take_error(inquiry, member, reply->error);
+    if (member != NULL && reply->error == NULL) take_piece(inquiry, member, (const void *)reply->response);
+    if (--fetch->open > 0) return;
+
+    const struct flight_fetch_handler handler = fetch->handler;
+    free(fetch);
+    if (handler.on_done != NULL) handler.on_done(handler.context);
+}
+
+/* A refusal that is certain would only fill the audit log. */
+static void begin(struct inquiry *inquiry, const struct model_member *member)
+{
+    const struct model_fetch *asked = member->status.good ? &member->clients : &member->status;
+    if (model_member_is_original(member))
+        tell_lack(inquiry, member, FLIGHT_UNSUPPORTED, "etcd itself has no flight recorder");
+    else if (asked->failures > 0 && failure_is_refusal(asked->trouble))
+        tell_refusal(inquiry, member);
+    else if (!member->status.good)
+        tell_lack(inquiry, member, FLIGHT_UNREACHABLE, "it does not answer");
+    else
+        ask(inquiry, member, 0);
+}
+
+struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *client,
+                                        const struct model *model, struct flight_span span,
+                                        const struct flight_fetch_handler *handler)
+{
+    struct flight_fetch *fetch = mem_alloc(sizeof(*fetch));
+    *fetch = (struct flight_fetch){flights, client, model, span, .handler = *handler};
+    for (size_t i = 0; i < model->member_count; i++) {
+        fetch->inquiries[i] = (struct inquiry){.fetch = fetch, .serial = model->members[i]->serial};
+        if (!model->members[i]->is_foreign) begin(&fetch->inquiries[i], model->members[i]);
+    }
+
+    if (fetch->open > 0) return fetch;
+    free(fetch);
+    return NULL;
+}
+
+void flight_fetch_cancel(struct flight_fetch *fetch)
+{
+    if (fetch == NULL) return;
+    fetch->model = NULL;
+    fetch->handler.on_done = NULL;
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
+        if (fetch->inquiries[i].call != NULL) client_call_cancel(fetch->inquiries[i].call);
+}
+
+bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,
+                           int64_t deadline, const struct flight_fetch_handler *handler)
+{
+    struct flight_fetch *fetch =
+        flight_fetch_start(flights, examine_client(examination), examine_model(examination),
+                           (struct flight_span){.since = since}, handler);
+    if (fetch == NULL) return true;
+
+    fetch->open++; /* so that it outlasts its last reply */
+    for (int64_t left; fetch->open > 1 && (left = deadline - clock_monotonic()) > 0;)
+        loop_run_once(examine_loop(examination), MIN(left, SECOND));
+    bool is_whole = fetch->open == 1;
+
+    flight_fetch_cancel(fetch);
+    while (fetch->open > 1) loop_run_once(examine_loop(examination), SECOND);
+    free(fetch);
+    if (handler->on_done != NULL) handler->on_done(handler->context);
+    return is_whole;
+}

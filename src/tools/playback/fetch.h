@@ -1,0 +1,42 @@
+/* fetch: asks running members for what their flight recorders have kept (proto/flight.proto). */
+#ifndef TOOLS_PLAYBACK_FETCH_H
+#define TOOLS_PLAYBACK_FETCH_H
+
+#include "tools/playback/flights.h"
+#include "tools/triage/collect/model.h"
+
+struct client;
+struct examination;
+struct flight_fetch;
+
+/* Why a member has not given all of it. */
+enum flight_lack {
+    FLIGHT_UNSUPPORTED, /* etcd itself, an earlier release, or a proxy */
+    FLIGHT_REFUSED,     /* the user is not root */
+    FLIGHT_UNREACHABLE,
+    FLIGHT_OFF,     /* --flight-recorder=false */
+    FLIGHT_PARTIAL, /* its disk hangs, or a file is damaged. The rest has been added */
+};
+
+/* Either function may be NULL. */
+struct flight_fetch_handler {
+    void *context;
+    /* At most once for a member. `why` is for people, and does not name the member. */
+    void (*on_lack)(void *context, const struct model_member *member, enum flight_lack lack, const char *why);
+    void (*on_done)(void *context); /* the fetch is gone by then */
+};
+
+/* Asks all members of the model at once, on the client's loop. Everything but the handler is borrowed until on_done.
+ * A span without `until` reaches to now. Returns NULL, without on_done, if no member can be asked. */
+struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *client,
+                                        const struct model *model, struct flight_span span,
+                                        const struct flight_fetch_handler *handler);
+/* Nothing borrowed is used after this, and the handler is not called. NULL is allowed. */
+void flight_fetch_cancel(struct flight_fetch *fetch);
+
+/* The same from `since` to now, after examine_look. Blocks, but not beyond the monotonic `deadline`: then it returns
+ * false, and keeps what has come. */
+bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,
+                           int64_t deadline, const struct flight_fetch_handler *handler);
+
+#endif

@@ -1,0 +1,55 @@
+/* flights: what the flight recorders of any number of members have kept, from files or from the members themselves
+ * (fetch.h). Events come out as lines of a log, and playback.h turns the samples into the ordinary model.
+ *
+ * The same record may be added any number of times, and in any order. Times are nanoseconds since 1970.
+ * Safe with any input. One thread at a time. */
+#ifndef TOOLS_PLAYBACK_FLIGHTS_H
+#define TOOLS_PLAYBACK_FLIGHTS_H
+
+#include "base/buf.h"
+#include "base/error.h"
+
+struct flights;
+struct log_sink;
+
+/* A time in which a member ran and its samples are there. */
+struct flight_span {
+    int64_t since, until;
+};
+
+/* Valid until something is added. */
+struct flight_member {
+    uint64_t id, cluster_id;
+    const char *name;                /* printable */
+    const struct flight_span *spans; /* the oldest first; a restart begins a new one */
+    size_t span_count;
+};
+
+struct flights *flights_new(void) __attribute__((returns_nonnull, warn_unused_result));
+/* NULL is allowed. */
+void flights_free(struct flights *flights);
+
+/* Whether a file that begins so is a recorder's, of whichever version. It needs 16 bytes. */
+bool flight_is_file(struct bytes head);
+/* Copies the content. What is intact is added even if there is an error, which names the file and the place:
+ * ERROR_CORRUPT for damage, ERROR_INVALID for a later format. */
+struct error *flights_add_file(struct flights *flights, const char *name, struct bytes content)
+    __attribute__((warn_unused_result));
+/* The same for all files of the recorder in a data directory, whether its member runs or not. ERROR_NOT_FOUND: there
+ * are none. */
+struct error *flights_add_directory(struct flights *flights, const char *data_directory)
+    __attribute__((warn_unused_result));
+
+size_t flights_count(const struct flights *flights);
+const struct flight_member *flights_member(struct flights *flights, size_t index)
+    __attribute__((returns_nonnull));
+/* From the first sample of any member to the last; all zeros if there are none. */
+struct flight_span flights_span(struct flights *flights);
+/* Appends all that is known of one member, as one file for flights_add_file. */
+void flights_export(struct flights *flights, size_t index, struct buf *out);
+
+/* Calls on_line for the events of one member after the other, the oldest first. `file` is "recorder of NAME", and the
+ * fields include local-member-id. If the member has left out repetitions before an event, "repeated" counts them. */
+void flights_tell_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink);
+
+#endif

@@ -1,0 +1,455 @@
+#include "tools/playback/playback.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "tools/playback/answers.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/judge/refresh.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* Members take their samples at each full second, and the model is refreshed this much later: that is a tick. */
+#define TICK_DELAY (250 * MILLISECOND)
+#define OVERDUE    (2 * SECOND) /* as long as a collector waits for an answer */
+#define LEAD_IN    (MODEL_WINDOW * SECOND)
+#define TIME_MAX   (INT64_MAX / 2)
+
+enum {
+    FOUNDING_MS = 15000, /* for which it is normal that a new member has not started */
+    CALM_STEPS = 240,    /* in a span without troubles, at least */
+    JUDGED_STEPS = 20,   /* at the end of playback_at; the earlier ones only fill the charts */
+};
+
+/* What a member's own recorder says about a tick. */
+enum presence {
+    ABSENT,
+    STOPPED, /* between two runs */
+    STALLED, /* its next sample has come late */
+    HELD,    /* its last sample still stands */
+    SAMPLED,
+};
+
+struct seat {
+    struct track *track;
+    enum presence presence;
+    const struct track_point *point;     /* the last until the tick */
+    const struct track_point *given;     /* to the model */
+    const Cetcdpb__FlightSample *sample; /* at that point; NULL if it is of no use */
+    bool goes_on;                        /* a later sample shows that the process has lived on */
+};
+
+struct playback {
+    struct model *model;
+    struct seat *seats;
+    size_t count;
+    int64_t tick;
+};
+
+#define EACH_SEAT(seat, playback)                                                                            \
+    for (struct seat *seat = (playback)->seats; seat < (playback)->seats + (playback)->count; seat++)
+
+/* The first tick that knows of a sample at this time. */
+static int64_t tick_of(int64_t wall)
+{
+    return (wall - TICK_DELAY + SECOND - 1) / SECOND * SECOND + TICK_DELAY;
+}
+
+static int64_t clamp(int64_t value, int64_t least, int64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+static struct model *new_model(int64_t interval, const struct model_intent *intent)
+{
+    struct model *model = model_new(interval);
+    model->is_replayed = true;
+    if (intent != NULL) model->intent = *intent;
+    return model;
+}
+
+static struct playback playback_of(struct flights *flights, int64_t interval,
+                                   const struct model_intent *intent)
+{
+    struct playback playback = {.model = new_model(interval, intent), .count = flights_count(flights)};
+    playback.seats = mem_zalloc(playback.count, sizeof(*playback.seats));
+    for (size_t i = 0; i < playback.count; i++) playback.seats[i].track = flights_track(flights, i);
+    return playback;
+}
+
+/* ---- Who is there ---- */
+
+static void look_up(struct seat *seat, int64_t tick)
+{
+    const struct track_point *last = track_until(seat->track, tick), *next = track_after(seat->track, tick);
+    *seat = (struct seat){.track = seat->track, .given = seat->given, .point = last};
+    if (last == NULL) return;
+
+    int64_t age = tick - last->record.wall;
+    seat->goes_on = next != NULL && track_continues(last, next);
+    if (age < SECOND)
+        seat->presence = SAMPLED;
+    else if (seat->goes_on)
+        seat->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : HELD;
+    else if (next != NULL && next->record.number == 0)
+        seat->presence = STOPPED;
+    else
+        seat->presence = age < OVERDUE ? HELD : ABSENT;
+
+    if (seat->goes_on || age < LEAD_IN) seat->sample = track_sample(seat->track, last);
+    if (seat->presence < STALLED) return;
+    const Cetcdpb__Report *report = seat->sample == NULL ? NULL : seat->sample->report;
+    if (report == NULL || answers_is_starting(report)) {
+        seat->presence = ABSENT;
+        seat->sample = NULL;
+    }
+}
+
+static size_t count_present(const struct playback *playback, uint64_t cluster_id)
+{
+    size_t count = 0;
+    EACH_SEAT (seat, playback)
+        count += seat->presence >= STALLED && seat->track->member.cluster_id == cluster_id;
+    return count;
+}
+
+static void choose_cluster(struct playback *playback)
+{
+    struct model *old = playback->model;
+    uint64_t chosen = old->cluster_id;
+    EACH_SEAT (seat, playback)
+        if (count_present(playback, seat->track->member.cluster_id) > count_present(playback, chosen))
+            chosen = seat->track->member.cluster_id;
+
+    if (chosen != old->cluster_id && old->has_cluster_id) {
+        playback->model = new_model(old->interval, &old->intent);
+        model_free(old);
+    }
+    playback->model->cluster_id = chosen;
+    playback->model->has_cluster_id = chosen != 0;
+    EACH_SEAT (seat, playback)
+        if (seat->track->member.cluster_id != chosen) *seat = (struct seat){.track = seat->track};
+}
+
+/* The sample that has applied most among those with a member list; NULL: there is none. */
+static const Cetcdpb__FlightSample *foremost(const struct playback *playback)
+{
+    const Cetcdpb__FlightSample *best = NULL;
+    EACH_SEAT (seat, playback) {
+        const Cetcdpb__FlightSample *sample = seat->sample;
+        if (seat->presence < STALLED || sample->lists == NULL || sample->lists->members == NULL ||
+            sample->lists->members->n_members == 0)
+            continue;
+        if (best == NULL || sample->status->raftappliedindex > best->status->raftappliedindex) best = sample;
+    }
+    return best;
+}
+
+/* NULL: its recorder is lacking. */
+static struct seat *seat_of(const struct playback *playback, const struct model_member *member)
+{
+    EACH_SEAT (seat, playback)
+        if (seat->point != NULL && seat->track->member.id == member->id) return seat;
+    return NULL;
+}
+
+/* ---- Members without a sample ---- */
+
+/* What the links of those with a sample say about another member. */
+struct testimony {
+    bool is_reached, is_new;
+    struct model_failure failure; /* why NULL: they prove none */
+};
+
+/* One that knows no leader may be cut off itself, so its word counts only if the other's host has refused it. */
+static struct testimony testimony_of(const struct playback *playback, const struct model_member *member)
+{
+    struct testimony said = {.is_reached = false};
+    EACH_SEAT (seat, playback) {
+        const struct model_member *witness = model_member_by_id(playback->model, seat->track->member.id);
+        if (seat->presence < HELD || witness == NULL || witness == member) continue;
+        const Cetcdpb__Report *report = seat->sample->report;
+        if (report->is_stopping || (seat->presence == HELD && !seat->goes_on)) continue;
+
+        const struct link link = link_of(playback->model, witness, member);
+        said.is_reached |= link_carries(link.state);
+        for (size_t i = 0; i < report->n_links; i++)
+            said.is_new |= report->links[i]->peer == member->id && report->links[i]->age < FOUNDING_MS &&
+                           member->client_url[0] == 0;
+        if (link.state != LINK_CUT || said.failure.trouble == MODEL_REFUSED) continue;
+
+        if (sign_of(AT_PEER, link.error) == SIGN_PEER_REFUSES)
+            said.failure = (struct model_failure){MODEL_REFUSED, link.error};
+        else if (seat->sample->status->leader != 0 && seat->sample->status->leader != member->id)
+            said.failure =
+                (struct model_failure){link.host_is_silent == MODEL_YES ? MODEL_UNREACHABLE : MODEL_HANGS,
+                                       "the other members hear nothing from it"};
+    }
+    return said;
+}
+
+/* What a collector would have met; `why` is NULL for an answer. Sets is_unseen. */
+static struct model_failure failure_of(const struct playback *playback, struct model_member *member,
+                                       const struct seat *seat)
+{
+    enum presence presence = seat == NULL ? ABSENT : seat->presence;
+    member->is_unseen = false;
+    if (presence == STALLED) return (struct model_failure){MODEL_HANGS, "its process stands still"};
+    if (presence >= HELD && seat->sample->report->is_stopping)
+        return (struct model_failure){MODEL_REFUSED, "it is stopping"};
+    if (presence >= HELD && !seat->sample->report->is_serving)
+        return (struct model_failure){MODEL_HANGS, WORDS_WAITS};
+    if (presence >= HELD && seat->goes_on) return (struct model_failure){0};
+
+    const struct testimony said = testimony_of(playback, member);
+    /* Without its own recorder, a host that has gone cannot be told from a cut link. */
+    bool is_proved = said.failure.why != NULL && (seat != NULL || said.failure.trouble != MODEL_UNREACHABLE);
+    if (is_proved && !said.is_reached && !said.is_new && presence != SAMPLED) return said.failure;
+    if (presence >= HELD) return (struct model_failure){0};
+    if (presence == STOPPED && !said.is_reached)
+        return (struct model_failure){MODEL_REFUSED, "it does not run"};
+
+    member->is_unseen = true;
+    return (struct model_failure){MODEL_ANSWERS, "no recorder has it at this time"};
+}
+
+/* ---- One tick ---- */
+
+static void give_reports(struct playback *playback, struct model_member *member)
+{
+    const struct seat *seat = seat_of(playback, member);
+    if (seat == NULL || seat->sample == NULL) return;
+    const struct answers answers = {playback->model, member, seat->point, seat->sample};
+    int64_t wall = seat->point->record.wall;
+    if (seat->presence < HELD) {
+        answers_give_reports(&answers, playback->tick, playback->tick - wall);
+        return;
+    }
+
+    /* A report that is held must not outdate what the others hear in the meantime. */
+    answers_give_reports(&answers, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND, 0);
+    member->report = member->last_report;
+}
+
+static void give_answers(struct playback *playback, struct model_member *member,
+                         const Cetcdpb__FlightSample *ahead)
+{
+    struct model *model = playback->model;
+    struct seat *seat = seat_of(playback, member);
+    const struct model_failure failure = failure_of(playback, member, seat);
+    if (seat == NULL || ahead == NULL || failure.why != NULL) {
+        model_fail_status(model, member->serial, failure);
+        model_fail_metrics(model, member->serial, failure);
+        return;
+    }
+
+    /* An older sample would make its member seem to lag. */
+    const struct answers answers = {model, member, seat->point, seat->sample};
+    bool is_held = seat->presence == HELD;
+    if (seat->sample->node_wait * MILLISECOND >= OVERDUE)
+        model_fail_status(model, member->serial,
+                          (struct model_failure){MODEL_HANGS, "it is busy with one long step"});
+    else
+        answers_give_status(&answers, (is_held ? ahead : seat->sample)->status,
+                            is_held ? playback->tick : seat->point->record.wall);
+
+    /* No rate is right across a step of the clock. */
+    if (seat->given != NULL && seat->given->chunk->head->clock_steps != seat->point->chunk->head->clock_steps)
+        member->scrape_count = 0;
+    if (seat->point != seat->given || member->scrape_count == 0) answers_give_metrics(&answers);
+    member->metrics.answered = playback->tick;
+    seat->given = seat->point;
+}
+
+/* Returns whether any member has a sample. */
+static bool advance(struct playback *playback, int64_t tick)
+{
+    playback->tick = tick;
+    EACH_SEAT (seat, playback) look_up(seat, tick);
+    choose_cluster(playback);
+
+    struct model *model = playback->model;
+    const Cetcdpb__FlightSample *ahead = foremost(playback);
+    model->now = tick;
+    if (ahead != NULL) model_apply_members(model, ahead->lists->members, tick, tick);
+    EACH_SEAT (seat, playback)
+        if (ahead == NULL && seat->presence >= STALLED) seat->presence = ABSENT;
+
+    for (size_t i = 0; i < model->member_count; i++) give_reports(playback, model->members[i]);
+    for (size_t i = 0; i < model->member_count; i++) give_answers(playback, model->members[i], ahead);
+    answers_give_traffic(model);
+    return ahead != NULL;
+}
+
+/* ---- A span ---- */
+
+/* The next tick at which this member has something to show; INT64_MAX: never. Steps end at multiples of their length,
+ * so that those of all members fall together. */
+static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t calm_step)
+{
+    const struct track_point *point = track_after(track, tick), *end = track->points + track->point_count;
+    if (point == NULL) return INT64_MAX;
+    int64_t left = point->record.wall - tick;
+    if (point > track->points && track_is_next(point - 1, point) && left > SECOND) {
+        int64_t stalled = tick - point[-1].record.wall;
+        return tick_of(tick + (stalled < LEAD_IN ? 1 : clamp(stalled, 1, left - SECOND)));
+    }
+
+    for (; point > track->points && point + 1 < end; point++) {
+        int64_t step = point->record.kind == CHUNK_CALM ? calm_step : clamp(calm_step / 5, SECOND, MINUTE);
+        if (point->record.kind == CHUNK_TURNING || point[1].record.kind == CHUNK_TURNING ||
+            !track_continues(point, point + 1) || point->record.wall / step != tick / step)
+            break;
+    }
+    return tick_of(point->record.wall);
+}
+
+static int64_t next_tick(const struct playback *playback, int64_t calm_step)
+{
+    int64_t next = INT64_MAX;
+    EACH_SEAT (seat, playback) next = clamp(next_tick_of(seat->track, playback->tick, calm_step), 0, next);
+    return next;
+}
+
+static int64_t calm_step_of(struct flight_span span)
+{
+    static const int64_t steps[] = {5 * MINUTE, MINUTE, 10 * SECOND, 5 * SECOND};
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+        if (span.until - span.since >= CALM_STEPS * steps[i]) return steps[i];
+    return SECOND;
+}
+
+/* For how long before the tick some member is known to have run, up to `most`. */
+static int64_t covered(const struct playback *playback, int64_t most)
+{
+    int64_t longest = SECOND;
+    EACH_SEAT (seat, playback) {
+        const struct track_point *point = seat->point;
+        if (seat->presence < STALLED) continue;
+        while (point > seat->track->points && playback->tick - point->record.wall < most &&
+               track_continues(point - 1, point))
+            point--;
+        longest = clamp(playback->tick - point->record.wall, longest, most);
+    }
+    return longest;
+}
+
+void playback_run(struct flights *flights, struct flight_span span, const struct model_intent *intent,
+                  playback_fn *take, void *context)
+{
+    struct playback playback = playback_of(flights, SECOND, intent);
+    const struct flight_span all = flights_span(flights);
+    span = (struct flight_span){clamp(span.since, all.since, TIME_MAX), clamp(span.until, 0, all.until)};
+    playback.tick = span.since - LEAD_IN;
+
+    for (int64_t tick; (tick = next_tick(&playback, calm_step_of(span))) <= tick_of(span.until);) {
+        int64_t step = tick - playback.tick;
+        if (!advance(&playback, tick)) continue;
+        model_refresh(playback.model, tick, tick);
+        if (tick >= span.since && !take(context, playback.model, covered(&playback, step))) break;
+    }
+    model_free(playback.model);
+    free(playback.seats);
+}
+
+/* ---- A moment ---- */
+
+bool playback_has_seconds(struct flights *flights, int64_t wall)
+{
+    for (size_t i = 0; i < flights_count(flights); i++) {
+        const struct track *track = flights_track(flights, i);
+        const struct track_point *last = track_until(track, wall), *next = track_after(track, wall);
+        if (last == NULL) continue;
+        if (next != NULL && track_is_next(last, next)) return true;
+        if (!last->chunk->head->is_thinned && wall - last->record.wall < RING_SIZE * SECOND) return true;
+    }
+    return false;
+}
+
+static void raise_newest(struct ring *ring, double value)
+{
+    double *newest = &ring->values[(ring->next + RING_SIZE - 1) % RING_SIZE];
+    *newest = fmax(*newest, value);
+}
+
+/* The 99th percentile of a minute would hide a stall. */
+static void show_peaks(struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        if (!member->has_metrics || member->scrape_count < 2) continue;
+        const struct scrape *now = model_scrape(member, 0), *before = model_scrape(member, 1);
+        raise_newest(&member->fsync_history, histogram_quantile(&before->fsync, &now->fsync, 1));
+        raise_newest(&member->commit_history, histogram_quantile(&before->commit, &now->commit, 1));
+        raise_newest(&member->write_history, histogram_quantile(&before->write, &now->write, 1));
+        raise_newest(&member->read_history, histogram_quantile(&before->range, &now->range, 1));
+        raise_newest(&model->fsync_history, ring_at(&member->fsync_history, 0));
+        raise_newest(&model->commit_history, ring_at(&member->commit_history, 0));
+    }
+}
+
+static struct model *watch_until(struct flights *flights, int64_t last, int64_t step,
+                                 const struct model_intent *intent, int judged_steps)
+{
+    struct playback playback = playback_of(flights, SECOND, intent);
+    for (int64_t left = RING_SIZE; left >= 0; left--) {
+        int64_t tick = last - left * step;
+        if (!advance(&playback, tick) && playback.model->generation == 0 && left > 0) continue;
+        (left < judged_steps ? model_refresh : model_derive)(playback.model, tick, tick);
+        if (step > LEAD_IN) show_peaks(playback.model);
+    }
+    free(playback.seats);
+    playback.model->interval = step;
+    return playback.model;
+}
+
+struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
+                          const struct model_intent *intent)
+{
+    return watch_until(flights, clamp(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
+                       JUDGED_STEPS);
+}
+
+/* ---- Charts of the present ---- */
+
+static void fill_ring(struct ring *ring, const struct ring *recorded)
+{
+    struct ring filled = {.count = 0};
+    for (size_t age = ring->count > recorded->count ? ring->count : recorded->count; age-- > 0;)
+        ring_push(&filled, ring_at(isnan(ring_at(ring, age)) ? recorded : ring, age));
+    *ring = filled;
+}
+
+#define FILL(name) fill_ring(&to->name##_history, &from->name##_history)
+
+/* Not the round trips, which the judge reads. */
+static void fill_member(struct model_member *to, const struct model_member *from)
+{
+    FILL(fsync), FILL(commit), FILL(read), FILL(write), FILL(lag), FILL(db), FILL(in_use);
+    FILL(memory), FILL(cpu), FILL(watcher), FILL(event), FILL(sent), FILL(grant);
+    for (enum wait wait = 0; wait < WAITS; wait++)
+        fill_ring(&to->wait_history[wait], &from->wait_history[wait]);
+}
+
+static void fill_model(struct model *to, const struct model *from)
+{
+    FILL(wall), FILL(put), FILL(range_rate), FILL(proposal), FILL(commit), FILL(range), FILL(fsync),
+        FILL(lease);
+    for (size_t i = 0; i < to->member_count; i++) {
+        const struct model_member *recorded = model_member_by_id(from, to->members[i]->id);
+        if (recorded != NULL) fill_member(to->members[i], recorded);
+    }
+
+    for (size_t age = 0; age < from->event_count && to->event_count < MODEL_EVENTS_MAX; age++) {
+        const struct model_event *event = model_event_at(from, age);
+        if (event->is_election && event->wall < to->begun)
+            to->events[(to->event_next + MODEL_EVENTS_MAX - ++to->event_count) % MODEL_EVENTS_MAX] = *event;
+    }
+}
+
+void playback_fill_charts(struct flights *flights, struct model *model)
+{
+    struct model *recorded = watch_until(flights, model->wall, model->interval, NULL, 0);
+    if (recorded->cluster_id == model->cluster_id) fill_model(model, recorded);
+    model_free(recorded);
+}

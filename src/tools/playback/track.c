@@ -1,0 +1,186 @@
+#include "tools/playback/track.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "flight/delta.h"
+
+#include <stdlib.h>
+
+#define THINNED_GAP_MAX (90 * SECOND)
+
+enum { DECODED_MAX = 32 << 20 }; /* bytes for one chunk; a real one needs less than a megabyte */
+
+void track_deinit(struct track *track)
+{
+    for (size_t i = 0; i < track->chunk_count; i++) free((void *)(uintptr_t)track->chunks[i].chunk.data.data);
+    free(track->chunks);
+    free(track->points);
+    buf_deinit(&track->spans);
+    arena_free(track->cursor.arena);
+}
+
+/* A chunk that is still being written comes again, longer. */
+void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__FlightHead *head)
+{
+    size_t at = 0;
+    for (; at < track->chunk_count; at++) {
+        if (bytes_starts_with(track->chunks[at].chunk.data, chunk->data)) return;
+        if (bytes_starts_with(chunk->data, track->chunks[at].chunk.data)) break;
+    }
+    if (at < track->chunk_count)
+        free((void *)(uintptr_t)track->chunks[at].chunk.data.data);
+    else
+        track->chunks = mem_realloc(track->chunks, ++track->chunk_count * sizeof(*track->chunks));
+
+    track->chunks[at] = (struct track_chunk){.chunk = *chunk, .head = head};
+    track->chunks[at].chunk.data.data = mem_dup(chunk->data.data, chunk->data.size);
+    track->is_indexed = false;
+    track->cursor.chunk = NULL;
+}
+
+/* ---- The index ---- */
+
+static int compare(int64_t a, int64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_clocks(const struct track_chunk *a, const struct track_chunk *b)
+{
+    int order = compare(a->head->started, b->head->started);
+    return order != 0 ? order : compare(a->head->clock_steps, b->head->clock_steps);
+}
+
+static int compare_chunks(const void *one, const void *other)
+{
+    const struct track_chunk *a = one, *b = other;
+    int order = compare_clocks(a, b);
+    return order != 0 ? order : compare(a->chunk.until, b->chunk.until);
+}
+
+/* Those that count most come last. A thinned chunk has fewer clients. */
+static int compare_points(const void *one, const void *other)
+{
+    const struct track_point *a = one, *b = other;
+    int order = compare(a->chunk->clock_until, b->chunk->clock_until);
+    if (order == 0) order = compare(a->record.wall, b->record.wall);
+    return order != 0 ? order : compare(b->chunk->head->is_thinned, a->chunk->head->is_thinned);
+}
+
+static void find_points(struct track *track)
+{
+    struct buf points = {0};
+    qsort(track->chunks, track->chunk_count, sizeof(*track->chunks), compare_chunks);
+    for (size_t i = track->chunk_count; i-- > 0;) {
+        struct track_chunk *chunk = &track->chunks[i];
+        bool is_last = i + 1 == track->chunk_count || compare_clocks(chunk, chunk + 1) != 0;
+        chunk->clock_until = is_last ? chunk->chunk.until : chunk[1].clock_until;
+
+        struct chunk_reader reader = chunk_reader_of(chunk->chunk.data);
+        for (struct track_point point = {.chunk = chunk}; chunk_read(&reader, &point.record);)
+            if (chunk_is_sample(point.record.kind)) buf_append(&points, &point, sizeof(point));
+    }
+
+    free(track->points);
+    track->point_count = points.size / sizeof(*track->points);
+    track->points = (void *)buf_take(&points, NULL);
+}
+
+static void order_points(struct track *track)
+{
+    struct track_point *points = track->points;
+    size_t count = track->point_count, first = count;
+    qsort(points, count, sizeof(*points), compare_points);
+    for (size_t i = count; i-- > 0;)
+        if (first == count || points[i].record.wall < points[first].record.wall) points[--first] = points[i];
+
+    track->point_count = count - first;
+    memmove(points, points + first, track->point_count * sizeof(*points));
+}
+
+static void find_spans(struct track *track)
+{
+    buf_clear(&track->spans);
+    for (size_t i = 0; i < track->point_count; i++) {
+        struct flight_span span = {.since = track->points[i].record.wall};
+        while (i + 1 < track->point_count && track_continues(&track->points[i], &track->points[i + 1])) i++;
+        span.until = track->points[i].record.wall;
+        buf_append(&track->spans, &span, sizeof(span));
+    }
+    track->member.spans = (const void *)track->spans.data;
+    track->member.span_count = track->spans.size / sizeof(struct flight_span);
+}
+
+void track_index(struct track *track)
+{
+    if (track->is_indexed) return;
+    find_points(track);
+    order_points(track);
+    find_spans(track);
+    track->member.name = track->chunks[track->chunk_count - 1].head->name;
+    track->is_indexed = true;
+}
+
+/* ---- Looking up ---- */
+
+static size_t count_until(const struct track *track, int64_t wall)
+{
+    size_t low = 0, high = track->point_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (track->points[middle].record.wall <= wall)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+const struct track_point *track_until(const struct track *track, int64_t wall)
+{
+    size_t count = count_until(track, wall);
+    return count == 0 ? NULL : &track->points[count - 1];
+}
+
+const struct track_point *track_after(const struct track *track, int64_t wall)
+{
+    size_t count = count_until(track, wall);
+    return count == track->point_count ? NULL : &track->points[count];
+}
+
+bool track_is_next(const struct track_point *earlier, const struct track_point *later)
+{
+    return compare_clocks(earlier->chunk, later->chunk) == 0 &&
+           later->record.number == earlier->record.number + 1;
+}
+
+bool track_continues(const struct track_point *earlier, const struct track_point *later)
+{
+    return track_is_next(earlier, later) || (compare_clocks(earlier->chunk, later->chunk) == 0 &&
+                                             later->record.wall - earlier->record.wall <= THINNED_GAP_MAX);
+}
+
+const Cetcdpb__FlightSample *track_sample(struct track *track, const struct track_point *point)
+{
+    struct track_cursor *cursor = &track->cursor;
+    const uint8_t *end = point->record.body.data + point->record.body.size;
+    if (cursor->chunk != point->chunk || cursor->reader.rest.data > end) {
+        arena_free(cursor->arena);
+        *cursor =
+            (struct track_cursor){point->chunk, chunk_reader_of(point->chunk->chunk.data), arena_new(), NULL};
+        cursor->sample = (void *)message_new(&cetcdpb__flight_sample__descriptor, cursor->arena);
+    }
+
+    struct chunk_record record;
+    while (cursor->sample != NULL && cursor->reader.rest.data < end && chunk_read(&cursor->reader, &record))
+        if (chunk_is_sample(record.kind) &&
+            (!delta_apply(&cursor->sample->base, record.body, cursor->arena) ||
+             arena_footprint(cursor->arena) > DECODED_MAX))
+            cursor->sample = NULL;
+
+    const Cetcdpb__FlightSample *sample = cursor->sample;
+    bool is_whole =
+        sample != NULL && sample->report != NULL && sample->status != NULL && sample->status->header != NULL;
+    return is_whole ? sample : NULL;
+}

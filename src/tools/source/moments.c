@@ -1,0 +1,194 @@
+#include "tools/source/moments.h"
+
+#include "api/message.h"
+#include "archive/restore.h"
+#include "archive/rows.h"
+#include "base/memory.h"
+#include "base/moment.h"
+#include "base/shell_word.h"
+#include "base/temporary.h"
+#include "net/loop.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* each takes a trial replay */ };
+
+/* ---- states ---- */
+
+/* The file loses its name once it is open, so nothing stays behind however the process ends. */
+static struct error *restore_state(const struct moments *moments, int64_t revision, struct stored *stored)
+{
+    struct arena *arena = arena_new();
+    char *folder = arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary_folder());
+    struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
+    const struct archive_restore restore = {.place = moments->place,
+                                            .target = {revision, .stops_at_damage = true,
+                                                       .leaves_out_backups = true},
+                                            .output = arena_printf(arena, "%s/db", folder),
+                                            .purpose = ARCHIVE_FOR_READING};
+    struct archive_restored restored = {0};
+    if (error == NULL) {
+        error = archive_restore(&restore, arena, &restored);
+        if (error == NULL) error = stored_open(restore.output, stored);
+        error_free(fs_remove_tree(fs_real(), folder));
+    }
+    for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
+        buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
+    arena_free(arena);
+    return error_is(error, ERROR_NO_SPACE)
+               ? error_wrap(error, "set TMPDIR to a directory with room for the database")
+               : error;
+}
+
+static struct error *open_state(const struct moments *moments, int64_t revision, struct moment_state *state)
+{
+    struct node_status status;
+    TRY(moments->is_archive ? restore_state(moments, revision, &state->stored)
+                            : stored_open(moments->path, &state->stored));
+    node_status(state->stored.node, &status);
+    state->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
+    state->newest = status.revision;
+    return NULL;
+}
+
+struct error *moments_open(struct moments *moments, const char *path)
+{
+    *moments = (struct moments){.path = path, .arena = arena_new()};
+    moments->place = archive_place_of(fs_real(), path, moments->arena);
+    for (size_t i = 0; i < moments->place.count && !stored_is_directory(path); i++)
+        moments->is_archive =
+            moments->is_archive || archive_is_directory(fs_real(), moments->place.directories[i]);
+    return open_state(moments, 0, &moments->states[0]);
+}
+
+void moments_close(struct moments *moments)
+{
+    for (size_t i = 0; i < MOMENTS_MAX; i++) stored_close(&moments->states[i].stored);
+    arena_free(moments->arena);
+    moments->arena = NULL;
+}
+
+struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
+{
+    struct moment_state *spare = NULL;
+    *state = &moments->states[0];
+    if (!moments->is_archive || revision <= 0 || revision >= (*state)->oldest) return NULL;
+    for (size_t i = 1; i < MOMENTS_MAX; i++) {
+        *state = &moments->states[i];
+        if ((*state)->stored.node != NULL && (*state)->oldest <= revision && revision <= (*state)->newest) {
+            (*state)->used_at = ++moments->uses;
+            return NULL;
+        }
+        if ((*state)->requests == 0 && (spare == NULL || (*state)->used_at < spare->used_at)) spare = *state;
+    }
+    if (spare == NULL) return error_new(ERROR_LIMIT, "too many old revisions are being read at once");
+    stored_close(&spare->stored);
+    spare->used_at = ++moments->uses;
+    *state = spare;
+    return open_state(moments, revision, spare);
+}
+
+/* ---- times ---- */
+
+static bool has_rival(const struct moments *moments, int64_t revision)
+{
+    const struct archive_place place = moments->place;
+    struct arena *arena = arena_new();
+    struct archive_restored found;
+    struct error *error =
+        archive_locate(&place, (struct archive_target){.revision = revision}, arena, &found);
+    bool has_one = error_is(error, ERROR_INVALID);
+    error_free(error);
+    arena_free(arena);
+    return has_one;
+}
+
+/* Whether a read at the revision of this moment gives its keys. A client asks for the revision of a time and then
+ * reads that, but after a restore the same revision may stand for other keys. */
+static struct error *is_readable(struct moments *moments, const struct archive_restored *moment, bool *is_it)
+{
+    struct moment_state *state;
+    struct backend_reader reader;
+    uint32_t digest = 0;
+    struct error *error = moments_find(moments, moment->revision, &state);
+    *is_it = error == NULL && moment->revision <= state->newest;
+    if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
+    error_free(error);
+    if (!*is_it) return NULL;
+    /* A compaction may have removed the last row of its own revision. */
+    if (moment->revision == state->oldest) {
+        *is_it = !has_rival(moments, moment->revision);
+        return NULL;
+    }
+    TRY(backend_read_begin(state->stored.backend, &reader));
+    error = rows_read_digest(&reader, moment->revision, &digest);
+    backend_read_end(&reader);
+    *is_it = !changes_digests_differ(digest, moment->digest);
+    return error;
+}
+
+static struct error *check_history(struct moments *moments, const struct archive_restored *moment)
+{
+    bool is_right = false;
+    if (moment->series == NULL) return NULL;
+    TRY(is_readable(moments, moment, &is_right));
+    if (is_right) return NULL;
+    struct buf folder = {0};
+    shell_word_append(&folder, moment->series);
+    struct error *error =
+        error_new(ERROR_INVALID,
+                  "%s is not in the history that was opened: for that time, specify %s instead",
+                  moment_text(moment->time).text, buf_string(&folder));
+    buf_deinit(&folder);
+    return error;
+}
+
+static struct error *times_of_archive(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+                                      struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
+{
+    const struct archive_place place = moments->place;
+    struct archive_restored found;
+    for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
+        struct error *error =
+            archive_locate(&place, (struct archive_target){.revision = request->revisions[i]}, arena, &found);
+        if (error == NULL) response->times[i]->earliest = response->times[i]->latest = found.time;
+        error_free(error);
+    }
+    if (request->n_revisions > 0) return NULL;
+    int64_t time = request->time != 0 ? request->time : response->now - request->ago;
+    TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
+    const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
+    if (doubt != NULL)
+        return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
+                         found.revision, doubt);
+    response->revision = found.revision;
+    return check_history(moments, &found);
+}
+
+static struct error *read_times(const struct moments *moments, struct revision_times *times)
+{
+    const char *member = moments->states[0].stored.member_folder;
+    if (member == NULL)
+        return error_new(ERROR_NOT_FOUND,
+                         "a snapshot does not know the times of its revisions: give a revision instead");
+    struct buf file = {0};
+    char *path = mem_printf("%s/" REVISION_TIMES_FILE, member);
+    struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);
+    if (error == NULL) revision_times_read(times, 0, buf_bytes(&file));
+    free(path);
+    buf_deinit(&file);
+    return error == NULL ? NULL
+                         : error_wrap(error, "the times of revisions are not known, so give a revision");
+}
+
+struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+                            struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
+{
+    struct revision_times times = {0};
+    if (!moments->is_archive) TRY(read_times(moments, &times));
+    *response = revision_times_answer(&times, request, clock_wall(), arena);
+    revision_times_deinit(&times);
+    return moments->is_archive ? times_of_archive(moments, request, arena, *response) : NULL;
+}

@@ -1,0 +1,167 @@
+#include "tools/source/source.h"
+
+#include "base/container.h"
+#include "base/list.h"
+#include "base/memory.h"
+#include "tools/source/service.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+struct source {
+    LIST_ENTRY(source) link;
+    unsigned users;
+    bool has_remarked;
+    char *path;
+    struct loop *loop;
+    struct grpc_server *server;
+    struct source_service service;
+    struct loop_task close;
+};
+
+struct arrival {
+    struct loop_task task;
+    struct source *source;
+    int descriptor;
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static LIST_HEAD(, source) sources;
+
+static struct source *find(const char *path)
+{
+    struct source *source;
+    LIST_FOREACH (source, &sources, link)
+        if (strcmp(source->path, path) == 0) return source;
+    return NULL;
+}
+
+static void release(struct source *source)
+{
+    grpc_server_free(source->server);
+    loop_defer_cancel(source->loop, &source->service.run);
+    loop_free(source->loop);
+    moments_close(&source->service.moments);
+    error_free(source->service.failure);
+    free(source->path);
+    free(source);
+}
+
+static struct error *start(const char *path, struct source **result)
+{
+    struct source *source = mem_zalloc(1, sizeof(*source));
+    struct grpc_server_config config = {.receive_limit = GRPC_DEFAULT_SEND_LIMIT};
+    source->path = mem_strdup(path);
+    source_service_configure(&source->service, &config);
+    source->loop = loop_new();
+    source->server = grpc_server_new(source->loop, &config);
+    struct error *error = moments_open(&source->service.moments, source->path);
+    if (error == NULL) error = loop_start(source->loop, "source");
+    if (error != NULL) {
+        release(source);
+        return error;
+    }
+    LIST_INSERT_HEAD(&sources, source, link);
+    *result = source;
+    return NULL;
+}
+
+/* The first page of a database has bolt's magic number after its header. */
+bool source_is_at(const char *path)
+{
+    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed};
+    uint8_t start[20] = {0};
+    struct stat status;
+    if (stat(path, &status) != 0) return false;
+    if (!S_ISREG(status.st_mode)) return S_ISDIR(status.st_mode);
+    FILE *file = fopen(path, "re");
+    size_t size = file == NULL ? 0 : fread(start, 1, sizeof(start), file);
+    if (file != NULL) fclose(file);
+    return size == sizeof(start) && memcmp(start + sizeof(start) - sizeof(magic), magic, sizeof(magic)) == 0;
+}
+
+struct error *source_open(const char *path, struct source **result)
+{
+    pthread_mutex_lock(&lock);
+    struct source *source = find(path);
+    struct error *error = source == NULL ? start(path, &source) : NULL;
+    if (source != NULL) source->users++;
+    pthread_mutex_unlock(&lock);
+    *result = source;
+    return error;
+}
+
+static void on_closed(void *context)
+{
+    loop_stop(context);
+}
+
+static void close_server(struct loop *loop, struct loop_task *task)
+{
+    grpc_server_close(CONTAINER(task, struct source, close)->server, 0, on_closed, loop);
+}
+
+void source_close(struct source *source)
+{
+    if (source == NULL) return;
+    pthread_mutex_lock(&lock);
+    bool is_last = --source->users == 0;
+    if (is_last) LIST_REMOVE(source, link);
+    pthread_mutex_unlock(&lock);
+    if (!is_last) return;
+    source->close.run = close_server;
+    loop_post(source->loop, &source->close);
+    loop_join(source->loop);
+    release(source);
+}
+
+void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest)
+{
+    const struct moments *moments = &source->service.moments;
+    *oldest = moments->is_archive ? 0 : moments->states[0].oldest;
+    *newest = moments->states[0].newest;
+}
+
+const char *source_take_remark(struct source *source)
+{
+    struct buf *remark = &source->service.moments.states[0].stored.remark;
+    pthread_mutex_lock(&lock);
+    const char *text = source->has_remarked || remark->size == 0 ? NULL : buf_string(remark);
+    source->has_remarked = true;
+    pthread_mutex_unlock(&lock);
+    return text;
+}
+
+static void accept_arrival(struct loop *loop, struct loop_task *task)
+{
+    struct arrival *arrival = CONTAINER(task, struct arrival, task);
+    grpc_server_accept(arrival->source->server, transport_stream_new(loop, arrival->descriptor), BYTES_EMPTY,
+                       NULL);
+    free(arrival);
+}
+
+static struct error *connect_to(struct source *source, int *descriptor)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return error_system(errno, "connect to %s", source->path);
+    struct arrival *arrival = mem_alloc(sizeof(*arrival));
+    *arrival = (struct arrival){.task.run = accept_arrival, .source = source, .descriptor = ends[0]};
+    loop_post(source->loop, &arrival->task);
+    *descriptor = ends[1];
+    return NULL;
+}
+
+struct error *source_dial(const char *path, int *descriptor)
+{
+    pthread_mutex_lock(&lock);
+    struct source *source = find(path);
+    struct error *error =
+        source != NULL ? connect_to(source, descriptor) : error_new(ERROR_NOT_FOUND, "%s is not open", path);
+    pthread_mutex_unlock(&lock);
+    return error;
+}

@@ -1,0 +1,36 @@
+/* source: lets the client library read a snapshot, a stopped member's directory or an archive like a cluster.
+ *
+ *     client ── endpoint "file://PATH" ── socket pair ── gRPC server on a thread of this process ── offline node
+ *
+ * So whatever reads through a client works on files, too: ranges at any revision that is left, history by watches,
+ * leases, members, users and roles. Calls that would change something are refused. No port or socket file is opened.
+ *
+ * All who open the same path share one source, because opening it reads the whole database. Any thread may call these
+ * functions.
+ */
+#ifndef TOOLS_SOURCE_SOURCE_H
+#define TOOLS_SOURCE_SOURCE_H
+
+#include "base/error.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct source;
+
+/* Whether the path is a folder, or a file that begins as a database does. Nothing is read from a pipe. */
+bool source_is_at(const char *path);
+
+struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
+/* The last one to close it breaks the connections. Accepts NULL. */
+void source_close(struct source *source);
+
+/* The first and the last revision that can be read. *oldest is 0 for an archive, which has earlier ones on request. */
+void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
+/* What the reader should know about these data, as one line. Only the first call returns it; NULL: nothing. */
+const char *source_take_remark(struct source *source);
+
+/* Connects to the open source with this path, for client_options.dial_file. */
+struct error *source_dial(const char *path, int *descriptor) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,42 @@
+/* answer: what one question of the collector brought back, as a value. answer_apply puts it into a model; a
+ * recording stores it, to apply it to another model later (tui/data/recording.h). */
+#ifndef TOOLS_TRIAGE_COLLECT_ANSWER_H
+#define TOOLS_TRIAGE_COLLECT_ANSWER_H
+
+#include "tools/triage/collect/model.h"
+
+/* Recordings store these numbers (tui/data/recording.h): add new kinds at the end. */
+enum answer_kind {
+    ANSWER_STATUS,
+    ANSWER_METRICS,
+    ANSWER_MEMBERS,
+    ANSWER_LEASES,
+    ANSWER_ACCESS,     /* RangeResponse: shows whether keys may be read */
+    ANSWER_ADVERTISED, /* StatusResponse of whoever answers at the URL that a member advertises */
+    ANSWER_HASH,       /* HashKVResponse with hash_revision set */
+    ANSWER_READ,       /* RangeResponse of a linearizable read at one member */
+    ANSWER_CONDITIONS,
+    ANSWER_USAGE, /* UsageResponse for all keys */
+    ANSWER_CLIENTS,
+    ANSWER_LOCAL,   /* always a failure: why the member does not answer, as its host tells */
+    ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */
+    ANSWER_WAITING, /* Waiting, in place of a page of metrics */
+    ANSWER_KINDS
+};
+
+/* All pointers are borrowed for the call. */
+struct answer {
+    enum answer_kind kind;
+    uint64_t serial;                 /* the model's serial of the member asked; 0: any member */
+    struct model_failure failure;    /* failure.why is NULL if the question was answered */
+    const ProtobufCMessage *message; /* of the kind's type; NULL for ANSWER_METRICS */
+    struct bytes page;               /* the metrics page; only for ANSWER_METRICS */
+    int64_t round_trip;              /* ns */
+    int64_t now, wall;               /* when the answer arrived */
+};
+
+void answer_apply(const struct answer *answer, struct model *model);
+/* The type of this kind's message; NULL for ANSWER_METRICS. */
+const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind);
+
+#endif

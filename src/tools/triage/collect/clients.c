@@ -1,0 +1,61 @@
+#include "tools/triage/collect/clients.h"
+
+#include "accounting/caller.h"
+#include "accounting/summary.h"
+#include "api/message.h"
+#include "tools/triage/collect/model.h"
+
+void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
+                   int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || model_member_is_foreign(model, member)) return;
+    member->clients = (struct model_fetch){.asked = true, .good = true, .answered = now};
+    arena_free(member->clients_arena);
+    member->clients_arena = arena_new();
+    member->last_clients = (const void *)message_copy(&response->base, member->clients_arena);
+}
+
+double clients_sent_to_dashboards(const struct model_member *member)
+{
+    uint64_t per_minute = 0;
+    for (size_t i = 0; member->last_clients != NULL && i < member->last_clients->n_clients; i++) {
+        const Cetcdpb__Client *client = member->last_clients->clients[i];
+        if (client->caller != NULL && caller_is_dashboard(bytes_from_string(client->caller->agent)))
+            per_minute += load_of_message(client->load).per_minute.of[COST_BYTES_OUT];
+    }
+    return (double)per_minute / 60;
+}
+
+static void derive_gains(struct model_clients *clients, const Cetcdpb__Client *before, unsigned gains)
+{
+    enum { CONNECTIONS_MANY = 10 };
+    const Cetcdpb__Client *most = NULL;
+    for (size_t i = 0; clients->now != NULL && i < clients->now->n_clients; i++)
+        if (clients->now->clients[i]->connection_count >
+            (most == NULL ? CONNECTIONS_MANY : most->connection_count))
+            most = clients->now->clients[i];
+    clients->most_connected = most;
+    if (most != NULL && before != NULL && strcmp(most->id, before->id) == 0 &&
+        most->connection_count >= before->connection_count)
+        clients->gains = (uint8_t)(gains << 1 | (most->connection_count > before->connection_count));
+}
+
+void clients_derive(struct model *model)
+{
+    struct model_clients *clients = &model->clients;
+    Cetcdpb__ClientListResponse *answers[MODEL_MEMBERS_MAX];
+    size_t count = 0;
+    const struct model_clients last = *clients;
+    arena_free(clients->before_arena);
+    *clients = (struct model_clients){.before = clients->now,
+                                      .before_arena = clients->now_arena,
+                                      .now_arena = arena_new()};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->last_clients != NULL && member->is_up && model_is_fresh(model, &member->clients))
+            answers[count++] = (void *)message_copy(&member->last_clients->base, clients->now_arena);
+    }
+    if (count > 0) clients->now = summary_of_clients(answers, count, clients->now_arena);
+    derive_gains(clients, last.most_connected, last.gains);
+}

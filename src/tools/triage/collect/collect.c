@@ -1,0 +1,1155 @@
+#include "tools/triage/collect/collect_internal.h"
+
+#include "api/message.h"
+#include "base/container.h"
+#include "base/duration.h"
+#include "base/flag.h"
+#include "base/list.h"
+#include "client/endpoint.h"
+#include "http/http1.h"
+#include "net/early.h"
+#include "tls/tls.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/links.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
+
+#define USUAL_TIMEOUT     (COLLECT_TIMEOUT_SECONDS * SECOND)
+#define DELAY_TOLD        (2 * SECOND) /* less of it is not worth a word */
+#define ADVERTISED_PERIOD (10 * SECOND)
+/* Hashing reads the whole key space, so it is rare and skipped for large databases. */
+#define HASH_PERIOD    (60 * SECOND)
+#define HASH_BYTES_MAX (64 * 1024 * 1024)
+/* Summing up the prefixes looks at every version of every key. A look at the cluster waits for it a while. */
+#define USAGE_PERIOD      (60 * SECOND)
+#define USAGE_PATIENCE    (10 * SECOND)
+#define TRAFFIC_PERIOD    (15 * SECOND)
+#define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
+/* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
+ * a status or a read, so metrics are requested when all of those have arrived, or after this time. */
+#define METRICS_PATIENCE (50 * MILLISECOND)
+/* An open connection keeps its certificate, and passes a firewall that stops new ones. So that for the metrics is
+ * opened anew this often: it shows what a client finds that comes now. */
+#define RENEWAL_PERIOD (10 * SECOND)
+/* Reads wait this long at most to learn which key they may use. */
+#define LEARN_PATIENCE (500 * MILLISECOND)
+
+/* One request in flight. */
+struct question {
+    struct collector *collector;
+    enum answer_kind kind;
+    uint64_t serial; /* of the member asked; 0: any member */
+    int64_t started;
+    struct delay delay;         /* our own, since then */
+    int64_t revision;           /* ANSWER_HASH: the revision hashed */
+    struct client_call *call;   /* ANSWER_STATUS */
+    struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
+    enum model_trouble trouble; /* the kind of that reason */
+    bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
+    bool is_waiting;            /* ANSWER_METRICS: the answer is that of net/early.h */
+    bool is_keyless;            /* ANSWER_READ: it reads the member list */
+    bool is_over;               /* it is answered */
+    struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */
+    LIST_ENTRY(question) all;
+};
+
+/* The HTTP connection to one member. */
+struct scraper {
+    uint64_t serial;
+    char *endpoint;
+    struct http1_client *http;
+    bool is_plain;
+    struct http1_client
+        *probe; /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
+    int64_t connect_timeout;
+    int64_t begun; /* monotonic */
+    int64_t asked; /* monotonic; when the metrics were last requested */
+    LIST_ENTRY(scraper) all;
+};
+
+/* ---- Time ---- */
+
+/* In a session, an option from its start does not count as changed, but differs from the default. */
+static int64_t given_timeout(const struct flag_set *flags, const char *name)
+{
+    const struct flag_value *value = flag_find(flags, name);
+    struct buf text = {0};
+    flag_value_text(&text, value);
+    bool is_given = value->changed || strcmp(buf_string(&text), value->flag->initial) != 0;
+    buf_deinit(&text);
+    return is_given ? MAX(0, MIN(flag_int(flags, name), HOUR)) : 0;
+}
+
+struct model_intent collect_intent(const struct flag_set *flags)
+{
+    return (struct model_intent){flag_string(flags, "far-members"), flag_string(flags, "standby-members"),
+                                 given_timeout(flags, "dial-timeout"),
+                                 given_timeout(flags, "command-timeout")};
+}
+
+enum model_login collect_login(const struct client_options *options)
+{
+    struct endpoint first;
+    if ((options->user == NULL || options->user[0] == 0) &&
+        (options->token == NULL || options->token[0] == 0))
+        return MODEL_LOGIN_NONE;
+    if (options->endpoint_count == 0 || !endpoint_parse(options->endpoints[0], &first))
+        return MODEL_LOGIN_OPEN;
+
+    bool verifies = client_wants_tls(options, &first) && !options->tls.insecure_skip_verify;
+    endpoint_deinit(&first);
+    return verifies ? MODEL_LOGIN_VERIFIED : MODEL_LOGIN_OPEN;
+}
+
+/* It ends after the dial timeout, so that "cannot connect" and "connected, but no answer" can be told apart. */
+int64_t collect_call_timeout(const struct model_intent *intent)
+{
+    int64_t timeout = intent->command_timeout > 0 ? intent->command_timeout : USUAL_TIMEOUT;
+    return intent->dial_timeout > 0 ? MAX(timeout, intent->dial_timeout + USUAL_TIMEOUT / 4) : timeout;
+}
+
+int64_t collect_dial_timeout(const struct model_intent *intent)
+{
+    return intent->dial_timeout > 0 ? intent->dial_timeout : collect_call_timeout(intent) * 3 / 4;
+}
+
+static int64_t connect_timeout(const struct collector *collector)
+{
+    return collect_dial_timeout(&collector->model->intent) + delay_allowance(&collector->delays) * 3 / 4;
+}
+
+int64_t collector_deadline(const struct collector *collector)
+{
+    return clock_monotonic() + collect_call_timeout(&collector->model->intent) +
+           delay_allowance(&collector->delays);
+}
+
+int64_t collector_clock(struct collector *collector)
+{
+    struct model *model = collector->model;
+    struct question *question;
+    int64_t now = clock_monotonic(), lost = delay_sample(&collector->delays, now, delay_read_queued());
+    LIST_FOREACH (question, &collector->questions, all) delay_add(&question->delay, lost);
+
+    int64_t recent = delay_recent(&collector->delays).sum;
+    model->own_delay = recent >= DELAY_TOLD ? recent : 0;
+    model->slack = MAX(0, collect_call_timeout(&model->intent) - USUAL_TIMEOUT) +
+                   MAX(recent, delay_allowance(&collector->delays));
+
+    if (!collector->closed) loop_timer_set(collector->loop, &collector->delay_timer, now + DELAY_TICK);
+    return now - collector->delays.total;
+}
+
+void collector_excuse(struct collector *collector, int64_t waited)
+{
+    struct question *question;
+    int64_t excused = delay_excuse(&collector->delays, waited, delay_read_queued());
+    LIST_FOREACH (question, &collector->questions, all) delay_add(&question->delay, excused);
+    collector_clock(collector);
+}
+
+/* A dashboard that waits for nothing must not keep waking up. */
+static void on_delay_timer(struct loop *loop, struct loop_timer *timer)
+{
+    struct collector *collector = CONTAINER(timer, struct collector, delay_timer);
+    collector_clock(collector);
+    if (collector->model->is_glance || collector_is_busy(collector)) return;
+
+    loop_timer_clear(loop, timer);
+    collector->delays.sampled = 0;
+}
+
+/* Whether the failure may be nothing but our own delay. */
+static bool is_own_timeout(struct collector *collector, const struct question *question,
+                           struct model_failure failure)
+{
+    collector_clock(collector);
+    bool is_timeout = failure.trouble == MODEL_HANGS || failure.trouble == MODEL_UNREACHABLE ||
+                      failure.trouble == MODEL_LOGIN_SLOW;
+    int64_t took = clock_monotonic() - question->started,
+            granted = collect_dial_timeout(&collector->model->intent);
+    return is_timeout && question->cancel_reason.size == 0 && !question->is_waiting &&
+           (took >= granted || failure.trouble != MODEL_UNREACHABLE) &&
+           delay_explains_timeout(question->delay, took, granted);
+}
+
+/* ---- Questions ---- */
+
+static struct question *question_new(struct collector *collector, enum answer_kind kind, uint64_t serial)
+{
+    collector_clock(collector); /* earlier delays are not this question's */
+    struct question *question = mem_zalloc(1, sizeof(*question));
+    question->collector = collector;
+    question->kind = kind;
+    question->serial = serial;
+    question->started = clock_monotonic();
+    LIST_INSERT_HEAD(&collector->questions, question, all);
+    return question;
+}
+
+/* Whether the round goes on until the question is answered. */
+static bool is_awaited(const struct question *question)
+{
+    return question->kind != ANSWER_USAGE || question->collector->model->is_glance;
+}
+
+static void question_free(struct question *question)
+{
+    struct collector *collector = question->collector;
+    bool was_awaited = is_awaited(question);
+    LIST_REMOVE(question, all);
+    buf_deinit(&question->cancel_reason);
+    buf_deinit(&question->connection);
+    free(question);
+    if (was_awaited && !collector_is_busy(collector) && !collector->closed)
+        collector->handler.on_round(collector->handler.context);
+}
+
+static bool is_asked(const struct collector *collector, enum answer_kind kind, uint64_t serial)
+{
+    const struct question *question;
+    LIST_FOREACH (question, &collector->questions, all)
+        if (question->kind == kind && question->serial == serial) return true;
+    return false;
+}
+
+static void on_metrics_timer(struct loop *loop, struct loop_timer *timer);
+
+static bool waits_for_status(const struct collector *collector)
+{
+    const struct question *question;
+    LIST_FOREACH (question, &collector->questions, all)
+        if ((question->kind == ANSWER_STATUS || question->kind == ANSWER_READ) && !question->is_over)
+            return true;
+    return false;
+}
+
+struct collector *collector_new(struct loop *loop, struct client *client, struct model *model,
+                                const struct collect_handler *handler)
+{
+    struct collector *collector = mem_zalloc(1, sizeof(*collector));
+    collector->loop = loop;
+    collector->client = client;
+    collector->model = model;
+    collector->handler = *handler;
+    LIST_INIT(&collector->questions);
+    LIST_INIT(&collector->scrapers);
+    collector->metrics_timer.run = on_metrics_timer;
+    collector->delay_timer.run = on_delay_timer;
+    return collector;
+}
+
+static void scraper_free(struct scraper *scraper)
+{
+    LIST_REMOVE(scraper, all);
+    http1_client_free(scraper->http);
+    http1_client_free(scraper->probe);
+    free(scraper->endpoint);
+    free(scraper);
+}
+
+void collector_close(struct collector *collector)
+{
+    collector->closed = true;
+    loop_timer_clear(collector->loop, &collector->delay_timer);
+    loop_timer_clear(collector->loop, &collector->metrics_timer);
+    loop_timer_clear(collector->loop, &collector->learning.patience);
+    while (!LIST_EMPTY(&collector->scrapers)) scraper_free(LIST_FIRST(&collector->scrapers));
+}
+
+void collector_free(struct collector *collector)
+{
+    if (collector == NULL) return;
+    assert(collector->closed && LIST_EMPTY(&collector->questions));
+    tls_free(collector->probe_tls);
+    free(collector);
+}
+
+bool collector_is_busy(const struct collector *collector)
+{
+    const struct question *question;
+    LIST_FOREACH (question, &collector->questions, all)
+        if (is_awaited(question)) return true;
+    return false;
+}
+
+bool collector_awaits(const struct collector *collector, int64_t until, bool only_surveys)
+{
+    const struct question *question;
+    LIST_FOREACH (question, &collector->questions, all)
+        if (question->started <= until &&
+            (!only_surveys || question->kind == ANSWER_USAGE || question->kind == ANSWER_HASH ||
+             question->kind == ANSWER_MEMBERS || question->kind == ANSWER_CONDITIONS))
+            return true;
+    return false;
+}
+
+/* ---- Answers ---- */
+
+static void ask_member(struct collector *collector, const struct model_member *member);
+static void ask_details(struct collector *collector, const struct model_member *member);
+static void ask_cluster(struct collector *collector);
+static void ask_all_metrics(struct collector *collector);
+
+/* Asks the members that the member list has just added. */
+static void ask_new_members(struct collector *collector)
+{
+    struct model *model = collector->model;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (!model->members[i]->status.asked) ask_member(collector, model->members[i]);
+}
+
+static void deliver(struct collector *collector, const struct question *question, struct answer answer)
+{
+    collector_clock(collector);
+    answer.kind = question->kind;
+    answer.serial = question->serial;
+    answer.now = clock_monotonic();
+    answer.wall = clock_wall();
+    answer.round_trip = answer.now - question->started;
+    if (answer.failure.why == NULL)
+        answer.round_trip =
+            MAX(MIN(answer.round_trip, MILLISECOND / 10), answer.round_trip - question->delay.sum);
+
+    if (collector->handler.on_answer != NULL)
+        collector->handler.on_answer(collector->handler.context, &answer);
+    answer_apply(&answer, collector->model);
+    if ((answer.kind == ANSWER_MEMBERS || answer.kind == ANSWER_WAITING) && answer.failure.why == NULL)
+        ask_new_members(collector);
+}
+
+static void take_reply(struct collector *collector, const struct question *question,
+                       const ProtobufCMessage *response)
+{
+    /* Releases before 3.6 do not return the revision they hashed. */
+    if (question->kind == ANSWER_HASH)
+        ((Etcdserverpb__HashKVResponse *)(uintptr_t)response)->hash_revision = question->revision;
+    const Etcdserverpb__RangeResponse no_keys = ETCDSERVERPB__RANGE_RESPONSE__INIT;
+    if (question->is_keyless) response = &no_keys.base;
+    deliver(collector, question, (struct answer){.message = response});
+}
+
+static void take_failure(struct collector *collector, const struct question *question,
+                         struct model_failure failure)
+{
+    if (!is_own_timeout(collector, question, failure))
+        deliver(collector, question, (struct answer){.failure = failure});
+}
+
+static bool keeps_losing_tokens(const struct collector *collector)
+{
+    return (collector->rounds_refused & 6) == 6 || (collector->rounds_refused & 3) == 3;
+}
+
+/* The client logs in again where its token is refused, and then the call may succeed. That is normal when a token has
+ * expired, but not round after round. */
+static void notice_refused_tokens(struct collector *collector)
+{
+    uint64_t count = client_tokens_refused(collector->client);
+    bool is_new = count != collector->tokens_refused;
+    collector->tokens_refused = count;
+    collector->rounds_refused |= is_new;
+    if (!keeps_losing_tokens(collector) || (!is_new && !collector->model->key_read.good)) return;
+    collector->access_asked = 0;
+    take_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
+                 (struct model_failure){MODEL_LOGIN_REFUSED,
+                                        "etcdserver: invalid auth token, again after each new login"});
+}
+
+/* The model itself counts the linearizable reads. */
+static void account_for(struct collector *collector, const struct question *question,
+                        const struct client_reply *reply)
+{
+    struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    if (question->is_keyless && member != NULL && reply->error == NULL) member->own.keyless_reads++;
+    if (question->kind == ANSWER_READ && client_error_is(reply->error, API_ERROR_PERMISSION_DENIED))
+        collector->health_is_refused = true;
+
+    if (question->kind == ANSWER_ACCESS)
+        collector_note_reply(collector, CLIENT_RANGE, reply);
+    else
+        collector_note_refusal(collector, reply, question->kind == ANSWER_READ);
+}
+
+static void on_reply(void *context, struct client_reply *reply)
+{
+    struct question *question = context;
+    struct collector *collector = question->collector;
+    enum answer_kind kind = question->kind;
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    bool was_silent = member != NULL && !member->status.good;
+    if (!collector->closed) account_for(collector, question, reply);
+    if (!collector->closed && reply->error == NULL) take_reply(collector, question, reply->response);
+    if (!collector->closed && reply->error != NULL) {
+        struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
+        /* A call that waits for a new connection ends with the error of the last one, which may be long past. */
+        if (failure.trouble == MODEL_REFUSED && member != NULL && !member->metrics.good &&
+            member->metrics.trouble == MODEL_HANGS)
+            failure = (struct model_failure){MODEL_HANGS, "context deadline exceeded"};
+        /* A deadline may fall on the start of a round, when a login has only just been asked for. */
+        int64_t now = clock_monotonic();
+        bool is_early = now - question->started < SECOND; /* so it is the login's deadline, not its own */
+        bool login_lasts = collector->is_logging_in && (now - collector->login_begun > SECOND || is_early);
+        if (failure.trouble == MODEL_HANGS && (login_lasts || collector->login_was_slow))
+            failure.trouble = MODEL_LOGIN_SLOW;
+        /* A member or a proxy need not know our own call. */
+        if (kind == ANSWER_CONDITIONS && reply->error->code == GRPC_UNIMPLEMENTED)
+            failure.trouble = MODEL_FORBIDDEN;
+        if (question->cancel_reason.size > 0)
+            failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
+        take_failure(collector, question, failure);
+    }
+    if (!collector->closed) notice_refused_tokens(collector);
+    if (!collector->closed) collector_learn_access(collector);
+    question->is_over = true;
+    member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
+    if (!collector->closed && kind == ANSWER_STATUS && was_silent && member != NULL)
+        ask_details(collector, member);
+    bool is_timed = kind == ANSWER_STATUS || kind == ANSWER_READ;
+    if (!collector->closed && is_timed && !waits_for_status(collector)) ask_all_metrics(collector);
+    /* Asks about the cluster once all endpoints have said who they are or have failed. */
+    if (!collector->closed && kind == ANSWER_STATUS && collector->model->member_list.answered == 0)
+        ask_cluster(collector);
+    question_free(question);
+}
+
+/* ---- Questions of a round ---- */
+
+static struct client_call_options bounded(const struct collector *collector, const char *endpoint)
+{
+    return (struct client_call_options){.endpoint = endpoint,
+                                        .is_automatic = true,
+                                        .deadline = collector_deadline(collector)};
+}
+
+static void ask_status(struct collector *collector, const struct model_member *member)
+{
+    if (is_asked(collector, ANSWER_STATUS, member->serial)) return;
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    struct question *question = question_new(collector, ANSWER_STATUS, member->serial);
+    question->call =
+        client_call(collector->client, CLIENT_STATUS, &request.base, &options, on_reply, question);
+}
+
+/* For a user who may read no key: since etcd 3.5, the member list can be read through the leader, too. */
+static void ask_keyless_read(struct collector *collector, const struct model_member *member)
+{
+    if (bytes_starts_with(bytes_from_string(member->version), BYTES_LITERAL("3.4."))) return;
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    struct question *question = question_new(collector, ANSWER_READ, member->serial);
+    request.linearizable = options.is_probe = question->is_keyless = true;
+    client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply, question);
+}
+
+/* Takes the path of any client's read, but no data. A learner refuses such reads. */
+static void ask_read(struct collector *collector, const struct model_member *member)
+{
+    const struct access *access = &collector->model->access;
+    if (!model_member_is_ours(collector->model, member) || member->is_learner ||
+        is_asked(collector, ANSWER_READ, member->serial) || collector->learning.hold != NULL)
+        return;
+    if (access->is_limited ? access->range_count == 0 : collector->health_is_refused) {
+        ask_keyless_read(collector, member);
+        return;
+    }
+
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    request.key = message_binary(access->is_limited ? access->ranges[0].key : BYTES_LITERAL("health"));
+    request.count_only = options.is_probe = true;
+    client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_READ, member->serial));
+}
+
+/* Also asks what it has heard from the members that do not answer us. */
+static void ask_conditions(struct collector *collector, const struct model_member *member)
+{
+    const struct model *model = collector->model;
+    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
+        is_asked(collector, ANSWER_CONDITIONS, member->serial))
+        return;
+    uint64_t others[MODEL_MEMBERS_MAX];
+    Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    request.others = others;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (other->listed && !(other->status.good && other->conditions.good))
+            others[request.n_others++] = other->id;
+    }
+    client_call(collector->client, CLIENT_CONDITIONS, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_CONDITIONS, member->serial));
+}
+
+static void ask_clients(struct collector *collector, const struct model_member *member)
+{
+    const struct model *model = collector->model;
+    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
+        is_asked(collector, ANSWER_CLIENTS, member->serial))
+        return;
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    request.limit = CLIENTS_ASKED;
+    client_call(collector->client, CLIENT_CLIENT_LIST, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_CLIENTS, member->serial));
+}
+
+static void ask_details(struct collector *collector, const struct model_member *member)
+{
+    ask_read(collector, member);
+    ask_conditions(collector, member);
+    ask_clients(collector, member);
+}
+
+static void on_login(void *context, struct client_reply *reply)
+{
+    struct collector *collector = context;
+    collector->is_logging_in = false;
+    collector->login_was_slow = reply->error != NULL && failure_of_call(reply->error) == MODEL_HANGS;
+}
+
+/* Calls log in by themselves. This only shows whether it is the login that they wait for. */
+static void watch_login(struct collector *collector)
+{
+    if (collector->is_logging_in) return;
+    collector->is_logging_in = true;
+    collector->login_begun = clock_monotonic();
+    client_login(collector->client, on_login, collector);
+}
+
+/* The endpoint to ask about the whole cluster: a voter of ours that knows a leader if there is one, else any
+ * member that answers. NULL if none does. */
+static const char *cluster_endpoint(const struct model *model)
+{
+    const struct model_member *best = NULL;
+    if (model_waits_for_endpoints(model)) return NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!model_member_is_ours(model, member)) continue;
+        if (best == NULL || best->is_learner ||
+            (best->leader == 0 && member->leader != 0 && !member->is_learner))
+            best = member;
+    }
+    return best == NULL ? NULL : best->endpoint;
+}
+
+static void ask_members(struct collector *collector, const char *endpoint)
+{
+    if (is_asked(collector, ANSWER_MEMBERS, 0)) return;
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, endpoint);
+    client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_MEMBERS, 0));
+}
+
+/* Returns whether the period is over, and if so starts the next one. */
+static bool is_due(int64_t *asked, int64_t period)
+{
+    int64_t now = clock_monotonic();
+    if (*asked != 0 && now - *asked < period) return false;
+    *asked = now;
+    return true;
+}
+
+static void ask_leases(struct collector *collector, const char *endpoint)
+{
+    if (is_asked(collector, ANSWER_LEASES, 0) ||
+        !is_due(&collector->leases_asked, collector->model->lease_list.period))
+        return;
+    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, endpoint);
+    client_call(collector->client, CLIENT_LEASE_LEASES, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_LEASES, 0));
+}
+
+/* Releases before 3.6 return their status without a login, so only reading a key shows that one is missing. A
+ * serializable read of one key costs nothing. */
+static void ask_access(struct collector *collector, const char *endpoint)
+{
+    const struct model_fetch *access = &collector->model->key_read;
+    bool has_failed = !access->good && access->trouble != MODEL_LOGIN && access->trouble != MODEL_FORBIDDEN;
+    if (is_asked(collector, ANSWER_ACCESS, 0) || collector->learning.is_running ||
+        keeps_losing_tokens(collector) ||
+        !(is_due(&collector->access_asked, ACCESS_PERIOD) || (has_failed && access->failures == 1)))
+        return;
+
+    /* There is no need to provoke a refusal that is certain. */
+    enum access_kind kind = collector->model->access.kind;
+    if (kind == ACCESS_BY_ROLES || kind == ACCESS_NO_LOGIN) {
+        const struct model_failure forbidden = {MODEL_FORBIDDEN, api_error_text(API_ERROR_PERMISSION_DENIED)},
+                                   no_login = {MODEL_LOGIN, api_error_text(API_ERROR_USER_EMPTY)};
+        take_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
+                     kind == ACCESS_NO_LOGIN ? no_login : forbidden);
+        return;
+    }
+
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, endpoint);
+    request.key = message_binary(BYTES_LITERAL("\0"));
+    request.serializable = request.keys_only = true;
+    client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_ACCESS, 0));
+}
+
+/* A new one is checked at once, and all of them from time to time. */
+static void ask_aliases(struct collector *collector, bool is_time)
+{
+    const struct model *model = collector->model;
+    for (size_t i = 0; i < model->alias_count; i++) {
+        if ((model->aliases[i].is_checked && !is_time) ||
+            is_asked(collector, ANSWER_ALIAS, model->aliases[i].serial))
+            continue;
+        Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+        struct client_call_options options = bounded(collector, model->aliases[i].endpoint);
+        client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply,
+                    question_new(collector, ANSWER_ALIAS, model->aliases[i].serial));
+    }
+}
+
+/* Where the user's endpoint differs from the URL that the member advertises, checks that the advertised URL
+ * leads to the same member. Not so for a socket, whose path means something else in each directory and container. */
+static void ask_advertised(struct collector *collector)
+{
+    struct model *model = collector->model;
+    if (model->member_list.answered == 0) return;
+    bool is_time = is_due(&collector->advertised_asked, ADVERTISED_PERIOD);
+    ask_aliases(collector, is_time);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!((is_time && model_member_is_ours(model, member)) || model_member_may_have_moved(member)) ||
+            member->client_url[0] == 0 || strncasecmp(member->client_url, "unix", 4) == 0 ||
+            model_same_endpoint(member->endpoint, member->client_url) ||
+            is_asked(collector, ANSWER_ADVERTISED, member->serial))
+            continue;
+        Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+        struct client_call_options options = bounded(collector, member->client_url);
+        client_call(collector->client, CLIENT_STATUS, &request.base, &options, on_reply,
+                    question_new(collector, ANSWER_ADVERTISED, member->serial));
+    }
+}
+
+/* The newest revision that all members have; 0 if a member is missing or too large to hash. */
+static int64_t common_revision(const struct model *model)
+{
+    int64_t least = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->listed) continue;
+        if (!model_member_is_ours(model, member) || member->db_in_use > HASH_BYTES_MAX) return 0;
+        if (least == 0 || member->revision < least) least = member->revision;
+    }
+    return least;
+}
+
+static void ask_hashes(struct collector *collector)
+{
+    struct model *model = collector->model;
+    int64_t revision = common_revision(model);
+    size_t hashed = 0, listed = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        listed += model->members[i]->listed;
+        hashed += model->members[i]->listed && model->members[i]->hash.revision > 0;
+    }
+    /* A member that is new or has come back is compared sooner. */
+    int64_t period = hashed > 0 && hashed < listed ? HASH_PERIOD / 4 : HASH_PERIOD;
+    if (revision == 0 || model->access.is_limited || model->member_count < 2 ||
+        !is_due(&collector->hash_asked, period))
+        return;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->listed || is_asked(collector, ANSWER_HASH, member->serial)) continue;
+        Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+        request.revision = revision;
+        struct client_call_options options = bounded(collector, member->endpoint);
+        struct question *question = question_new(collector, ANSWER_HASH, member->serial);
+        question->revision = revision;
+        client_call(collector->client, CLIENT_HASH_KV, &request.base, &options, on_reply, question);
+    }
+}
+
+/* One member is asked, and the leader only if no other can answer. */
+static void ask_usage(struct collector *collector)
+{
+    enum { DIRECTORIES = 1000 };
+    const struct model *model = collector->model;
+    const struct model_member *asked = NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        bool can_answer = member->is_up && !member->is_learner && model_member_is_ours(model, member) &&
+                          !model_member_is_original(member);
+        if (can_answer && (asked == NULL || asked->id == model->leader)) asked = member;
+    }
+    if (asked == NULL || !model->wants_usage || model->access.is_limited ||
+        !is_due(&collector->usage_asked, USAGE_PERIOD))
+        return;
+    Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
+    const struct client_call_options options = {.endpoint = asked->endpoint,
+                                                .is_automatic = true,
+                                                .deadline = client_now() + (model->is_glance ? USAGE_PATIENCE
+                                                                                             : USAGE_PERIOD)};
+    request.directories = DIRECTORIES;
+    request.keys = 1;
+    request.serializable = true;
+    client_call(collector->client, CLIENT_USAGE, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_USAGE, asked->serial));
+}
+
+/* ---- Write traffic ---- */
+
+static void on_write_event(void *context, struct client_event *event)
+{
+    struct collector *collector = context;
+    const Etcdserverpb__WatchResponse *response = (const void *)event->response;
+    if (event->kind == CLIENT_EVENT_END) {
+        collector->watch = NULL;
+        for (size_t i = 0; !collector->closed && i < collector->model->member_count; i++)
+            collector->model->members[i]->own.is_watching = false;
+        return;
+    }
+    struct model_own *own = collector->closed ? NULL : model_own_at(collector->model, response->header);
+    if (own != NULL) {
+        own->is_watching = true;
+        own->events += response->n_events;
+    }
+    if (collector->traffic.begun == 0) return; /* already reported */
+    for (size_t i = 0; i < response->n_events; i++) {
+        const Mvccpb__KeyValue *kv = response->events[i]->kv;
+        if (kv != NULL) traffic_add(&collector->traffic, message_bytes(kv->key), kv->value.len);
+    }
+    if (collector->traffic.bytes > TRAFFIC_BYTES_MAX) collector->traffic.ended = clock_monotonic();
+    if (collector->traffic.ended != 0) client_watch_cancel(collector->watch);
+}
+
+/* Ends the look that the previous round began, if any, and gives its result to the model. */
+static void finish_traffic(struct collector *collector)
+{
+    struct traffic *traffic = &collector->traffic;
+    if (traffic->begun == 0) return;
+    if (traffic->ended == 0) {
+        traffic->ended = clock_monotonic();
+        if (collector->watch != NULL) client_watch_cancel(collector->watch);
+    }
+    collector->model->traffic = *traffic;
+    traffic->begun = 0;
+}
+
+/* Watches all keys for a moment. The client picks any endpoint for a watch, so there is no look while some
+ * endpoints belong to another cluster. */
+static void start_traffic_watch(struct collector *collector)
+{
+    const struct model *model = collector->model;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->status.good && !model_member_is_ours(model, model->members[i])) return;
+    bool is_due = model->traffic.ended == 0 || clock_monotonic() - model->traffic.ended >= TRAFFIC_PERIOD;
+    if (collector->watch != NULL || !is_due || model->access.kind != ACCESS_ALL) return;
+    if (collector->looked_at != 0 && collector->looked_at == model->revision) return;
+    collector->looked_at = model->revision;
+    const struct client_watch_options options = {.key = BYTES_LITERAL("\0"),
+                                                 .range_end = BYTES_LITERAL("\0")};
+    collector->traffic = (struct traffic){.begun = clock_monotonic()};
+    collector->watch = client_watch_start(collector->client, &options, on_write_event, collector);
+}
+
+/* Asks one member for what is the same on all. */
+static void ask_cluster(struct collector *collector)
+{
+    const char *endpoint = cluster_endpoint(collector->model);
+    if (endpoint == NULL) return;
+    ask_members(collector, endpoint);
+    ask_leases(collector, endpoint);
+    ask_access(collector, endpoint);
+    start_traffic_watch(collector);
+}
+
+void collector_ask_lists(struct collector *collector)
+{
+    const char *endpoint = cluster_endpoint(collector->model);
+    collector->leases_asked = 0;
+    collector->learning.is_urgent = true;
+    collector_learn_access(collector);
+    if (endpoint == NULL) return;
+    ask_members(collector, endpoint);
+    ask_leases(collector, endpoint);
+}
+
+/* ---- Reads that wait for the access ---- */
+
+void collector_release_reads(struct collector *collector)
+{
+    struct question *hold = collector->learning.hold;
+    if (hold == NULL) return;
+    collector->learning.hold = NULL;
+    loop_timer_clear(collector->loop, &collector->learning.patience);
+
+    hold->is_over = true;
+    if (!collector->closed) {
+        collector_read(collector);
+        ask_cluster(collector);
+        if (!waits_for_status(collector)) ask_all_metrics(collector);
+    }
+    question_free(hold);
+}
+
+static void on_learning_is_slow(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    collector_release_reads(CONTAINER(timer, struct collector, learning.patience));
+}
+
+void collector_hold_reads(struct collector *collector)
+{
+    collector->learning.hold = question_new(collector, ANSWER_READ, 0);
+    collector->learning.patience.run = on_learning_is_slow;
+    loop_timer_set(collector->loop, &collector->learning.patience, clock_monotonic() + LEARN_PATIENCE);
+}
+
+/* ---- Metrics ---- */
+
+/* The member's address refused a connection for metrics, so its status request would only wait for its
+ * deadline and then say less. */
+static void cancel_status(struct collector *collector, uint64_t serial, struct model_failure failure)
+{
+    struct question *question;
+    LIST_FOREACH (question, &collector->questions, all) {
+        if (question->kind != ANSWER_STATUS || question->serial != serial || question->cancel_reason.size > 0)
+            continue;
+        buf_append_string(&question->cancel_reason, failure.why);
+        question->trouble = failure.trouble;
+        client_call_cancel(question->call);
+        return;
+    }
+}
+
+static void fail_metrics(struct collector *collector, const struct question *question,
+                         struct model_failure failure)
+{
+    if (is_own_timeout(collector, question, failure)) return;
+
+    take_failure(collector, question, failure);
+    /* gRPC would hide this behind its deadline. */
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    if (failure_is_of_connection(failure.trouble) && member != NULL && member->metrics_endpoint[0] == 0)
+        cancel_status(collector, question->serial, failure);
+}
+
+static struct scraper *find_scraper(const struct collector *collector, uint64_t serial)
+{
+    struct scraper *scraper;
+    LIST_FOREACH (scraper, &collector->scrapers, all)
+        if (scraper->serial == serial) break;
+    return scraper;
+}
+
+static void on_probe_done(struct http1_client_request *request, const struct error *error)
+{
+    struct question *question = http1_client_request_context(request);
+    struct model_failure failure = {question->trouble, buf_string(&question->connection)};
+    if (!question->was_plain) {
+        if (error == NULL && http1_client_request_status(request) == 200)
+            failure = (struct model_failure){MODEL_TLS, WORDS_LACKS_TLS};
+    } else if (error == NULL || strstr(error->text, "protocol version") != NULL) {
+        failure = (struct model_failure){MODEL_TLS, WORDS_WANTS_TLS};
+    } else if (strstr(error->text, "remote error: tls") != NULL) {
+        failure = (struct model_failure){MODEL_TLS, WORDS_WANTS_CERTIFICATE};
+    }
+    if (!question->collector->closed) fail_metrics(question->collector, question, failure);
+    question_free(question);
+}
+
+/* A port with TLS just hangs up on a plain request, and the reverse. So the question goes on the other way, as a
+ * request that carries no certificate and trusts anybody. Returns false if that cannot tell more than the error does. */
+static bool probe_tls(struct collector *collector, struct question *question, const struct error *error)
+{
+    static const struct http1_client_handler handler = {.on_done = on_probe_done};
+    struct scraper *scraper = find_scraper(collector, question->serial);
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    struct endpoint endpoint;
+    bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_TIMEOUT &&
+                       error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
+    if (!has_hung_up || member == NULL || member->status.good || scraper == NULL) return false;
+    if (!scraper->is_plain && failure_is_of_connection(failure_of_request(error))) return false;
+    /* With TLS 1.3 a missing certificate is refused after the handshake, and that alert is often lost. */
+    const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
+    if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
+    if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
+    const struct http1_client_config config = {.address = endpoint.address,
+                                               .security = scraper->is_plain
+                                                               ? tls_http1_security(collector->probe_tls)
+                                                               : NULL,
+                                               .connect_timeout = connect_timeout(collector)};
+    if (scraper->probe == NULL) scraper->probe = http1_client_new(collector->loop, &config);
+    endpoint_deinit(&endpoint);
+    question->was_plain = scraper->is_plain;
+    question->trouble = failure_of_request(error);
+    buf_clear(&question->connection);
+    buf_append_string(&question->connection, error->text);
+    http1_client_request(scraper->probe,
+                         &(struct http1_client_options){.method = "GET",
+                                                        .target = "/version",
+                                                        .deadline =
+                                                            clock_monotonic() + connect_timeout(collector),
+                                                        .gather_limit = METRICS_PAGE_MAX,
+                                                        .handler = &handler,
+                                                        .context = question});
+    return true;
+}
+
+/* Handles an answer that is no metrics page. Only the body, written by Go's HTTP server, shows that the port
+ * speaks TLS. */
+static void refuse_page(struct collector *collector, const struct question *question, int status,
+                        struct bytes body)
+{
+    char why[64];
+    if (status == 400 && bytes_find(body, BYTES_LITERAL("HTTPS")) != NULL) {
+        fail_metrics(collector, question, (struct model_failure){MODEL_TLS, WORDS_WANTS_TLS});
+        return;
+    }
+    snprintf(why, sizeof(why), WORDS_HTTP_STATUS " %d", status);
+    fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
+}
+
+/* Its status would only wait for the deadline. */
+static void take_waiting(struct collector *collector, const struct question *question, struct bytes body)
+{
+    const struct model_failure failure = {MODEL_HANGS, WORDS_WAITS};
+    struct arena *arena = arena_new();
+    const Cetcdpb__Waiting *waiting =
+        (const void *)message_unpack(&cetcdpb__waiting__descriptor, body, arena, NULL);
+    struct question told = {.kind = ANSWER_STATUS, .serial = question->serial, .started = question->started};
+    if (waiting != NULL && (waiting->report == NULL || !waiting->report->is_serving)) {
+        take_failure(collector, question, failure);
+        take_failure(collector, &told, failure);
+        told.kind = ANSWER_WAITING;
+        deliver(collector, &told, (struct answer){.message = &waiting->base});
+        cancel_status(collector, question->serial, failure);
+    }
+    arena_free(arena);
+}
+
+static void on_metrics_done(struct http1_client_request *request, const struct error *error)
+{
+    struct question *question = http1_client_request_context(request);
+    struct collector *collector = question->collector;
+    int status = http1_client_request_status(request);
+    if (!collector->closed && error != NULL) {
+        if (probe_tls(collector, question, error)) return;
+        fail_metrics(collector, question, (struct model_failure){failure_of_request(error), error->text});
+    } else if (!collector->closed && question->is_waiting) {
+        take_waiting(collector, question, http1_client_request_body(request));
+    } else if (!collector->closed && status != 200) {
+        refuse_page(collector, question, status, http1_client_request_body(request));
+    } else if (!collector->closed) {
+        struct buf page = {0};
+        buf_append_bytes(&page, http1_client_request_body(request));
+        buf_append_bytes(&page, buf_bytes(&question->connection));
+        deliver(collector, question, (struct answer){.page = buf_bytes(&page)});
+        buf_deinit(&page);
+        collector_learn_access(collector);
+    }
+    question_free(question);
+}
+
+/* Adds the certificate's end and the clock's offset to the page, as metrics lines. The Date header is
+ * truncated to whole seconds, so half a second is added on average. */
+static void on_metrics_response(struct http1_client_request *request, int status,
+                                const struct http_header *headers, size_t count)
+{
+    (void)status;
+    struct question *question = http1_client_request_context(request);
+    double half_way = ((double)clock_monotonic() - (double)question->started) / 2e9;
+    double here = (double)clock_wall() / 1e9 - half_way;
+    int64_t certificate_end = http1_client_certificate_end(request);
+    if (certificate_end != 0)
+        buf_printf(&question->connection, "\n" SCRAPE_CERTIFICATE_ENDS " %lld\n", (long long)certificate_end);
+    for (size_t i = 0; i < count; i++) {
+        char text[64];
+        struct tm time = {.tm_year = 0};
+        struct bytes value = headers[i].value;
+        question->is_waiting |= bytes_equal(value, BYTES_LITERAL(EARLY_TYPE));
+        if (!bytes_equal(headers[i].name, BYTES_LITERAL("date")) || value.size >= sizeof(text)) continue;
+        bytes_copy(text, value);
+        text[value.size] = 0;
+        /* A late answer does not show when the member read its clock. */
+        if (half_way > 1 || strptime(text, "%a, %d %b %Y %H:%M:%S", &time) == NULL) continue;
+        buf_printf(&question->connection, "\n" SCRAPE_CLOCK_AHEAD " %.1f\n",
+                   (double)timegm(&time) + 0.5 - here);
+    }
+}
+
+static const char *metrics_endpoint(const struct model_member *member)
+{
+    return member->metrics_endpoint[0] != 0 ? member->metrics_endpoint : member->endpoint;
+}
+
+static struct scraper *scraper_of(struct collector *collector, const struct model_member *member,
+                                  const struct endpoint *endpoint)
+{
+    struct scraper *scraper = find_scraper(collector, member->serial);
+    if (scraper != NULL && strcmp(scraper->endpoint, metrics_endpoint(member)) == 0) return scraper;
+    if (scraper != NULL) scraper_free(scraper);
+    scraper = mem_zalloc(1, sizeof(*scraper));
+    scraper->serial = member->serial;
+    scraper->endpoint = mem_strdup(metrics_endpoint(member));
+    scraper->begun = clock_monotonic();
+    struct http1_client_config config = {.address = endpoint->address,
+                                         .security = client_http1_security(collector->client, endpoint->tls),
+                                         .server_name = endpoint->server_name,
+                                         .connect_timeout = connect_timeout(collector)};
+    scraper->is_plain = config.security == NULL;
+    scraper->connect_timeout = config.connect_timeout;
+    scraper->http = http1_client_new(collector->loop, &config);
+    LIST_INSERT_HEAD(&collector->scrapers, scraper, all);
+    return scraper;
+}
+
+bool collector_get(struct collector *collector, const struct model_member *member, const char *target,
+                   const struct http1_client_handler *handler, void *context)
+{
+    struct endpoint endpoint;
+    if (!endpoint_parse(metrics_endpoint(member), &endpoint)) return false;
+    const struct http_header accept = {BYTES_LITERAL("Accept"),
+                                       BYTES_LITERAL("text/plain, */*, " EARLY_TYPE)};
+    struct http1_client_options options = {.method = "GET",
+                                           .target = target,
+                                           .headers = &accept,
+                                           .header_count = 1,
+                                           .deadline = collector_deadline(collector),
+                                           .gather_limit = METRICS_PAGE_MAX,
+                                           .handler = handler,
+                                           .context = context};
+    http1_client_request(scraper_of(collector, member, &endpoint)->http, &options);
+    endpoint_deinit(&endpoint);
+    return true;
+}
+
+static void ask_metrics(struct collector *collector, const struct model_member *member)
+{
+    static const struct http1_client_handler handler = {.on_response = on_metrics_response,
+                                                        .on_done = on_metrics_done};
+    if (is_asked(collector, ANSWER_METRICS, member->serial)) return;
+    struct question *question = question_new(collector, ANSWER_METRICS, member->serial);
+    if (!collector_get(collector, member, "/metrics", &handler, question)) {
+        question_free(question);
+        return;
+    }
+    find_scraper(collector, member->serial)->asked = clock_monotonic();
+}
+
+/* Requests the metrics of those members whose metrics were not requested in this round. */
+static void ask_all_metrics(struct collector *collector)
+{
+    const struct model *model = collector->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scraper *scraper = find_scraper(collector, member->serial);
+        if (member->is_foreign || member->endpoint[0] == 0) continue;
+        if (scraper == NULL || scraper->asked < collector->round_begun) ask_metrics(collector, member);
+    }
+}
+
+static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    ask_all_metrics((struct collector *)(void *)((char *)timer - offsetof(struct collector, metrics_timer)));
+}
+
+/* Behind a load balancer, a connection may lead to another member, whose pages the model ignores. */
+static bool waits_for_renewal(const struct collector *collector, const struct scraper *scraper)
+{
+    const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
+    bool is_astray =
+        member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
+    bool wants_samples =
+        member->late_pages != 0 ||
+        (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
+    bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector);
+    return (is_astray || is_hasty || wants_samples || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+           !is_asked(collector, ANSWER_METRICS, scraper->serial);
+}
+
+/* Drops the connections to members that have left the model, and those that must begin anew. */
+static void drop_scrapers(struct collector *collector)
+{
+    struct scraper *scraper = LIST_FIRST(&collector->scrapers);
+    while (scraper != NULL) {
+        struct scraper *next = LIST_NEXT(scraper, all);
+        if (model_member_by_serial(collector->model, scraper->serial) == NULL ||
+            waits_for_renewal(collector, scraper))
+            scraper_free(scraper);
+        scraper = next;
+    }
+}
+
+static void ask_member(struct collector *collector, const struct model_member *member)
+{
+    if (member->endpoint[0] == 0) return;
+    ask_status(collector, member);
+    ask_details(collector, member);
+    /* If a member did not answer the last time, the metrics request shows sooner why. */
+    if (!member->is_foreign && !member->status.good) ask_metrics(collector, member);
+}
+
+/* The client logs in at its own endpoints. While those are down, it needs the members that this host has found. */
+static void log_in_at_peers(struct collector *collector)
+{
+    const struct model *model = collector->model;
+    const char *endpoints[MODEL_MEMBERS_MAX];
+    if (model->host == NULL || model->host->endpoint_count == 0 || model->member_list.answered != 0) return;
+
+    for (size_t i = 0; i < model->member_count; i++) endpoints[i] = model->members[i]->endpoint;
+    client_set_endpoints(collector->client, endpoints, model->member_count);
+}
+
+/* More time than usual is for members that are slow. One that all the others have lost does not get it. */
+static void give_up_on_lost(struct collector *collector, const struct model_member *member)
+{
+    const struct model *model = collector->model;
+    const struct question *question;
+    bool is_lost = false, is_overdue = false;
+    LIST_FOREACH (question, &collector->questions, all)
+        is_overdue |= question->kind == ANSWER_STATUS && question->serial == member->serial &&
+                      clock_monotonic() - question->started - question->delay.sum > 2 * USUAL_TIMEOUT;
+
+    for (size_t i = 0; is_overdue && i < model->member_count; i++) {
+        enum link_state state = link_of(model, model->members[i], member).state;
+        if (link_carries(state)) return;
+        is_lost |= state == LINK_CUT;
+    }
+    if (is_lost)
+        cancel_status(collector, member->serial, (struct model_failure){MODEL_HANGS, "no answer in time"});
+}
+
+void collector_round(struct collector *collector)
+{
+    struct model *model = collector->model;
+    collector->round_begun = clock_monotonic();
+    loop_timer_set(collector->loop, &collector->metrics_timer, collector->round_begun + METRICS_PATIENCE);
+    collector->rounds_refused <<= 1;
+    drop_scrapers(collector);
+    for (size_t i = 0; i < model->member_count; i++) give_up_on_lost(collector, model->members[i]);
+    finish_traffic(collector);
+    log_in_at_peers(collector);
+    client_connect_now(collector->client);
+    collector_learn_access(collector);
+    watch_login(collector);
+    for (size_t i = 0; i < model->member_count; i++) ask_member(collector, model->members[i]);
+    ask_cluster(collector);
+    ask_advertised(collector);
+    ask_hashes(collector);
+    ask_usage(collector);
+}
+
+void collector_read(struct collector *collector)
+{
+    for (size_t i = 0; i < collector->model->member_count; i++)
+        ask_read(collector, collector->model->members[i]);
+}

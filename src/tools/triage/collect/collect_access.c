@@ -1,0 +1,114 @@
+/* Keeps model.access current, and decides when refused calls may try again. */
+#include "tools/triage/collect/collect_internal.h"
+
+#include "client/access_query.h"
+#include "tools/triage/collect/failure.h"
+
+#include <math.h>
+
+/* The least time between two attempts to learn the user's access, and after one that has failed. */
+#define LEARN_PAUSE        (2 * SECOND)
+#define LEARN_FAILED_PAUSE (5 * SECOND)
+
+static void retry_refused(struct collector *collector)
+{
+    client_forget_refusals(collector->client);
+    collector->health_is_refused = false;
+    if (!collector->model->key_read.good) collector->access_asked = 0;
+    if (!collector->model->lease_list.good) collector->leases_asked = 0;
+}
+
+static void on_learnt(void *context, const struct access *learnt)
+{
+    struct collector *collector = context;
+    bool was_known = collector->model->access.is_known;
+    collector->learning.is_running = false;
+    collector->learning.has_failed = learnt->kind == ACCESS_UNTOLD;
+    if (!collector->closed && access_update(&collector->model->access, learnt) && was_known) {
+        collector->access_asked = 0;
+        if (!access_needs_login(learnt)) retry_refused(collector);
+    }
+    collector_release_reads(collector);
+}
+
+/* A member that answers, if only with a refusal, and preferably one that knows a leader. NULL: there is none. */
+static const struct model_member *member_to_learn_from(const struct model *model)
+{
+    const struct model_member *best = NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        bool refuses = !member->status.good && failure_is_refusal(member->status.trouble);
+        if (member->is_learner || !(refuses || model_member_is_ours(model, member))) continue;
+        if (best == NULL || (member->status.good && (!best->status.good || best->leader == 0))) best = member;
+    }
+    return best;
+}
+
+/* Members report wrong passwords that keep coming. So a refused one is tried only once more, and not because of the
+ * very change that has made it wrong. */
+static bool holds_back_password(struct collector *collector)
+{
+    struct learning *learning = &collector->learning;
+    if (collector->model->access.kind != ACCESS_LOGIN_REFUSED || learning->is_urgent) return false;
+    if (clock_monotonic() - learning->begun < LEARN_PAUSE) collector->model->auth_may_have_changed = false;
+    return learning->has_resent_password;
+}
+
+/* Learning may write to the raft log, so it takes a reason. Time is one only if no metrics show the changes. */
+void collector_learn_access(struct collector *collector)
+{
+    struct model *model = collector->model;
+    struct learning *learning = &collector->learning;
+    const struct model_member *member = member_to_learn_from(model);
+    if (learning->is_running || holds_back_password(collector)) return;
+    if (member == NULL) {
+        if (!model_waits_for_endpoints(model)) access_update(&model->access, &(struct access){0});
+        return;
+    }
+
+    int64_t now = clock_monotonic(), age = now - learning->begun;
+    bool is_first = learning->begun == 0 || !model->access.is_known;
+    bool sees_changes = member->metrics.good && !isnan(model_scrape(member, 0)->auth_revision);
+    bool has_paused = age >= (learning->has_failed ? LEARN_FAILED_PAUSE : LEARN_PAUSE);
+    bool may_differ = is_first || learning->is_urgent || (has_paused && model->auth_may_have_changed) ||
+                      (!sees_changes && age >= ACCESS_PERIOD);
+    bool is_nameless =
+        model->access.user == NULL && collector->health_is_refused; /* a limited user's simple token */
+    if (!may_differ && !learning->is_wanted && !(has_paused && learning->has_failed && !is_nameless)) return;
+
+    if (may_differ) model->auth_may_have_changed = false;
+    if (may_differ && learning->begun != 0) retry_refused(collector);
+    learning->has_resent_password = model->access.kind == ACCESS_LOGIN_REFUSED && !learning->is_urgent;
+    learning->is_wanted = learning->is_urgent = false;
+    learning->is_running = true;
+    learning->begun = now;
+    if (!learning->has_failed) collector_hold_reads(collector);
+    access_query(collector->client, member->endpoint, collector_deadline(collector), on_learnt, collector);
+}
+
+/* A refusal that the known access does not explain puts it in doubt. One without an endpoint was only remembered. */
+void collector_note_refusal(struct collector *collector, const struct client_reply *reply, bool is_of_keys)
+{
+    struct learning *learning = &collector->learning;
+    if (reply->endpoint == NULL || !client_error_is_refusal(reply->error) || learning->is_running ||
+        learning->has_failed || access_needs_login(&collector->model->access))
+        return;
+    learning->is_wanted |= is_of_keys || client_error_is_of_login(reply->error);
+}
+
+void collector_note_reply(struct collector *collector, enum client_rpc rpc, const struct client_reply *reply)
+{
+    struct model *model = collector->model;
+    const Etcdserverpb__RangeResponse *range = rpc == CLIENT_RANGE ? (const void *)reply->response : NULL;
+    struct model_own *own = range != NULL ? model_own_at(model, range->header) : NULL;
+    if (own != NULL) own->ranges++;
+    if (reply->error == NULL || reply->error->local || reply->endpoint == NULL) return;
+
+    for (size_t i = 0; rpc == CLIENT_RANGE && i < model->member_count; i++) {
+        if (strcmp(model->members[i]->endpoint, reply->endpoint) != 0) continue;
+        model->members[i]->own.ranges++;
+        model->members[i]->own.refusals++;
+    }
+    collector_note_refusal(collector, reply, rpc == CLIENT_RANGE);
+    if (collector->learning.is_wanted) collector_learn_access(collector);
+}

@@ -1,0 +1,44 @@
+/* delay: measures how long this program itself is kept from running, so that no member is blamed for that time.
+ *
+ * Two measures overlap, and the larger one counts. A timer that comes late shows a stopped, throttled or paging process.
+ * The kernel's count of the time in the run queue also shows waits that are too short for the timer. Times are
+ * nanoseconds, passed in by the caller. */
+#ifndef TOOLS_TRIAGE_COLLECT_DELAY_H
+#define TOOLS_TRIAGE_COLLECT_DELAY_H
+
+#include "base/duration.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define DELAY_TICK          (25 * MILLISECOND) /* between two samples, at most */
+#define DELAY_ALLOWANCE_MAX (20 * SECOND)
+
+/* The time lost within some span. */
+struct delay {
+    int64_t sum, longest;
+};
+
+/* Zero-initialised is ready. */
+struct delay_meter {
+    int64_t sampled, queued; /* at the last sample; `sampled` is 0 while nothing is measured */
+    int64_t total;
+    struct delay recent[2]; /* in this period of ten seconds, and in the one before */
+    int64_t period_begun;
+};
+
+/* The time that the calling thread has spent in the run queue; 0 if the kernel does not tell. */
+int64_t delay_read_queued(void);
+/* Returns the time lost since the last sample. */
+int64_t delay_sample(struct delay_meter *meter, int64_t now, int64_t queued);
+/* Takes a deliberate wait out of the next sample, except for its time in the run queue. Returns what it has taken. */
+int64_t delay_excuse(struct delay_meter *meter, int64_t waited, int64_t queued);
+void delay_add(struct delay *delay, int64_t lost);
+struct delay delay_recent(const struct delay_meter *meter);
+
+/* How much longer than usual a question should be waited for now. */
+int64_t delay_allowance(const struct delay_meter *meter);
+/* Whether a question may have timed out only because of this delay. `timeout` is what a member is granted. */
+bool delay_explains_timeout(struct delay delay, int64_t took, int64_t timeout);
+
+#endif

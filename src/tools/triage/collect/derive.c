@@ -1,0 +1,523 @@
+/* derive: computes what follows from the members' answers: rates, leader, alarms, sums. */
+#include "base/duration.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/collect/model_internal.h"
+#include "tools/triage/units.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
+#define TRAFFIC_KEPT (30 * SECOND) /* the collector looks twice in that time, while there are writes */
+
+/* An answer counts as fresh for two intervals plus the time that a slow answer may take. */
+enum { FRESH_SLACK_SECONDS = 2 };
+/* The first members to answer name the others, which answer one refresh later, and rates need one more. */
+enum { START_REFRESHES = 2 };
+enum { YOUNG_SECONDS = 5, DISK_HANGS_SECONDS = 3 };
+enum { TYPICAL_LEAST = 3, LOOKS_LEAST = 4, GROWTH_LEAST_SECONDS = 60, GROWTH_STEPS_LEAST = 3 };
+
+bool model_is_fresh(const struct model *model, const struct model_fetch *fetch)
+{
+    int64_t period = fetch->period > 0 ? fetch->period : model->interval;
+    return fetch->good &&
+           model->now - fetch->answered <= 2 * period + FRESH_SLACK_SECONDS * SECOND + model->slack;
+}
+
+bool model_is_from_start(const struct model *model, int64_t wall)
+{
+    return model->begun == 0 || wall <= model->begun + START_REFRESHES * model->interval;
+}
+
+int64_t model_age(const struct model *model, const struct model_fetch *fetch)
+{
+    if (fetch->answered == 0) return -1;
+    return model->now > fetch->answered ? model->now - fetch->answered : 0;
+}
+
+const struct scrape *model_scrape(const struct model_member *member, size_t age)
+{
+    return &member->scrapes[(member->scrape_next + MODEL_WINDOW - 1 - age) % MODEL_WINDOW];
+}
+
+bool model_member_is_original(const struct model_member *member)
+{
+    return member->metrics.answered != 0 && model_scrape(member, 0)->is_written_in_go;
+}
+
+double model_uptime(const struct model *model, const struct model_member *member)
+{
+    if (member->report != NULL)
+        return (double)member->report->uptime / 1e3 + (double)(model->now - member->reported) / 1e9;
+    if (!member->has_metrics) return NAN;
+    const struct scrape *scrape = model_scrape(member, 0);
+    double ahead = fabs(scrape->clock_ahead) > 1 ? scrape->clock_ahead : 0;
+    return (double)model->wall / 1e9 + ahead - scrape->started;
+}
+
+const char *model_member_state(const struct model *model, const struct model_member *member)
+{
+    static const char *const troubles[] = {
+        [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",        [MODEL_UNREACHABLE] = "away",
+        [MODEL_HANGS] = "silent",        [MODEL_TLS] = "TLS refused",     [MODEL_LOGIN] = "login",
+        [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "TLS refused", [MODEL_LOGIN_REFUSED] = "login",
+        [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
+    };
+    if (member->is_foreign) return "foreign";
+    if (member->is_unseen) return "not seen";
+    if (member->is_up && member->leader == 0) return "no leader";
+    if (member->is_up && member->id == member->leader && member->term < model->term) return "ex-leader";
+    if (member->is_up)
+        return member->is_learner ? "learner" : member->id == member->leader ? "leader" : "follower";
+    for (size_t i = 0; i < model->finding_count; i++) {
+        const struct model_finding *finding = &model->findings[i];
+        if (finding->member == member->serial && finding->state != NULL) return finding->state;
+    }
+    if (member->endpoint[0] == 0) return "unstarted";
+    if (model_member_waits(member)) return "waits";
+    /* Another member answers at its address, which is that of a load balancer. */
+    if (member->is_connected && member->advertised.good) return "away";
+    return troubles[member->trouble];
+}
+
+/* Why the member does not answer, according to its last failure. */
+static enum model_trouble trouble_of(const struct model_member *member)
+{
+    if (member->is_fresh || member->is_foreign || !member->status.asked) return MODEL_ANSWERS;
+    if (member->status.good) return MODEL_HANGS; /* it answered once and has been silent since */
+    /* If the page of metrics, which needs no login, does not come either, the login is not to blame. */
+    if (member->status.trouble == MODEL_LOGIN_SLOW && !member->metrics.good) return MODEL_HANGS;
+    return member->status.trouble;
+}
+
+double model_log_wait(const struct model_member *member)
+{
+    if (member->report != NULL) return member->report->log_wait / 1e3;
+    return member->has_metrics ? model_scrape(member, 0)->log_wait : NAN;
+}
+
+bool model_member_is_voter(const struct model *model, const struct model_member *member)
+{
+    return !member->is_foreign && !member->is_learner && (member->listed || model->member_list.answered == 0);
+}
+
+int64_t model_quota_full_in(const struct model_member *member)
+{
+    enum { HORIZON = 60 }; /* times the period that was observed */
+    if (!(member->growth > 0) || !(member->quota_used > 0)) return 0;
+    double left =
+        ((double)member->db_size / member->quota_used - (double)member->db_size) / member->growth * 1e9;
+    return left > 0 && left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
+}
+
+static void derive_metrics(struct model *model, struct model_member *member)
+{
+    member->put_rate = member->range_rate = member->delete_rate = member->txn_rate = NAN;
+    member->failure_rate = member->proposal_rate = member->cpu = member->event_rate = NAN;
+    member->fsync = member->commit = member->range = member->fsync_typical = NAN;
+    member->sent_rate = member->grant_rate = NAN;
+    member->has_metrics = member->scrape_count > 0 && model_is_fresh(model, &member->metrics);
+    if (!member->has_metrics) return;
+    const struct scrape *now = model_scrape(member, 0);
+    if (member->scrape_count < 2) return;
+    const struct scrape *last = model_scrape(member, 1),
+                        *first = model_scrape(member, member->scrape_count - 1);
+    int64_t span = now->at - last->at;
+    member->put_rate = scrape_rate(last->puts, now->puts, span);
+    member->range_rate =
+        scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
+    if (member->range_rate < 0) member->range_rate = 0;
+    series_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
+    member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
+    member->txn_rate = scrape_rate(last->txns, now->txns, span);
+    member->failure_rate = scrape_rate(last->rpc_failures, now->rpc_failures, span);
+    member->event_rate = scrape_rate(last->watch_events, now->watch_events, span) -
+                         scrape_rate(last->own_events, now->own_events, span);
+    if (member->event_rate < 0) member->event_rate = 0;
+    member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span);
+    member->cpu = scrape_rate(last->cpu, now->cpu, span);
+    member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at);
+    member->grant_rate = scrape_rate(first->leases_granted, now->leases_granted, now->at - first->at);
+    /* One bad second does not make a slow disk, so the typical latency needs several scrapes. */
+    bool is_long = member->scrape_count >= LOOKS_LEAST || model->is_glance;
+    if (is_long && histogram_observed(&first->fsync, &now->fsync) >= TYPICAL_LEAST)
+        member->fsync_typical = histogram_quantile(&first->fsync, &now->fsync, 0.5);
+    member->fsync = histogram_quantile(&first->fsync, &now->fsync, 0.99);
+    member->commit = histogram_quantile(&first->commit, &now->commit, 0.99);
+    member->range = histogram_quantile(&first->range, &now->range, 0.99);
+}
+
+static struct waits waits_since(const struct model_member *member, size_t age)
+{
+    if (!member->has_metrics || member->scrape_count < 2) return (struct waits){0};
+    const struct scrape *then = model_scrape(member, age), *now = model_scrape(member, 0);
+    return waits_between(&then->waits, &now->waits, now->at - then->at, now->own_reads - then->own_reads);
+}
+
+static void derive_waits(struct model_member *member)
+{
+    struct waits last = waits_since(member, 1);
+    member->waits = waits_since(member, member->scrape_count - 1);
+    for (enum wait wait = 0; wait < WAITS; wait++)
+        ring_push(&member->wait_history[wait], last.source == WAITS_UNKNOWN ? NAN : last.of[wait]);
+}
+
+static void add_change_events(struct model *model, struct model_member *member)
+{
+    const struct model_label named = model_member_label(member);
+    const char *label = named.text;
+    if (member->is_unseen) return;
+    if (member->was_up && !member->is_up) {
+        bool is_silent = member->trouble == MODEL_REFUSED || member->trouble == MODEL_UNREACHABLE ||
+                         member->trouble == MODEL_HANGS || member->status.good;
+        if (is_silent)
+            model_add_event(model, MODEL_ALERT, "%s does not answer", label);
+        else
+            model_add_event(model, MODEL_ALERT, "%s cannot be asked: %s", label, member->status.why);
+        member->down_since = model->wall;
+    }
+    if (!member->was_up && member->is_up && member->down_since != 0) {
+        model_add_event(model, MODEL_NOTE, "%s answers again, after %s", label,
+                        units_age(model->wall - member->down_since).text);
+        member->down_since = 0;
+    }
+    member->was_up = member->is_up;
+    /* The lower threshold for recovery avoids a series of events when the latency stays near the limit. */
+    double threshold = member->was_slow ? MODEL_FSYNC_SLOW * 0.8 : MODEL_FSYNC_SLOW;
+    if (isnan(member->fsync_typical)) return;
+    bool is_slow = member->fsync_typical > threshold;
+    if (is_slow && !member->was_slow)
+        model_add_event(model, MODEL_WARNING, "%s WAL fsync takes more than %s now", label,
+                        units_seconds(MODEL_FSYNC_SLOW).text);
+    member->was_slow = is_slow;
+}
+
+/* The growth in the last scrapes, if it is steady: a short burst does not predict when the quota is reached. */
+static void derive_recent_growth(struct model_member *member)
+{
+    size_t steps = 0, pauses = 0, oldest = 0;
+    for (size_t age = 1; member->has_metrics && age < member->scrape_count && pauses <= steps; age++) {
+        double more = model_scrape(member, age - 1)->db_size - model_scrape(member, age)->db_size;
+        if (!(more >= 0)) break;
+        *(more > 0 ? &steps : &pauses) += 1;
+        if (more > 0) oldest = age;
+    }
+    if (steps < GROWTH_STEPS_LEAST) return;
+    const struct scrape *first = model_scrape(member, oldest), *now = model_scrape(member, 0);
+    double growth = scrape_rate(first->db_size, now->db_size, now->at - first->at);
+    if (isnan(growth) || growth <= 2 * member->growth) return;
+    member->growth = growth;
+    member->growth_span = now->at - first->at;
+}
+
+/* The growth since the database last shrank, or the recent one if that is much faster. */
+static void derive_growth(struct model *model, struct model_member *member)
+{
+    if (!member->is_fresh) return;
+    if (member->grown_since == 0 || member->db_size < member->grown_to) {
+        member->grown_since = model->now;
+        member->grown_from = member->db_size;
+    }
+    member->grown_to = member->db_size;
+    member->growth_span = model->now - member->grown_since;
+    double seconds = (double)member->growth_span / 1e9;
+    member->growth =
+        seconds < GROWTH_LEAST_SECONDS ? NAN : (double)(member->grown_to - member->grown_from) / seconds;
+    derive_recent_growth(member);
+}
+
+/* A report that has come through another member is older by the time between two that they exchange. */
+static void derive_report(const struct model *model, struct model_member *member)
+{
+    int64_t limit = model->interval + (FRESH_SLACK_SECONDS + 1) * SECOND +
+                    (member->is_up ? model->slack : model->own_delay);
+    bool is_current = member->last_report != NULL && model->now - member->reported <= limit &&
+                      member->last_report->last_words[0] == 0 && !member->is_foreign;
+    member->report = is_current ? member->last_report : NULL;
+    /* An old one only serves to explain a silence. */
+    if (!is_current && member->is_up && member->status.answered > member->reported + limit)
+        model_drop_report(member);
+}
+
+static void derive_experience(const struct model *model, struct model_member *member)
+{
+    struct experience *experience = &member->experience;
+    const struct scrape *scrapes[MODEL_WINDOW];
+    /* The member counts our own refused logins among the calls that fail. */
+    bool counts = member->has_metrics && !member->is_foreign && member->trouble != MODEL_LOGIN_REFUSED;
+    size_t count = counts ? member->scrape_count : 0;
+    for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
+    experience_derive(experience, scrapes, count, model->now, model->interval);
+    ring_push(&member->read_history, experience->read_peak);
+    ring_push(&member->write_history, experience->write_p99);
+}
+
+static void derive_member(struct model *model, struct model_member *member)
+{
+    member->is_foreign = model_member_is_foreign(model, member);
+    member->is_fresh = !member->is_foreign && model_is_fresh(model, &member->status);
+    if (model_find(model, member->intruder) != NULL) member->intruder = 0;
+    member->is_up = member->is_fresh;
+    member->trouble = trouble_of(member);
+    derive_metrics(model, member);
+    derive_waits(member);
+    double quota = (double)member->quota;
+    if (quota <= 0 && member->has_metrics) quota = model_scrape(member, 0)->quota;
+    member->quota_used = member->is_fresh && quota > 0 ? (double)member->db_size / quota : NAN;
+    derive_growth(model, member);
+    derive_report(model, member);
+    derive_experience(model, member);
+    ring_push(&member->fsync_history, member->fsync);
+    ring_push(&member->commit_history, member->commit);
+    ring_push(&member->round_trip_history, member->is_fresh ? (double)member->round_trip / 1e9 : NAN);
+    add_change_events(model, member);
+}
+
+/* Finds the leader named by the members with the highest term. Members that know no leader do not count: one
+ * that is cut off may have a higher term. */
+static void find_leader(const struct model *model, uint64_t *term, uint64_t *leader)
+{
+    *term = *leader = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up || member->leader == 0 || member->term < *term) continue;
+        *term = member->term;
+        *leader = member->leader;
+    }
+}
+
+/* Members that refuse our login, or cannot be reached from here, may well have a leader: if they are a majority, or
+ * if nobody else tells. */
+static bool is_leader_hidden(const struct model *model)
+{
+    size_t voters = 0, may_run = 0, leaderless = 0;
+    for (size_t i = 0; i < model->member_count && model->leader == 0; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_learner || member->is_foreign || (!member->listed && model->member_list.answered != 0))
+            continue;
+        bool tells = member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0);
+        voters++;
+        leaderless += tells;
+        may_run += !tells && member->trouble != MODEL_REFUSED && member->endpoint[0] != 0;
+    }
+    return may_run > (leaderless == 0 ? 0 : voters / 2);
+}
+
+static void derive_leader(struct model *model)
+{
+    uint64_t term, leader, before = model->last_leader;
+    find_leader(model, &term, &leader);
+    if (leader != 0) model->term = term;
+    for (size_t i = 0; i < model->member_count && leader == 0; i++)
+        if (model->members[i]->is_up && model->members[i]->term > model->term)
+            model->term = model->members[i]->term;
+    model->leader = leader;
+    if (is_leader_hidden(model)) {
+        model->leaderless_since = 0;
+        return;
+    }
+    if (leader == 0 && model->leader_since != 0 && model->leaderless_since == 0)
+        model->leaderless_since = model->wall;
+    if (leader == before) return;
+    const struct model_member *new = model_find(model, leader), *old = model_find(model, before);
+    struct model_label new_label = {"?"}, old_label = {"none"};
+    if (new != NULL) new_label = model_member_label(new);
+    if (old != NULL) old_label = model_member_label(old);
+    model->last_leader = leader;
+    if (leader == 0) {
+        model_add_event(model, MODEL_ALERT, "leader %s lost", old_label.text)->is_election = true;
+        return;
+    }
+    bool is_first = model->leader_since == 0;
+    model->leader_since = model->wall;
+    model->leader_since_is_known = !is_first;
+    if (!is_first) {
+        model->elections[model->election_count++ % MODEL_ELECTIONS_MAX] = model->wall;
+        model_add_event(model, MODEL_WARNING, "leader %s (term %" PRIu64 "), before %s", new_label.text, term,
+                        old_label.text)
+            ->is_election = true;
+    }
+    model->leaderless_since = 0;
+}
+
+/* A member that lags does not take the revision back. The leader does, after a restore. */
+static void derive_revision(struct model *model)
+{
+    const struct model_member *leader = model_find(model, model->leader);
+    if (leader != NULL && leader->is_fresh) model->revision = leader->revision;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_fresh && model->members[i]->revision > model->revision)
+            model->revision = model->members[i]->revision;
+}
+
+static void add_known(double *sum, double value)
+{
+    if (isnan(value)) return;
+    *sum = isnan(*sum) ? value : *sum + value;
+}
+
+static void derive_sums(struct model *model)
+{
+    model->put_rate = model->range_rate = model->txn_rate = model->watchers = NAN;
+    model->proposal_rate = model->commit = model->range = model->fsync_worst = model->keys = NAN;
+    model->fsync_worst_member = NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        if (!member->has_metrics || member->is_foreign) continue;
+        const struct scrape *scrape = model_scrape(member, 0);
+        model->put_rate = fmax(model->put_rate, member->put_rate);
+        add_known(&model->range_rate, member->range_rate);
+        add_known(&model->txn_rate, member->txn_rate);
+        add_known(&model->watchers, scrape->watchers);
+        model->keys = fmax(model->keys, scrape->keys);
+        model->proposal_rate = fmax(model->proposal_rate, member->proposal_rate);
+        model->commit = fmax(model->commit, member->commit);
+        model->range = fmax(model->range, member->range);
+        if (isnan(member->fsync) || member->fsync <= model->fsync_worst) continue;
+        model->fsync_worst = member->fsync;
+        model->fsync_worst_member = member;
+    }
+    /* A member that catches up applies more than is written. */
+    const struct model_member *leader = model_find(model, model->leader);
+    if (leader != NULL && !isnan(leader->put_rate)) {
+        model->put_rate = leader->put_rate;
+        model->proposal_rate = leader->proposal_rate;
+    }
+    ring_push(&model->put_history, model->put_rate);
+    ring_push(&model->range_rate_history, model->range_rate);
+    ring_push(&model->proposal_history, model->proposal_rate);
+    ring_push(&model->commit_history, model->commit);
+    ring_push(&model->range_history, model->range);
+    ring_push(&model->fsync_history, model->fsync_worst);
+}
+
+static void derive_lag(struct model *model)
+{
+    const struct model_member *leader = model_find(model, model->leader);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        member->lag = NAN;
+        if (!member->is_fresh || leader == NULL || !leader->is_fresh) continue;
+        member->lag = leader->index > member->applied ? (double)(leader->index - member->applied) : 0;
+    }
+}
+
+/* ---- Alarms ---- */
+
+static const char *alarm_name(int kind)
+{
+    return kind == ETCDSERVERPB__ALARM_TYPE__NOSPACE   ? "NOSPACE"
+           : kind == ETCDSERVERPB__ALARM_TYPE__CORRUPT ? "CORRUPT"
+                                                       : "alarm";
+}
+
+static bool has_alarm(const struct model_alarm *alarms, size_t count, struct model_alarm wanted)
+{
+    for (size_t i = 0; i < count; i++)
+        if (alarms[i].member == wanted.member && alarms[i].kind == wanted.kind) return true;
+    return false;
+}
+
+static void add_alarm_event(struct model *model, struct model_alarm alarm, const char *change)
+{
+    const struct model_member *member = model_find(model, alarm.member);
+    bool is_over = strcmp(change, "cleared") == 0;
+    enum model_severity severity = is_over ? MODEL_NOTE : MODEL_ALERT;
+    if (member == NULL)
+        model_add_event(model, severity, "%s alarm of member %" PRIx64 " %s", alarm_name(alarm.kind),
+                        alarm.member, change);
+    else
+        model_add_event(model, severity, "%s %s alarm %s", model_member_label(member).text,
+                        alarm_name(alarm.kind), change);
+}
+
+/* Alarms come from the status of the member that has applied most: listing them would need a proposal each
+ * time. */
+static void derive_alarms(struct model *model)
+{
+    const struct model_member *best = NULL;
+    struct model_alarm before[MODEL_ALARMS_MAX];
+    size_t before_count = model->alarm_count;
+    bool were_known = model->alarms_are_known;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_up && (best == NULL || model->members[i]->applied > best->applied))
+            best = model->members[i];
+    model->alarms_are_known = best != NULL;
+    if (best == NULL) return;
+    memcpy(before, model->alarms, sizeof(before));
+    memcpy(model->alarms, best->alarms, sizeof(best->alarms));
+    model->alarm_count = best->alarm_count;
+    for (size_t i = 0; i < model->alarm_count; i++)
+        if (!has_alarm(before, before_count, model->alarms[i]))
+            add_alarm_event(model, model->alarms[i], were_known ? "raised" : "is active");
+    for (size_t i = 0; i < before_count; i++)
+        if (!has_alarm(model->alarms, model->alarm_count, before[i]))
+            add_alarm_event(model, before[i], "cleared");
+}
+
+static void extend_histories(struct model *model)
+{
+    ring_push(&model->lease_history, model_is_fresh(model, &model->lease_list) ? model->leases : NAN);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        ring_push(&member->lag_history, member->lag);
+        ring_push(&member->db_history, member->is_fresh ? (double)member->db_size : NAN);
+        ring_push(&member->in_use_history, member->is_fresh ? (double)member->db_in_use : NAN);
+        ring_push(&member->memory_history, member->has_metrics ? scrape->resident : NAN);
+        ring_push(&member->watcher_history, member->has_metrics ? scrape->watchers : NAN);
+        ring_push(&member->cpu_history, member->cpu);
+        ring_push(&member->event_history, member->event_rate);
+        double sent = member->sent_rate - clients_sent_to_dashboards(member);
+        ring_push(&member->sent_history, sent < 0 ? 0 : sent);
+        ring_push(&member->grant_history, member->grant_rate);
+    }
+}
+
+static void derive_connections(struct model *model)
+{
+    const struct model_member *leader = model_find(model, model->leader);
+    model->voters = model->voters_up = model->members_up = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        model->members_up += member->is_up;
+        model->voters += model_member_is_voter(model, member);
+        model->voters_up += member->is_up && model_member_is_voter(model, member);
+        bool was_isolated = member->is_isolated;
+        /* A member that has just started may not know the leader yet. */
+        member->is_isolated = member->is_up && member->leader == 0 && model->leader != 0 &&
+                              !(model_uptime(model, member) < YOUNG_SECONDS);
+        if (member->is_isolated && !was_isolated)
+            model_add_event(model, MODEL_WARNING, "%s has lost the leader", model_member_label(member).text);
+        if (was_isolated && member->is_up && member->leader != 0)
+            model_add_event(model, MODEL_NOTE, "%s follows the leader again",
+                            model_member_label(member).text);
+        member->is_connected =
+            member == leader || (leader != NULL && link_carries(link_of(model, leader, member).state));
+        member->disk_hangs = model_log_wait(member) >= DISK_HANGS_SECONDS;
+    }
+}
+
+void model_derive(struct model *model, int64_t now, int64_t wall)
+{
+    model->now = now;
+    model->wall = wall;
+    if (model->generation++ == 0) model->watched_since = now;
+    model_follow_endpoints(model);
+    if (model->traffic.ended != 0 && now - model->traffic.ended > TRAFFIC_KEPT)
+        model->traffic = (struct traffic){0};
+    ring_push(&model->wall_history, (double)wall / 1e9);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        derive_member(model, member);
+        if (member->is_fresh && model->begun == 0) model->begun = wall;
+    }
+    derive_leader(model);
+    derive_revision(model);
+    derive_lag(model);
+    derive_alarms(model);
+    derive_sums(model);
+    extend_histories(model);
+    clients_derive(model);
+    derive_connections(model);
+}

@@ -1,0 +1,259 @@
+#include "tools/triage/collect/experience.h"
+
+#include "base/duration.h"
+#include "tools/triage/units.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define WINDOW       (10 * SECOND)
+#define RECENT       (3 * SECOND) /* what has been good for this long is over */
+#define TIMED_OUT    (3 * SECOND / 2)
+#define STUCK        (3 * SECOND / 2)
+#define BAD_SHARE    0.2  /* of reads or writes */
+#define FAILED_SHARE 0.05 /* of calls, with codes that blame the member */
+#define DENIED_SHARE 0.3  /* of calls, with codes that blame the client */
+
+/* One slow call is an election or an accident. */
+enum { BAD_LEAST = 2, FAILED_LEAST = 3, DENIED_LEAST_PER_SECOND = 3 };
+
+void experience_init(struct experience *experience)
+{
+    *experience = (struct experience){.ring_count = 0};
+    experience_derive(experience, NULL, 0, 0, 0);
+}
+
+void experience_add_read(struct experience *experience, int64_t now, int64_t took, const char *error)
+{
+    experience->ring[experience->ring_count++ % EXPERIENCE_READS_MAX] =
+        (struct experience_read){.at = now, .took = took, .has_failed = error != NULL};
+    experience->asked++;
+    if (error != NULL) snprintf(experience->read_error, sizeof(experience->read_error), "%s", error);
+}
+
+void experience_forget(struct experience *experience)
+{
+    experience->ring_count = experience->derived_count = 0;
+}
+
+/* ---- Reads ---- */
+
+static int compare_doubles(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static const struct experience_read *read_at(const struct experience *experience, size_t age)
+{
+    return &experience->ring[(experience->ring_count - 1 - age) % EXPERIENCE_READS_MAX];
+}
+
+bool experience_has_read_since(const struct experience *experience, int64_t since)
+{
+    const struct experience_read *last = experience->ring_count > 0 ? read_at(experience, 0) : NULL;
+    return last != NULL && !last->has_failed && last->at - last->took >= since;
+}
+
+/* A member gets one read at a time, so a slow one stands for all that clients have begun meanwhile. That is
+ * why the time spent in bad reads counts, and not only their number. */
+static void derive_reads(struct experience *experience, int64_t now, int64_t interval)
+{
+    double times[EXPERIENCE_READS_MAX];
+    size_t count = 0;
+    int64_t last_bad = 0, bad_time = 0, begun = now;
+    experience->reads_failed = experience->reads_slow = 0;
+    for (; count < experience->ring_count && count < EXPERIENCE_READS_MAX; count++) {
+        const struct experience_read *read = read_at(experience, count);
+        if (now - read->at > WINDOW + 2 * interval) break;
+        times[count] = (double)read->took / 1e9;
+        begun = read->at - read->took;
+        if (!read->has_failed && times[count] <= EXPERIENCE_SLOW) continue;
+        *(read->has_failed ? &experience->reads_failed : &experience->reads_slow) += 1;
+        bad_time += read->took;
+        if (last_bad == 0) last_bad = read->at;
+    }
+    const struct experience_read *last = count > 0 ? read_at(experience, 0) : NULL;
+    bool is_current = last != NULL && now - last->at <= RECENT + interval;
+    size_t bad = experience->reads_failed + experience->reads_slow;
+    bool is_recent = bad > 0 && now - last_bad <= RECENT + interval;
+    bool is_frequent = bad >= BAD_LEAST && (experience->reads_failed >= FAILED_LEAST ||
+                                            (double)bad >= BAD_SHARE * (double)count ||
+                                            (double)bad_time >= BAD_SHARE * (double)(now - begun));
+    experience->reads = count;
+    experience->read_last = is_current ? times[0] : NAN;
+    experience->read_peak = experience->read_last;
+    for (size_t age = 0; age < count && experience->derived_count + age < experience->ring_count; age++)
+        experience->read_peak = fmax(experience->read_peak, times[age]);
+    experience->derived_count = experience->ring_count;
+    experience->cannot_read = is_current && last->has_failed &&
+                              (last->took >= TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
+    experience->reads_are_bad = experience->cannot_read || (is_recent && is_frequent);
+    experience->is_doubtful = bad > 0;
+    qsort(times, count, sizeof(times[0]), compare_doubles);
+    experience->read_typical = count > 0 ? times[count / 2] : NAN;
+    experience->read_worst = count > 0 ? times[count - 1] : NAN;
+}
+
+/* ---- Writes and calls ---- */
+
+/* The newest scrape that is at least `span` older than the first one; the oldest if there is none. */
+static const struct scrape *scrape_before(const struct scrape *const *scrapes, size_t count, int64_t span)
+{
+    size_t age = 1;
+    while (age + 1 < count && scrapes[0]->at - scrapes[age]->at < span) age++;
+    return scrapes[age];
+}
+
+static void derive_writes(struct experience *experience, const struct scrape *const *scrapes, size_t count)
+{
+    const struct scrape *now = scrapes[0], *first = scrape_before(scrapes, count, WINDOW),
+                        *recent = scrape_before(scrapes, count, RECENT);
+    experience->write_typical = histogram_quantile(&first->write, &now->write, 0.5);
+    experience->write_p99 = histogram_quantile(&recent->write, &now->write, 0.99);
+    double slow = histogram_above(&first->write, &now->write, EXPERIENCE_SLOW);
+    experience->writes_are_slow = slow >= BAD_LEAST &&
+                                  slow >= BAD_SHARE * histogram_observed(&first->write, &now->write) &&
+                                  histogram_above(&recent->write, &now->write, EXPERIENCE_SLOW) > 0;
+    size_t waiting = 0;
+    while (waiting < count && scrapes[waiting]->proposals_pending > 0 &&
+           scrapes[waiting]->proposals_applied == now->proposals_applied)
+        waiting++;
+    experience->writes_are_stuck = waiting > 1 && now->at - scrapes[waiting - 1]->at >= STUCK;
+    experience->is_doubtful |= slow > 0 || waiting > 1;
+}
+
+static bool blames_client(enum grpc_code code)
+{
+    return code == GRPC_INVALID_ARGUMENT || code == GRPC_NOT_FOUND || code == GRPC_ALREADY_EXISTS ||
+           code == GRPC_PERMISSION_DENIED || code == GRPC_FAILED_PRECONDITION || code == GRPC_OUT_OF_RANGE ||
+           code == GRPC_UNAUTHENTICATED;
+}
+
+static double increase(double before, double now)
+{
+    return now < before ? now : now - before;
+}
+
+/* Those of clients between two scrapes. */
+struct calls {
+    double all, failed, seconds;
+    enum grpc_code code; /* the commonest among those that failed */
+    bool often_fail;
+};
+
+static struct calls count_calls(const struct scrape *first, const struct scrape *now)
+{
+    struct calls calls = {.seconds = (double)(now->at - first->at) / 1e9, .code = GRPC_OK};
+    double most = 0;
+    for (int code = 0; code < GRPC_CODES; code++) {
+        double more = increase(first->calls[code], now->calls[code]);
+        calls.all += more;
+        if (code == GRPC_OK) continue;
+        calls.failed += more;
+        if (more <= most) continue;
+        most = more;
+        calls.code = (enum grpc_code)code;
+    }
+    calls.failed = fmax(0, calls.failed - (now->own_failures - first->own_failures));
+    calls.all = fmax(calls.failed, calls.all - (now->own_reads - first->own_reads));
+    calls.often_fail = calls.failed > 0 &&
+                       calls.failed >= (blames_client(calls.code) ? DENIED_SHARE : FAILED_SHARE) * calls.all;
+    return calls;
+}
+
+/* Whether calls have failed between more than one pair of scrapes. */
+static bool fail_repeatedly(const struct scrape *const *scrapes, size_t count)
+{
+    size_t times = 0;
+    for (size_t age = 0; age + 1 < count; age++)
+        times += count_calls(scrapes[age + 1], scrapes[age]).failed > 0;
+    return times > 1;
+}
+
+/* A few refusals may be a person's typing errors, and one burst the calls that were under way when a permission was
+ * revoked. So they count only if they go on, or are many and come again. */
+static void derive_calls(struct experience *experience, const struct scrape *const *scrapes, size_t count)
+{
+    const struct scrape *first = scrape_before(scrapes, count, RECENT);
+    const struct calls calls = count_calls(first, scrapes[0]),
+                       earlier = count_calls(scrape_before(scrapes, count, WINDOW), first);
+    bool is_denied = blames_client(calls.code);
+    bool goes_on = earlier.often_fail && earlier.failed >= FAILED_LEAST;
+    experience->calls = calls.all;
+    experience->failed_code = calls.code;
+    if (!(calls.all > 0)) return;
+    experience->failed_share = calls.failed / calls.all;
+    experience->calls_fail =
+        calls.often_fail && calls.failed >= FAILED_LEAST &&
+        (!is_denied || goes_on ||
+         (calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds && fail_repeatedly(scrapes, count)));
+    experience->is_doubtful |=
+        calls.often_fail && (!is_denied || calls.failed > 1 || calls.code == GRPC_UNAUTHENTICATED);
+}
+
+void experience_derive(struct experience *experience, const struct scrape *const *scrapes, size_t count,
+                       int64_t now, int64_t interval)
+{
+    experience->write_typical = experience->write_p99 = experience->calls = experience->failed_share = NAN;
+    experience->writes_are_slow = experience->writes_are_stuck = experience->calls_fail = false;
+    experience->failed_code = GRPC_OK;
+    derive_reads(experience, now, interval);
+    if (count > 1) {
+        derive_writes(experience, scrapes, count);
+        derive_calls(experience, scrapes, count);
+    }
+    experience->is_bad = experience->reads_are_bad || experience->writes_are_slow ||
+                         experience->writes_are_stuck || experience->calls_fail;
+    experience->is_doubtful &= !experience->is_bad;
+}
+
+bool experience_has_waits(const struct experience *experience)
+{
+    return (experience->reads_are_bad && experience->read_worst > EXPERIENCE_SLOW) ||
+           experience->writes_are_slow || experience->writes_are_stuck;
+}
+
+/* ---- Words ---- */
+
+static void describe_reads(struct buf *out, const struct experience *experience, const char *member)
+{
+    if (experience->reads_failed == experience->reads) {
+        buf_printf(out, "reads at %s fail", member);
+        return;
+    }
+    if (experience->read_worst <= EXPERIENCE_SLOW) {
+        buf_printf(out, "%s of reads at %s fail",
+                   units_percent((double)experience->reads_failed / (double)experience->reads).text, member);
+        return;
+    }
+    bool is_typical = experience->read_typical > EXPERIENCE_SLOW;
+    buf_printf(out, "reads at %s take %s%s", member, is_typical ? "" : "up to ",
+               units_seconds(is_typical ? experience->read_typical : experience->read_worst).text);
+    if (experience->reads_failed > 0)
+        buf_printf(out, " and %s fail",
+                   units_percent((double)experience->reads_failed / (double)experience->reads).text);
+}
+
+void experience_describe(struct buf *out, const struct experience *experience, const char *member)
+{
+    size_t start = out->size;
+    if (experience->reads_are_bad) describe_reads(out, experience, member);
+    if (experience->writes_are_stuck || experience->writes_are_slow) {
+        if (out->size > start)
+            buf_append_string(out, ", writes ");
+        else
+            buf_printf(out, "writes at %s ", member);
+        if (experience->writes_are_stuck)
+            buf_append_string(out, "do not finish");
+        else if (experience->write_typical > EXPERIENCE_SLOW)
+            buf_printf(out, "take %s", units_seconds(experience->write_typical).text);
+        else
+            buf_printf(out, "take up to %s", units_seconds(experience->write_p99).text);
+    }
+    if (!experience->calls_fail) return;
+    bool is_first = out->size == start;
+    buf_printf(out, "%s%s of calls%s%s fail with %s", is_first ? "" : ", ",
+               units_percent(experience->failed_share).text, is_first ? " at " : "", is_first ? member : "",
+               grpc_code_name(experience->failed_code));
+}

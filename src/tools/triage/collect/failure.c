@@ -1,0 +1,80 @@
+#include "tools/triage/collect/failure.h"
+
+#include <string.h>
+
+static enum model_trouble of_kind(enum error_kind kind)
+{
+    switch (kind) {
+    case ERROR_REFUSED:
+        return MODEL_REFUSED;
+    case ERROR_UNREACHABLE:
+        return MODEL_UNREACHABLE;
+    case ERROR_TLS:
+        return MODEL_TLS;
+    case ERROR_EXPIRED:
+        return MODEL_EXPIRED;
+    case ERROR_TIMEOUT:
+        return MODEL_HANGS;
+    default:
+        return MODEL_OTHER_TROUBLE;
+    }
+}
+
+enum model_trouble failure_of_call(const struct client_error *error)
+{
+    if (error->cause != NULL) return of_kind(error->cause_kind);
+    switch (error->known) {
+    case API_ERROR_USER_EMPTY:
+        return MODEL_LOGIN;
+    case API_ERROR_AUTH_FAILED:
+    case API_ERROR_INVALID_AUTH_TOKEN:
+        return MODEL_LOGIN_REFUSED;
+    case API_ERROR_PERMISSION_DENIED:
+        return MODEL_FORBIDDEN;
+    default:
+        return error->code == GRPC_DEADLINE_EXCEEDED ? MODEL_HANGS : MODEL_OTHER_TROUBLE;
+    }
+}
+
+enum model_trouble failure_of_request(const struct error *error)
+{
+    return of_kind(error->kind);
+}
+
+enum model_trouble failure_of_words(const char *text)
+{
+    static const struct {
+        const char *part;
+        enum model_trouble trouble;
+    } signs[] = {
+        {"connection refused", MODEL_REFUSED},
+        {"user name is empty", MODEL_LOGIN},
+        {"authentication failed", MODEL_LOGIN_REFUSED},
+        {"invalid auth token", MODEL_LOGIN_REFUSED},
+        {"permission denied", MODEL_FORBIDDEN},
+        {"expired", MODEL_EXPIRED},
+        {"tls: ", MODEL_TLS},
+        {"x509: ", MODEL_TLS},
+        {"dial tcp", MODEL_UNREACHABLE}, /* timeout, no route */
+        {"deadline exceeded", MODEL_HANGS},
+    };
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+        if (strstr(text, signs[i].part) != NULL) return signs[i].trouble;
+    return MODEL_OTHER_TROUBLE;
+}
+
+bool failure_is_of_connection(enum model_trouble trouble)
+{
+    return trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE || trouble == MODEL_TLS ||
+           trouble == MODEL_EXPIRED;
+}
+
+bool failure_is_refusal(enum model_trouble trouble)
+{
+    return trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN;
+}
+
+const char *failure_words(const struct client_error *error)
+{
+    return error->cause != NULL ? error->cause : error->message;
+}

@@ -1,0 +1,28 @@
+/* histogram: a scraped Prometheus histogram, and what it observed between two scrapes. */
+#ifndef TOOLS_TRIAGE_COLLECT_HISTOGRAM_H
+#define TOOLS_TRIAGE_COLLECT_HISTOGRAM_H
+
+#include <stddef.h>
+
+enum { HISTOGRAM_BUCKETS_MAX = 40 };
+
+/* Cumulative counts by upper bound, ascending; the last bound is usually +Inf. All zeros is empty. */
+struct histogram {
+    double bounds[HISTOGRAM_BUCKETS_MAX];
+    double counts[HISTOGRAM_BUCKETS_MAX];
+    size_t size;
+};
+
+/* Adds `count` to the bucket with this bound, which sums up the label sets of a metric. Drops NAN values, and
+ * buckets past the maximum. */
+void histogram_add(struct histogram *histogram, double bound, double count);
+/* The number of observations between the two scrapes. If a counter went backwards it was reset, and all of
+ * `now` counts as new. `before` may be NULL. */
+double histogram_observed(const struct histogram *before, const struct histogram *now);
+/* The number of those observations that are certain to be above the limit. */
+double histogram_above(const struct histogram *before, const struct histogram *now, double limit);
+/* The quantile (0 to 1) of those observations, interpolated within its bucket as Prometheus does. Above the
+ * last finite bound it is that bound. NAN if there were no observations. */
+double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile);
+
+#endif

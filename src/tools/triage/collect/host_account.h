@@ -1,0 +1,77 @@
+/* host_account: what this host shows about its members (tools/host/survey.h), as the model keeps it.
+ *
+ * It travels and is recorded as lines with tabs between their fields. Unknown lines are skipped:
+ *
+ *     member SERIAL            the lines up to the next such one are about this row of the model
+ *     certificate ROLE STATE NEEDED POSITION BEGINS ENDS PATH
+ *     endpoint URL             where another member of its cluster can be asked
+ *     0 HOST_...               a fact (facts/facts.h) */
+#ifndef TOOLS_TRIAGE_COLLECT_HOST_ACCOUNT_H
+#define TOOLS_TRIAGE_COLLECT_HOST_ACCOUNT_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "tools/triage/finding.h"
+
+enum { CERTIFICATE_SOON_DAYS = 21, CERTIFICATE_AT_ONCE_DAYS = 3, HOST_ACCOUNT_CERTIFICATES_MAX = 128 };
+
+enum certificate_role {
+    CERTIFICATE_OF_CA,
+    CERTIFICATE_OF_SERVER,
+    CERTIFICATE_OF_PEER,
+    CERTIFICATE_OF_API_SERVER,
+    CERTIFICATE_OF_CLIENT,
+    CERTIFICATE_ROLES
+};
+
+/* From the harmless to the worst. */
+enum certificate_state {
+    CERTIFICATE_GOOD,
+    CERTIFICATE_NOT_CHECKED, /* its dates are good, but its key or issuer cannot be checked here */
+    CERTIFICATE_UNREADABLE,  /* for this user */
+    CERTIFICATE_ENDS_SOON,
+    CERTIFICATE_NOT_YET_VALID,
+    CERTIFICATE_EXPIRED,
+    CERTIFICATE_WRONG_KEY,
+    CERTIFICATE_WRONG_ISSUER,
+    CERTIFICATE_WRONG_USE,
+    CERTIFICATE_DAMAGED,
+    CERTIFICATE_MISSING,
+    CERTIFICATE_STATES
+};
+
+struct model_certificate {
+    uint64_t member; /* its serial */
+    enum certificate_role role;
+    enum certificate_state state;
+    bool is_needed;       /* otherwise nothing on this host is known to use it */
+    unsigned position;    /* in its file, from 1 */
+    int64_t begins, ends; /* seconds since 1970; 0: not known */
+    const char *path;
+};
+
+struct model_host {
+    struct arena *arena;
+    struct host_account_member {
+        uint64_t serial;
+        struct bytes lines;
+    } members[MODEL_MEMBERS_MAX];
+    struct model_certificate certificates[HOST_ACCOUNT_CERTIFICATES_MAX];
+    const char *endpoints[MODEL_MEMBERS_MAX];
+    size_t member_count, certificate_count, endpoint_count;
+};
+
+void host_account_write_member(struct buf *out, uint64_t serial);
+void host_account_write_certificate(struct buf *out, const struct model_certificate *certificate);
+void host_account_write_endpoint(struct buf *out, const char *url);
+
+/* Safe with any text. */
+struct model_host *host_account_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));
+/* NULL is allowed. */
+void host_account_free(struct model_host *host);
+
+/* Stable words, such as "api-server" and "wrong-issuer". */
+const char *certificate_role_name(enum certificate_role role);
+const char *certificate_state_name(enum certificate_state state);
+
+#endif

@@ -1,0 +1,190 @@
+#include "tools/triage/collect/links.h"
+
+#include "base/duration.h"
+
+#include <math.h>
+#include <string.h>
+
+#define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
+#define UNACKNOWLEDGED  1000         /* ms */
+#define LOSS_HIGH       0.05
+#define ROUND_TRIP_HIGH (EXPERIENCE_SLOW / 2)
+#define BREAKS_WINDOW   30000 /* ms */
+#define BREAKS_APART    1000  /* ms; both streams of a link break at once */
+
+enum {
+    LOST_LEAST = 4,
+    BREAKS_MANY = 3
+}; /* one long cut breaks connections twice, at its start and at its end */
+
+bool link_carries(enum link_state state)
+{
+    return state != LINK_UNKNOWN && state != LINK_CUT;
+}
+
+const char *link_state_name(enum link_state state)
+{
+    static const char *const names[] = {"unknown", "whole", "slow", "lossy", "one-way", "cut"};
+    return names[state];
+}
+
+/* ---- From a report ---- */
+
+/* Those that ended a run of the other member are not the link's. */
+static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double peer_uptime)
+{
+    size_t most = 0;
+    for (size_t i = 0; i < report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = report->conditions[i];
+        size_t count = 0;
+        uint32_t next = 0;
+        if (condition->peer != peer || condition->resource != CETCDPB__RESOURCE__LINK) continue;
+        for (size_t k = 0; k < condition->n_recent; k++) {
+            uint32_t age = condition->recent[k]->age;
+            if (age > BREAKS_WINDOW || !(age / 1e3 < peer_uptime - 5) || age < next) continue;
+            count++;
+            next = age + BREAKS_APART;
+        }
+        if (count > most) most = count;
+    }
+    return most;
+}
+
+static struct link reported_link(const struct model *model, const Cetcdpb__Report *report,
+                                 const Cetcdpb__Link *told, const struct model_member *to)
+{
+    struct link link = {
+        .round_trip = told->round_trip_us > 0 ? told->round_trip_us / 1e6 : NAN,
+        .loss = told->packets > 0 ? fmin(1, (double)told->packets_lost / told->packets) : NAN,
+        .breaks = count_breaks(report, to->id, model_uptime(model, to)),
+        .error = told->dial_error,
+        .proxy = told->proxy,
+    };
+    bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
+    /* Keepalives come only over the connection that this member opens. */
+    enum sign sign = sign_of(AT_PEER, told->dial_error);
+    bool is_closed_to_us =
+        is_open && sign_entry(sign)->resource == CETCDPB__RESOURCE__LINK && sign != SIGN_PEER_SILENT;
+    is_closed_to_us |= is_open && sign == SIGN_NAME_UNKNOWN;
+    bool is_silent = told->silence * MILLISECOND > SILENCE && !is_closed_to_us;
+    if (told->unacknowledged >= UNACKNOWLEDGED)
+        link.host_is_silent = MODEL_YES;
+    else if (is_open)
+        link.host_is_silent = MODEL_NO;
+    if (is_silent || link.host_is_silent == MODEL_YES || (!can_dial && !is_open))
+        link.state = LINK_CUT;
+    else if (!can_dial)
+        link.state = LINK_ONE_WAY;
+    else if ((told->packets_lost >= LOST_LEAST && link.loss >= LOSS_HIGH) || link.breaks >= BREAKS_MANY)
+        link.state = LINK_LOSSY;
+    else
+        link.state = link.round_trip >= ROUND_TRIP_HIGH ? LINK_SLOW : LINK_WHOLE;
+    if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN; /* new */
+    return link;
+}
+
+/* ---- From metrics ---- */
+
+/* Whether `member` has received messages from the other one within the span. */
+static enum model_answer hears(const struct model_member *member, uint64_t other, int64_t span)
+{
+    const struct scrape *now = model_scrape(member, 0);
+    const struct scrape_peer *last = other == 0 ? NULL : scrape_peer(now, other);
+    for (size_t age = 1; last != NULL && age < member->scrape_count; age++) {
+        const struct scrape *scrape = model_scrape(member, age);
+        const struct scrape_peer *before = scrape_peer(scrape, other);
+        if (before != NULL && before->received < last->received) return MODEL_YES;
+        if (now->at - scrape->at >= span) return last->received > 0 ? MODEL_NO : MODEL_NOT_KNOWN;
+    }
+    return MODEL_NOT_KNOWN;
+}
+
+/* Bytes per second; NAN: not watched for long enough. */
+static double keepalive_rate(const struct model_member *member)
+{
+    if (!member->has_metrics) return NAN;
+    const struct scrape *now = model_scrape(member, 0),
+                        *first = model_scrape(member, member->scrape_count - 1);
+    const struct scrape_peer *before = scrape_peer(first, 0), *after = scrape_peer(now, 0);
+    if (before == NULL || after == NULL || now->at - first->at < LINKS_WATCH_SECONDS * SECOND - SECOND / 10)
+        return NAN;
+    return scrape_rate(before->received, after->received, now->at - first->at);
+}
+
+/* Followers exchange only keepalives, and etcd counts them without their sender. So all that shows is that a
+ * member gets fewer than another. */
+static bool misses_keepalives(const struct model *model, const struct model_member *member)
+{
+    double most = 0, senders = -1;
+    for (size_t i = 0; i < model->member_count; i++) {
+        most = fmax(most, keepalive_rate(model->members[i]));
+        senders += model->members[i]->listed && model->members[i]->is_connected;
+    }
+    bool is_watching =
+        member->has_metrics && scrape_peer(model_scrape(member, 0), 0) != NULL && model->interval >= SECOND;
+    if (is_watching && isnan(keepalive_rate(member))) return true; /* as far as is known yet */
+    return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
+}
+
+/* etcd notes the round trip to a peer every 30 seconds, but every 5 while its probes of that peer fail. */
+static bool probes_fail(const struct model *model, const struct model_member *from,
+                        const struct scrape_peer *now, const struct scrape_peer *first)
+{
+    const struct scrape_peer *leader =
+        model->leader == 0 ? NULL : scrape_peer(model_scrape(from, 0), model->leader);
+    return first != NULL && leader != NULL && now->probes > first->probes && now->probes > leader->probes;
+}
+
+/* A follower that has a leader ignores requests for votes. So its silence proves no cut, as long as it gets those
+ * requests and the candidate gets keepalives. */
+static bool is_only_ignored(const struct model *model, const struct model_member *candidate,
+                            const struct model_member *follower)
+{
+    return follower->id != model->leader && follower->has_metrics &&
+           hears(follower, candidate->id, SILENCE) == MODEL_YES && !(keepalive_rate(candidate) <= 0);
+}
+
+bool link_has_traffic(const struct model_member *from, const struct model_member *to)
+{
+    return to->has_metrics && hears(to, from->id, 0) == MODEL_YES;
+}
+
+/* Some releases take minutes to give up a dead connection. But a leader and its followers talk all the time,
+ * and a member that knows no leader asks all others for votes. */
+static enum link_state scraped_state(const struct model *model, const struct model_member *from,
+                                     const struct model_member *to)
+{
+    const struct scrape_peer *peer = scrape_peer(model_scrape(from, 0), to->id),
+                             *first = scrape_peer(model_scrape(from, from->scrape_count - 1), to->id);
+    if (peer == NULL || isnan(peer->active)) return LINK_UNKNOWN;
+    if (peer->active == 0) return LINK_CUT;
+    enum model_answer heard = hears(from, to->id, SILENCE / 2);
+    bool has_leader = from->id == model->leader || to->id == model->leader;
+    bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
+    if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
+    if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader, SILENCE / 2) != MODEL_YES)
+        return is_only_ignored(model, from, to) ? LINK_WHOLE : LINK_CUT;
+    if (to->is_up && to->leader == 0 && !to->is_learner && model->leader == 0 &&
+        hears(from, to->id, SILENCE) == MODEL_NO)
+        return LINK_CUT;
+    if (!has_leader && misses_keepalives(model, from) && misses_keepalives(model, to))
+        return !isnan(keepalive_rate(from)) && !isnan(keepalive_rate(to)) &&
+                       probes_fail(model, from, peer, first)
+                   ? LINK_CUT
+                   : LINK_UNKNOWN;
+    bool has_restarted =
+        !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
+    if (first != NULL && peer->sent_failures > first->sent_failures && !has_restarted) return LINK_LOSSY;
+    return LINK_WHOLE;
+}
+
+struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
+{
+    struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = "", .proxy = ""};
+    if (from == to || !to->has_id || from->is_foreign) return link;
+    for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
+        if (from->report->links[i]->peer == to->id)
+            return reported_link(model, from->report, from->report->links[i], to);
+    if (from->has_metrics) link.state = scraped_state(model, from, to);
+    return link;
+}

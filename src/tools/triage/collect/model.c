@@ -1,0 +1,992 @@
+#include "tools/triage/collect/model.h"
+
+#include "api/errors.h"
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "base/visible.h"
+#include "client/endpoint.h"
+#include "tools/triage/collect/failure.h"
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/listening.h"
+#include "tools/triage/collect/model_internal.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static void set_text(char *out, size_t size, const char *text)
+{
+    snprintf(out, size, "%s", text);
+}
+
+/* A member's name is any bytes, and reports show it on terminals and in JSON. */
+static void make_harmless(char *name)
+{
+    for (size_t size; *name != 0; name += size) {
+        uint32_t code = 0;
+        size = text_utf8_decode(bytes_from_string(name), &code);
+        if (size == 0) size = 1;
+        if (visible_is_obeyed(code)) memset(name, '?', size);
+    }
+}
+
+struct model *model_new(int64_t interval)
+{
+    struct model *model = mem_zalloc(1, sizeof(*model));
+    model->interval = interval;
+    model->lease_list.period = MODEL_LEASES_SECONDS * SECOND;
+    if (model->lease_list.period < interval) model->lease_list.period = interval;
+    model->leases = model->watchers = model->keys = NAN;
+    model->put_rate = model->range_rate = model->txn_rate = model->proposal_rate = NAN;
+    model->commit = model->range = model->fsync_worst = NAN;
+    model->verdict = (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = "asking"};
+    return model;
+}
+
+static void member_free(struct model_member *member)
+{
+    arena_free(member->clients_arena);
+    arena_free(member->report_arena);
+    free(member);
+}
+
+void model_free(struct model *model)
+{
+    if (model == NULL) return;
+    for (size_t i = 0; i < model->member_count; i++) member_free(model->members[i]);
+    access_deinit(&model->access);
+    host_account_free(model->host);
+    arena_free(model->facts_arena);
+    arena_free(model->clients.now_arena);
+    arena_free(model->clients.before_arena);
+    free(model);
+}
+
+struct model_event *model_add_event(struct model *model, enum model_severity severity, const char *format,
+                                    ...)
+{
+    struct model_event *event = &model->events[model->event_next];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(event->text, sizeof(event->text), format, arguments);
+    va_end(arguments);
+    event->wall = model->wall;
+    event->severity = severity;
+    event->is_election = false;
+    model->event_next = (model->event_next + 1) % MODEL_EVENTS_MAX;
+    if (model->event_count < MODEL_EVENTS_MAX) model->event_count++;
+    return event;
+}
+
+const struct model_event *model_event_at(const struct model *model, size_t age)
+{
+    assert(age < model->event_count);
+    return &model->events[(model->event_next + MODEL_EVENTS_MAX - 1 - age) % MODEL_EVENTS_MAX];
+}
+
+/* ---- Rows ---- */
+
+static struct model_member *add_member(struct model *model)
+{
+    if (model->member_count == MODEL_MEMBERS_MAX) {
+        model->endpoints_dropped++;
+        return NULL;
+    }
+    struct model_member *member = mem_zalloc(1, sizeof(*member));
+    member->serial = ++model->next_serial;
+    member->lag = member->put_rate = member->range_rate = member->delete_rate = member->txn_rate = NAN;
+    member->failure_rate = member->proposal_rate = member->cpu = member->event_rate = NAN;
+    member->fsync = member->commit = member->range = member->quota_used = NAN;
+    member->fsync_typical = member->sent_rate = member->grant_rate = member->growth = NAN;
+    experience_init(&member->experience);
+    model->members[model->member_count++] = member;
+    return member;
+}
+
+static void remove_member(struct model *model, struct model_member *member)
+{
+    size_t at = 0;
+    while (model->members[at] != member) at++;
+    for (; at + 1 < model->member_count; at++) model->members[at] = model->members[at + 1];
+    model->member_count--;
+    if (model->fsync_worst_member == member) model->fsync_worst_member = NULL;
+    member_free(member);
+}
+
+bool model_same_endpoint(const char *a, const char *b)
+{
+    struct endpoint one = {0}, other = {0};
+    bool has_one = endpoint_parse(a, &one), has_other = endpoint_parse(b, &other);
+    bool same = has_one && has_other ? strcmp(one.address, other.address) == 0 : has_one == has_other;
+    endpoint_deinit(&one);
+    endpoint_deinit(&other);
+    return same;
+}
+
+void model_add_endpoint(struct model *model, const char *endpoint)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model_same_endpoint(model->members[i]->endpoint, endpoint)) return;
+    struct model_member *member = add_member(model);
+    if (member == NULL) return;
+    set_text(member->endpoint, sizeof(member->endpoint), endpoint);
+    member->from_user = true;
+}
+
+struct model_member *model_member_by_serial(const struct model *model, uint64_t serial)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->serial == serial) return model->members[i];
+    return NULL;
+}
+
+struct model_member *model_find(const struct model *model, uint64_t id)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->has_id && model->members[i]->id == id) return model->members[i];
+    return NULL;
+}
+
+const struct model_member *model_member_by_id(const struct model *model, uint64_t id)
+{
+    return model_find(model, id);
+}
+
+struct model_label model_member_label(const struct model_member *member)
+{
+    struct model_label label;
+    if (member->name[0] != 0)
+        snprintf(label.text, sizeof(label.text), "%s", member->name);
+    else if (member->has_id)
+        snprintf(label.text, sizeof(label.text), "%" PRIx64, member->id);
+    else
+        snprintf(label.text, sizeof(label.text), "%.*s", (int)sizeof(label.text) - 1, member->endpoint);
+    return label;
+}
+
+/* ---- Answers ---- */
+
+static void answered(struct model_fetch *fetch, int64_t now)
+{
+    fetch->asked = true;
+    fetch->good = true;
+    fetch->answered = now;
+    fetch->failures = 0;
+    fetch->sign = SIGN_NONE;
+    fetch->why[0] = 0;
+}
+
+void model_fail(struct model_fetch *fetch, struct model_failure failure)
+{
+    fetch->asked = true;
+    fetch->good = false;
+    fetch->failures++;
+    fetch->trouble = failure.trouble;
+    fetch->sign = sign_of(failure.trouble == MODEL_TLS || failure.trouble == MODEL_EXPIRED ? AT_ENDPOINT_TLS
+                                                                                           : AT_ENDPOINT,
+                          failure.why);
+    set_text(fetch->why, sizeof(fetch->why), failure.why);
+}
+
+/* Chooses the cluster that most of the given endpoints belong to; on a tie, the first endpoint's. The choice
+ * is final once the members are known. */
+static void choose_cluster(struct model *model)
+{
+    size_t most = 0;
+    uint64_t first = 0; /* serials are in the order of the command line */
+    if (model->member_list.answered != 0) return;
+    for (size_t i = 0; i < model->member_count; i++) {
+        size_t same = 0;
+        uint64_t id = model->members[i]->cluster_id;
+        if (id == 0) continue;
+        for (size_t k = 0; k < model->member_count; k++) same += model->members[k]->cluster_id == id;
+        if (same < most || (same == most && model->members[i]->serial > first)) continue;
+        most = same;
+        first = model->members[i]->serial;
+        model->cluster_id = id;
+        model->has_cluster_id = true;
+    }
+}
+
+bool model_member_is_ours(const struct model *model, const struct model_member *member)
+{
+    return member->status.good && member->cluster_id == model->cluster_id;
+}
+
+bool model_member_is_foreign(const struct model *model, const struct model_member *member)
+{
+    return member->cluster_id != 0 && member->cluster_id != model->cluster_id;
+}
+
+/* Gives an endpoint a row that knows nothing. The serial goes with the endpoint, as the open questions do. */
+static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
+{
+    struct model_member *row = add_member(model);
+    if (row == NULL) return NULL;
+    row->serial = serial;
+    row->from_user = true;
+    set_text(row->endpoint, sizeof(row->endpoint), endpoint);
+    return row;
+}
+
+/* The given endpoint no longer leads to this member, which is now asked where it advertises, or is forgotten if
+ * it is not in the list. Returns the endpoint's new row; `member` itself if there is no room for one. */
+static struct model_member *release_endpoint(struct model *model, struct model_member *member)
+{
+    struct model_member *row = add_given(model, member->endpoint, member->serial);
+    if (row == NULL) return member;
+    row->was_ours = member->was_ours;
+    if (!member->status.good) row->status = member->status;
+    row->status.answered = 0;
+    if (!member->listed) {
+        remove_member(model, member);
+        return row;
+    }
+    member->serial = model->next_serial;
+    member->from_user = false;
+    member->status.good = member->metrics.good = false;
+    member->advertised = (struct model_fetch){.asked = false};
+    set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+    return row;
+}
+
+/* Rows that answer for this cluster. Silent ones count, too, unless another cluster has taken an address over. */
+static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        count +=
+            model->members[i]->cluster_id == cluster_id && (with_silent || model->members[i]->status.good);
+    return count;
+}
+
+static bool is_replaced(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *row = model->members[i];
+        if (row->from_user && row->status.good && model_member_is_foreign(model, row) &&
+            count_rows(model, row->cluster_id, false) > count_rows(model, model->cluster_id, !row->was_ours))
+            return true;
+    }
+    return false;
+}
+
+/* Only what is copied here is kept. */
+void model_follow_endpoints(struct model *model)
+{
+    if (model->is_glance || model->member_list.answered == 0 || !is_replaced(model)) return;
+    struct model *old = mem_zalloc(1, sizeof(*old)), *blank = model_new(model->interval);
+    *old = *model;
+    *model = *blank;
+    free(blank);
+    model->program = old->program;
+    model->intent = old->intent;
+    model->is_replayed = old->is_replayed;
+    model->now = old->now;
+    model->wall = model->renewed = old->wall;
+    model->generation = old->generation;
+    model->access.generation = old->access.generation + 1;
+    model->watched_since = old->now;
+    model->next_serial = old->next_serial;
+    model->first_cluster_id = old->first_cluster_id != 0 ? old->first_cluster_id : old->cluster_id;
+    memcpy(model->events, old->events, sizeof(model->events));
+    model->event_count = old->event_count;
+    model->event_next = old->event_next;
+    for (size_t i = 0; i < old->member_count; i++)
+        if (old->members[i]->from_user) add_given(model, old->members[i]->endpoint, old->members[i]->serial);
+    for (size_t i = 0; i < old->alias_count; i++)
+        add_given(model, old->aliases[i].endpoint, old->aliases[i].serial);
+    model_add_event(model, MODEL_ALERT, "another cluster answers in place of %" PRIx64, old->cluster_id);
+    model_free(old);
+}
+
+bool model_is_successor(const struct model *model)
+{
+    return model->first_cluster_id != 0 && model->first_cluster_id != model->cluster_id;
+}
+
+/* `member` has reported its id. If another row already has that id, merges the two: the other row stays if it
+ * came from the command line, else this one does. Returns the row that remains. */
+static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
+{
+    if (member->has_id && member->id != id) member = release_endpoint(model, member);
+    struct model_member *other = model_find(model, id);
+    if (other == member) return member;
+    if (other != NULL && other->from_user && !other->status.good) {
+        release_endpoint(model, other);
+        other = model_find(model, id);
+    }
+    if (other == NULL) {
+        member->has_id = true;
+        member->id = id;
+        return member;
+    }
+    if (other->from_user) {
+        if (member->from_user && model->alias_count < MODEL_ALIASES_MAX) {
+            struct model_alias *alias = &model->aliases[model->alias_count++];
+            *alias = (struct model_alias){.serial = member->serial, .id = id};
+            set_text(alias->endpoint, sizeof(alias->endpoint), member->endpoint);
+        }
+        remove_member(model, member);
+        return other;
+    }
+    member->has_id = true;
+    member->id = id;
+    set_text(member->name, sizeof(member->name), other->name);
+    set_text(member->peer_url, sizeof(member->peer_url), other->peer_url);
+    set_text(member->client_url, sizeof(member->client_url), other->client_url);
+    member->listed = other->listed;
+    member->is_learner = other->is_learner;
+    remove_member(model, other);
+    return member;
+}
+
+/* Parses "memberID:10501334649042878790 alarm:NOSPACE ". In every release, a status has its alarms only as
+ * text. */
+static bool read_alarm(const char *text, struct model_alarm *alarm)
+{
+    const char *kind = strstr(text, "alarm:"), *member = strstr(text, "memberID:");
+    if (kind == NULL) return false;
+    const ProtobufCEnumDescriptor *kinds = &etcdserverpb__alarm_type__descriptor;
+    *alarm = (struct model_alarm){.member = member == NULL ? 0 : strtoull(member + 9, NULL, 10)};
+    size_t size = strcspn(kind + 6, " ");
+    for (unsigned i = 0; i < kinds->n_values; i++)
+        if (strlen(kinds->values[i].name) == size && strncmp(kinds->values[i].name, kind + 6, size) == 0)
+            alarm->kind = kinds->values[i].value;
+    return true;
+}
+
+static void take_errors(struct model_member *member, const Etcdserverpb__StatusResponse *status)
+{
+    size_t used = 0;
+    member->errors[0] = 0;
+    member->alarm_count = 0;
+    for (size_t i = 0; i < status->n_errors; i++) {
+        struct model_alarm alarm;
+        if (read_alarm(status->errors[i], &alarm)) {
+            if (member->alarm_count < MODEL_ALARMS_MAX) member->alarms[member->alarm_count++] = alarm;
+            continue;
+        }
+        /* That there is no leader shows by itself. */
+        bool is_known = api_error_by_text(bytes_from_string(status->errors[i])) == API_ERROR_NO_LEADER;
+        if (is_known || used + 1 >= sizeof(member->errors)) continue;
+        int wrote = snprintf(member->errors + used, sizeof(member->errors) - used, "%s%s",
+                             used > 0 ? "; " : "", status->errors[i]);
+        used += wrote > 0 ? (size_t)wrote : 0;
+    }
+}
+
+/* Where the endpoint is the advertised URL, each result of the status replaces what was known about that URL. */
+static void forget_advertised(struct model_member *member)
+{
+    if (!member->from_user || model_same_endpoint(member->endpoint, member->client_url))
+        member->advertised = (struct model_fetch){.asked = false};
+}
+
+/* Whether a different member answers at the address that the member list gives for this one. */
+static bool is_impostor(const struct model_member *member, uint64_t id)
+{
+    return !member->from_user && member->has_id && member->id != id;
+}
+
+void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
+                        int64_t round_trip, int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    if (status->header == NULL) {
+        model_fail(&member->status, (struct model_failure){MODEL_OTHER_TROUBLE, "the answer has no header"});
+        return;
+    }
+    if (is_impostor(member, status->header->member_id)) {
+        model_fail(&member->status,
+                   (struct model_failure){MODEL_OTHER_TROUBLE, "another member answers there"});
+        model_apply_advertised(model, serial, status, now);
+        return;
+    }
+    member->was_ours |= member->listed;
+    member = identify(model, member, status->header->member_id);
+    forget_advertised(member);
+    member->answers_elsewhere = 0;
+    answered(&member->status, now);
+    member->local[0] = 0;
+    member->cluster_id = status->header->cluster_id;
+    choose_cluster(model);
+    set_text(member->version, sizeof(member->version), status->version);
+    member->leader = status->leader;
+    member->term = status->raftterm;
+    member->index = status->raftindex;
+    member->is_at_rest =
+        member->applied == status->raftappliedindex && member->revision == status->header->revision;
+    member->applied = status->raftappliedindex;
+    member->revision = status->header->revision;
+    member->db_size = status->dbsize;
+    member->db_in_use = status->dbsizeinuse;
+    member->quota = status->dbsizequota;
+    member->is_learner = status->islearner;
+    member->round_trip = round_trip;
+    bool is_downgrade = status->downgradeinfo != NULL && status->downgradeinfo->enabled;
+    set_text(member->downgrade_to, sizeof(member->downgrade_to),
+             is_downgrade ? status->downgradeinfo->targetversion : "");
+    take_errors(member, status);
+}
+
+void model_fail_status(struct model *model, uint64_t serial, struct model_failure failure)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    /* Whoever shows the error names the member. */
+    size_t size = strlen(member->endpoint);
+    if (strncmp(failure.why, member->endpoint, size) == 0 && strncmp(failure.why + size, ": ", 2) == 0)
+        failure.why += size + 2;
+    member->has_lapsed |= model->is_glance && (member->status.good || failure.trouble == MODEL_HANGS);
+    model_fail(&member->status, failure);
+    member->has_lapsed &= member->status.sign != SIGN_MEMBER_WAITS;
+    forget_advertised(member);
+    if (failure.trouble == MODEL_REFUSED) { /* it may come back with other data */
+        member->hash = (struct model_hash){0};
+        experience_forget(&member->experience);
+    }
+    if (!model_member_is_foreign(model, member)) return;
+    /* That it was a stranger says nothing about who answers there next. */
+    if (member->listed)
+        member->cluster_id = 0;
+    else
+        release_endpoint(model, member);
+}
+
+/* Until there is a member list, the endpoints that this host has found stand in for it. */
+static void take_survey(struct model *model, const char *account)
+{
+    host_account_free(model->host);
+    model->host = host_account_read(account);
+
+    for (size_t i = 0; i < model->host->endpoint_count && model->member_list.answered == 0; i++) {
+        size_t row = model->member_count;
+        model_add_endpoint(model, model->host->endpoints[i]);
+        if (row < model->member_count) model->members[row]->from_user = false;
+    }
+}
+
+void model_apply_local(struct model *model, uint64_t serial, const char *account)
+{
+    if (serial == 0) take_survey(model, account);
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member != NULL && !member->status.good) snprintf(member->local, sizeof(member->local), "%s", account);
+}
+
+/* What the last process has counted and caused says nothing about the new one. */
+static void take_start(struct model *model, struct model_member *member, double started)
+{
+    if (isnan(started) || (member->start_count > 0 && fabs(started - member->starts[0]) < 1)) return;
+    if (member->start_count > 0) {
+        model_add_event(model, MODEL_NOTE, "%s has restarted", model_member_label(member).text);
+        experience_forget(&member->experience);
+    }
+    memmove(&member->starts[1], &member->starts[0], (MODEL_STARTS_MAX - 1) * sizeof(member->starts[0]));
+    member->starts[0] = started;
+    if (member->start_count < MODEL_STARTS_MAX) member->start_count++;
+}
+
+/* With --listen-client-http-urls a member's client port has no metrics. If the user has also given the port that has
+ * them, and that takes no calls, its row goes, and the member's metrics are read there. Returns whether it has. */
+static bool adopt_metrics_port(struct model *model, struct model_member *row, uint64_t server_id)
+{
+    struct model_member *member = server_id == 0 ? NULL : model_find(model, server_id);
+    if (member == NULL || row->has_id || !row->from_user || row->status.failures == 0 ||
+        row->status.trouble != MODEL_OTHER_TROUBLE || !member->status.good || member->metrics.failures == 0 ||
+        member->metrics.answered != 0)
+        return false;
+    set_text(member->metrics_endpoint, sizeof(member->metrics_endpoint), row->endpoint);
+    member->metrics = (struct model_fetch){.asked = false};
+    remove_member(model, row);
+    return true;
+}
+
+void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
+    /* Behind a load balancer, the page may be that of any member. */
+    if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
+        if (!member->status.good || model_find(model, scrape->server_id) != NULL) return;
+        member->intruder = scrape->server_id;
+        member->intruded_at = scrape->at;
+        return;
+    }
+    if (member->metrics.asked)
+        model->auth_may_have_changed |=
+            member->scrape_count == 0 ||
+            islessgreater(scrape->auth_revision, model_scrape(member, 0)->auth_revision) ||
+            islessgreater(scrape->started, model_scrape(member, 0)->started);
+    answered(&member->metrics, scrape->at);
+    take_start(model, member, scrape->started);
+    double moves =
+        member->scrape_count == 0 ? 0 : scrape->leader_moves - model_scrape(member, 0)->leader_moves;
+    for (size_t i = 0; (double)i < moves && i < MODEL_ELECTIONS_MAX; i++)
+        model->moves[model->move_count++ % MODEL_ELECTIONS_MAX] = model->wall;
+    member->scrapes[member->scrape_next] = *scrape;
+    struct scrape *kept = &member->scrapes[member->scrape_next];
+    kept->own_reads = (double)(member->experience.asked + member->own.ranges - member->own.keyless_reads);
+    kept->own_failures = (double)(member->experience.refused + member->own.refusals);
+    kept->own_events = (double)member->own.events;
+    if (member->own.is_watching && kept->watchers >= 1 && kept->watch_streams >= 1) {
+        kept->watchers--;
+        kept->watch_streams--;
+    }
+    member->scrape_next = (member->scrape_next + 1) % MODEL_WINDOW;
+    if (member->scrape_count < MODEL_WINDOW) member->scrape_count++;
+}
+
+struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header)
+{
+    for (size_t i = 0; header != NULL && i < model->member_count; i++)
+        if (model->members[i]->has_id && model->members[i]->id == header->member_id)
+            return &model->members[i]->own;
+    return NULL;
+}
+
+void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    /* The connection for calls is new at first, too. Later, a member that fails on it has another fault. */
+    bool is_silent = member->status.failures > 0 && (member->status.answered != 0 || !model->is_glance);
+    bool is_late = took >= SECOND || (model->generation == 1 && member->late_pages == 0 &&
+                                      ring_at(&member->round_trip_history, 0) >= 1);
+    member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
+}
+
+void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    model_fail(&member->metrics, failure);
+    /* Rates must not be computed across the gap. */
+    member->scrape_count = 0;
+}
+
+/* A given endpoint that is silent and no member's, and is among this one's client URLs; NULL: there is none. */
+static struct model_member *unclaimed_row(const struct model *model, const Etcdserverpb__Member *listed)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *row = model->members[i];
+        for (size_t k = 0; !row->listed && !row->status.good && k < listed->n_clienturls; k++)
+            if (model_same_endpoint(row->endpoint, listed->clienturls[k])) return row;
+    }
+    return NULL;
+}
+
+/* The row of a listed member: the one with its id, unless only the list has told its address and a given endpoint
+ * is that address. */
+static struct model_member *row_of(struct model *model, const Etcdserverpb__Member *listed)
+{
+    struct model_member *member = model_find(model, listed->id), *given = unclaimed_row(model, listed);
+    if (given == NULL || (member != NULL && (member->from_user || member->status.good))) return member;
+    if (given->has_id) given = release_endpoint(model, given);
+    if (member == NULL) return given;
+    given->listed = true;
+    remove_member(model, member);
+    return given;
+}
+
+bool model_waits_for_endpoints(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->from_user && !model->members[i]->status.asked) return true;
+    return false;
+}
+
+/* The path of an endpoint that is a socket; otherwise "". */
+static void socket_path(const char *text, char path[MODEL_TEXT])
+{
+    struct endpoint endpoint = {0};
+    bool is_socket = endpoint_parse(text, &endpoint) && strncmp(endpoint.address, "unix:", 5) == 0;
+    set_text(path, MODEL_TEXT, is_socket ? endpoint.address + 5 : "");
+    endpoint_deinit(&endpoint);
+}
+
+/* The relative path of a socket counts from the member's directory, which is not ours. The socket that the user has
+ * named shows where that is, if it ends in a path that is advertised. */
+static void place_socket(const struct model *model, const Etcdserverpb__MemberListResponse *list,
+                         char url[MODEL_TEXT])
+{
+    char own[MODEL_TEXT], given[MODEL_TEXT], advertised[MODEL_TEXT];
+    socket_path(url, own);
+    for (size_t i = 0; i < model->member_count && own[0] != 0 && own[0] != '/'; i++) {
+        socket_path(model->members[i]->from_user ? model->members[i]->endpoint : "", given);
+        for (size_t k = 0; k < list->n_members; k++) {
+            socket_path(list->members[k]->n_clienturls > 0 ? list->members[k]->clienturls[0] : "",
+                        advertised);
+            int folder = (int)strlen(given) - (int)strlen(advertised), scheme = (int)strcspn(url, ":");
+            if (folder <= 0 || given[folder - 1] != '/' || strcmp(given + folder, advertised) != 0) continue;
+            (void)snprintf(url + scheme, (size_t)(MODEL_TEXT - scheme), "://%.*s%s", folder, given, own);
+            return;
+        }
+    }
+}
+
+/* The position among its member's client URLs of an endpoint that the user has given; SIZE_MAX: it is none of them. */
+static size_t given_position(const struct model *model, const Etcdserverpb__Member *listed)
+{
+    const struct model_member *member = model_find(model, listed->id);
+    for (size_t i = 0; member != NULL && member->from_user && i < listed->n_clienturls; i++)
+        if (model_same_endpoint(member->endpoint, listed->clienturls[i])) return i;
+    return SIZE_MAX;
+}
+
+/* Members list their URLs alike, so the position that the user has chosen for one is right for all. But an address of
+ * loopback leads to another member only if that has no other. */
+static const char *choose_url(const struct model *model, const Etcdserverpb__MemberListResponse *list,
+                              const Etcdserverpb__Member *listed)
+{
+    size_t at = given_position(model, listed), count = listed->n_clienturls;
+    if (at != SIZE_MAX) return listed->clienturls[at];
+    for (size_t i = 0; i < list->n_members && at >= count; i++) at = given_position(model, list->members[i]);
+    if (at >= count) at = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!listening_is_loopback(listed->clienturls[(at + i) % count]))
+            return listed->clienturls[(at + i) % count];
+    return count > 0 ? listed->clienturls[at] : "";
+}
+
+static void take_listed(struct model *model, const Etcdserverpb__MemberListResponse *list,
+                        const Etcdserverpb__Member *listed, bool is_first_list)
+{
+    struct model_member *member = row_of(model, listed);
+    if (member == NULL) {
+        if (model_waits_for_endpoints(model)) return;
+        member = add_member(model);
+        if (member == NULL) return;
+    }
+    bool is_new = !member->listed;
+    member->has_id = true;
+    member->id = listed->id;
+    member->listed = true;
+    member->is_learner = listed->islearner;
+    set_text(member->name, sizeof(member->name), listed->name);
+    make_harmless(member->name);
+    if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
+    const char *url = choose_url(model, list, listed);
+    if (strncmp(member->client_url, url, sizeof(member->client_url) - 1) != 0)
+        member->advertised = (struct model_fetch){.asked = false};
+    set_text(member->client_url, sizeof(member->client_url), url);
+    if (!member->from_user) {
+        set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+        place_socket(model, list, member->endpoint);
+    }
+    if (is_new && !is_first_list)
+        model_add_event(model, MODEL_NOTE, "member %s joined", model_member_label(member).text);
+}
+
+static bool is_listed(const Etcdserverpb__MemberListResponse *list, uint64_t id)
+{
+    for (size_t i = 0; i < list->n_members; i++)
+        if (list->members[i]->id == id) return true;
+    return false;
+}
+
+static bool comes_before(const struct model_member *a, const struct model_member *b)
+{
+    return a->name[0] != 0 && (b->name[0] == 0 || strverscmp(a->name, b->name) < 0);
+}
+
+/* Stable, so that rows without a name keep their places. */
+static void sort_members(struct model *model)
+{
+    for (size_t i = 1; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        size_t at = i;
+        for (; at > 0 && comes_before(member, model->members[at - 1]); at--)
+            model->members[at] = model->members[at - 1];
+        model->members[at] = member;
+    }
+}
+
+void model_apply_members(struct model *model, const Etcdserverpb__MemberListResponse *list, int64_t now,
+                         int64_t wall)
+{
+    bool is_first = model->member_list.answered == 0;
+    model->wall = wall;
+    if (list->header != NULL && list->header->cluster_id != 0 && model->has_cluster_id &&
+        list->header->cluster_id != model->cluster_id)
+        return;
+    if (is_listed(list, 0)) { /* no member has that id */
+        model_fail(&model->member_list,
+                   (struct model_failure){MODEL_OTHER_TROUBLE, "a gRPC proxy lists only itself"});
+        return;
+    }
+    if (model_waits_for_endpoints(model))
+        is_first = true;
+    else
+        answered(&model->member_list, now);
+    for (size_t i = 0; i < list->n_members; i++) take_listed(model, list, list->members[i], is_first);
+    for (size_t i = model->member_count; i-- > 0;) {
+        struct model_member *member = model->members[i];
+        if (!member->has_id || !member->listed || is_listed(list, member->id)) continue;
+        model_add_event(model, MODEL_WARNING, "member %s left", model_member_label(member).text);
+        if (member->from_user)
+            member->listed = false;
+        else
+            remove_member(model, member);
+    }
+    sort_members(model);
+}
+
+bool model_member_may_have_moved(const struct model_member *member)
+{
+    return member->from_user && member->listed && member->status.asked && !member->status.good &&
+           !model_same_endpoint(member->endpoint, member->client_url);
+}
+
+void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
+                            int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || status->header == NULL) return;
+    answered(&member->advertised, now);
+    member->advertised_id = status->header->member_id;
+    /* After a restart, the first answer may come from either address. */
+    if (member->advertised_id != member->id || !model_member_may_have_moved(member) ||
+        ++member->answers_elsewhere < 3)
+        return;
+    release_endpoint(model, member);
+    model_apply_status(model, member->serial, status, member->round_trip, now);
+    model_add_event(model, MODEL_NOTE, "%s is now asked at %s", model_member_label(member).text,
+                    member->endpoint);
+}
+
+void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member != NULL) model_fail(&member->advertised, failure);
+}
+
+/* A member publishes its name and client URL to its own cluster. If those differ, so do the clusters. */
+static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Member *listed)
+{
+    char name[sizeof(member->name)];
+    if (listed->n_clienturls == 0 || member->client_url[0] == 0) return false;
+    set_text(name, sizeof(name), listed->name);
+    make_harmless(name);
+    bool has_url = false;
+    for (size_t i = 0; i < listed->n_clienturls; i++)
+        has_url |= strncmp(listed->clienturls[i], member->client_url, sizeof(member->client_url) - 1) == 0;
+    return strcmp(name, member->name) != 0 || !has_url;
+}
+
+static struct model_alias *find_alias(struct model *model, uint64_t serial)
+{
+    for (size_t i = 0; i < model->alias_count; i++)
+        if (model->aliases[i].serial == serial) return &model->aliases[i];
+    return NULL;
+}
+
+static void release_alias(struct model *model, struct model_alias *alias)
+{
+    add_given(model, alias->endpoint, alias->serial);
+    *alias = model->aliases[--model->alias_count];
+}
+
+void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list)
+{
+    struct model_alias *alias = find_alias(model, serial);
+    if (alias == NULL) return;
+    const struct model_member *member = model_find(model, alias->id);
+    alias->is_checked = true;
+    alias->is_twin = false;
+    for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
+        alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
+    /* A load balancer may lead to another member by now, which is as good if that has an address that answers. */
+    if (list->header != NULL) member = model_find(model, list->header->member_id);
+    if (member == NULL || !member->status.good ||
+        (list->header != NULL && list->header->cluster_id != member->cluster_id))
+        release_alias(model, alias);
+}
+
+void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure)
+{
+    struct model_alias *alias = find_alias(model, serial);
+    if (alias == NULL) return;
+    alias->is_checked = true;
+    alias->is_twin = false;
+    /* A learner refuses the question. */
+    if (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_HANGS)
+        release_alias(model, alias);
+}
+
+static struct model_share share_of(struct bytes path, bool is_rest, struct usage usage)
+{
+    struct model_share share = {.usage = usage};
+    char shown[MODEL_PATH_SHOWN + 1] = "";
+    for (size_t i = 0; i < path.size && i < MODEL_PATH_SHOWN; i++)
+        shown[i] = (char)(path.data[i] < ' ' || path.data[i] >= 0x7f ? '.' : path.data[i]);
+    if (path.size == 0)
+        snprintf(share.name, sizeof(share.name), "keys outside of large prefixes");
+    else
+        snprintf(share.name, sizeof(share.name), "%s%s%s", is_rest ? "the rest of " : "", shown,
+                 path.size > MODEL_PATH_SHOWN ? "..." : "");
+    return share;
+}
+
+void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response)
+{
+    enum { LEAST_PART = 20 }; /* smaller prefixes count for the one around them */
+    struct model_usage *usage = &model->usage;
+    struct arena *arena = arena_new();
+    size_t count;
+    *usage = (struct model_usage){.total = usage_of(response->total)};
+    const struct usage_share *shares =
+        usage_shares(response, usage_size(&usage->total) / LEAST_PART, arena, &count);
+    for (size_t i = 0; i < count && i < MODEL_SHARES; i++)
+        usage->prefixes[i] = share_of(shares[i].path, shares[i].is_rest, shares[i].usage);
+    if (response->n_keys > 0)
+        usage->key = share_of(message_bytes(response->keys[0]->path), false, usage_of(response->keys[0]));
+    arena_free(arena);
+}
+
+void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member != NULL)
+        member->hash = (struct model_hash){hash->hash, hash->hash_revision, hash->compact_revision};
+}
+
+void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,
+                      int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    bool has_failed = failure.why != NULL;
+    /* A member checks permissions once the cluster has agreed to the read. */
+    bool is_denied = has_failed && (failure.trouble == MODEL_FORBIDDEN || failure.trouble == MODEL_LOGIN);
+    if (has_failed && !is_denied)
+        model_fail(&member->read, failure);
+    else
+        answered(&member->read, now);
+    /* These reads have not reached the member, and its status says why. */
+    if (has_failed && (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_LOGIN_REFUSED ||
+                       failure.trouble == MODEL_LOGIN_SLOW))
+        return;
+    member->experience.refused += has_failed;
+    /* We share that limit with the other programs on this host, so it says nothing about the member. */
+    if (has_failed && member->read.sign == SIGN_OWN_RATE) return;
+    experience_add_read(&member->experience, now, took, is_denied ? NULL : failure.why);
+}
+
+void model_drop_report(struct model_member *member)
+{
+    arena_free(member->report_arena);
+    member->report_arena = NULL;
+    member->report = member->last_report = NULL;
+}
+
+static void keep_report(struct model_member *member, const Cetcdpb__Report *report, int64_t now)
+{
+    int64_t made = now - (int64_t)report->age * MILLISECOND;
+    if (member->last_report != NULL && made < member->reported) return;
+    arena_free(member->report_arena);
+    member->report_arena = arena_new();
+    member->last_report = (const void *)message_copy(&report->base, member->report_arena);
+    member->reported = made;
+    if (member->report != NULL) member->report = member->last_report;
+}
+
+static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
+{
+    struct model_member *member = report == NULL ? NULL : model_find(model, report->member_id);
+    if (member != NULL) keep_report(member, report, now);
+}
+
+/* A founder with other --initial-cluster flags has computed other ids, so it is known only by its name. */
+static struct model_member *listed_as(const struct model *model, const Cetcdpb__Waiting *waiting)
+{
+    if (waiting->list->header->cluster_id == model->cluster_id)
+        return model_find(model, waiting->report->member_id);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        if (member->listed && member->client_url[0] == 0 && member->name[0] != 0 &&
+            strcmp(member->name, waiting->report->name) == 0)
+            return member;
+    }
+    return NULL;
+}
+
+static bool is_anyone_serving(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->status.good) return true;
+    return false;
+}
+
+void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
+                         int64_t wall)
+{
+    if (waiting->report == NULL || waiting->list == NULL || waiting->list->header == NULL) return;
+    if (model->member_list.answered == 0 && !is_anyone_serving(model) && !model_waits_for_endpoints(model)) {
+        model->cluster_id = waiting->list->header->cluster_id;
+        model->has_cluster_id = true;
+        model_apply_members(model, waiting->list, now, wall);
+    }
+    struct model_member *row = model_member_by_serial(model, serial), *listed = listed_as(model, waiting);
+    if (row == NULL || listed == NULL || (row != listed && (row->has_id || listed->from_user))) return;
+    keep_report(identify(model, row, listed->id), waiting->report, now);
+    sort_members(model);
+    for (size_t i = 0; i < waiting->n_others; i++) take_report(model, waiting->others[i], now);
+}
+
+static bool has_said_it_waits(const struct model_member *member)
+{
+    return !member->is_up && !member->status.good && member->status.sign == SIGN_MEMBER_WAITS;
+}
+
+bool model_member_reports(const struct model_member *member)
+{
+    return member->report != NULL && member->report->age < MODEL_REPORT_LATE;
+}
+
+bool model_member_waits(const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    return has_said_it_waits(member) || (model_member_reports(member) && !report->is_serving &&
+                                         !report->is_stopping && member->trouble != MODEL_REFUSED);
+}
+
+bool model_member_is_witness(const struct model_member *member)
+{
+    return member->is_up || (has_said_it_waits(member) && member->report != NULL);
+}
+
+bool model_has_witness(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model_member_is_witness(model->members[i])) return true;
+    return false;
+}
+
+void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
+                            int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || model_member_is_foreign(model, member)) return;
+    answered(&member->conditions, now);
+    take_report(model, response->report, now);
+    for (size_t i = 0; i < response->n_others; i++) take_report(model, response->others[i], now);
+}
+
+void model_apply_access(struct model *model, int64_t now)
+{
+    answered(&model->key_read, now);
+}
+
+void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now)
+{
+    answered(&model->lease_list, now);
+    model->leases = (double)list->n_leases;
+    model->lease_id_count = list->n_leases < MODEL_LEASE_IDS_MAX ? list->n_leases : MODEL_LEASE_IDS_MAX;
+    for (size_t i = 0; i < model->lease_id_count; i++) model->lease_ids[i] = list->leases[i]->id;
+}

@@ -1,0 +1,426 @@
+/* model: what is known about a running cluster, and how old that knowledge is.
+ *
+ * The collector reports answers and failures as they arrive (model_apply_*, model_fail_*). Once per interval
+ * model_derive computes rates, percentiles and events from them, and judge/refresh.h adds the verdict and the findings.
+ * Views read the result
+ * as `const struct model *`. The model does no I/O, reads no clock and knows nothing about screens. Times are
+ * passed in, in nanoseconds: `now` is monotonic, `wall` counts from 1970.
+ *
+ * A model that has been watching must come to say what a new one says. So what is known of a member goes when
+ * another answers at its address, an endpoint gets its own row back when it no longer leads to its member, and
+ * the whole model begins anew when another cluster has taken the place of this one.
+ *
+ * Unknown numbers are NAN (or their has_... flag is false); views show them as "?" with the age of the last
+ * answer.
+ */
+#ifndef TOOLS_TRIAGE_COLLECT_MODEL_H
+#define TOOLS_TRIAGE_COLLECT_MODEL_H
+
+#include "api/usage.h"
+#include "base/buf.h"
+#include "client/access.h"
+#include "tools/triage/collect/clients.h"
+#include "tools/triage/collect/experience.h"
+#include "tools/triage/collect/scrape.h"
+#include "tools/triage/collect/traffic.h"
+#include "tools/triage/finding.h"
+#include "tools/triage/ring.h"
+
+#include "conditions.pb-c.h"
+#include "rpc.pb-c.h"
+#include "usage.pb-c.h"
+
+struct facts;
+struct model_host;
+struct report_program;
+
+enum {
+    MODEL_EVENTS_MAX = 256,
+    MODEL_WINDOW = 10,          /* scrapes that rates and percentiles look back on */
+    MODEL_LEASE_IDS_MAX = 4096, /* further leases are only counted */
+    MODEL_LEASES_SECONDS = 10,  /* between two lease lists: each has all leases */
+    MODEL_ALARMS_MAX = 16,
+    MODEL_ELECTIONS_MAX = 16,
+    MODEL_EPISODES_MAX = 16,
+    MODEL_STARTS_MAX = 8,
+    MODEL_ALIASES_MAX = 8,
+};
+
+/* Thresholds that events, facts and views share. */
+#define MODEL_FSYNC_SLOW  0.010 /* seconds; median WAL fsync */
+#define MODEL_QUOTA_HIGH  0.80
+#define MODEL_REPORT_LATE 1500 /* ms; members tell each other every second */
+
+/* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at
+ * the end. */
+enum model_trouble {
+    MODEL_ANSWERS,
+    MODEL_REFUSED,     /* the host refuses the connection: nothing listens there */
+    MODEL_UNREACHABLE, /* the host does not respond or does not exist */
+    MODEL_HANGS,       /* the member accepts the connection but does not answer */
+    MODEL_TLS,         /* a certificate was not accepted, or only one side speaks TLS */
+    MODEL_LOGIN,       /* the member requires a login */
+    MODEL_OTHER_TROUBLE,
+    MODEL_EXPIRED,       /* a certificate has expired or is not yet valid */
+    MODEL_LOGIN_REFUSED, /* wrong user name, password or token */
+    MODEL_FORBIDDEN,     /* the user lacks permission */
+    MODEL_LOGIN_SLOW,    /* the login, which comes before the question, has not ended in time */
+    MODEL_TROUBLES
+};
+
+struct model_failure {
+    enum model_trouble trouble;
+    const char *why; /* borrowed */
+};
+
+/* The state of one kind of question. */
+struct model_fetch {
+    bool asked;        /* an answer or a failure has arrived */
+    bool good;         /* the last result was an answer */
+    int64_t answered;  /* time of the last answer; 0: never */
+    int64_t period;    /* time between questions; 0: the model's interval */
+    unsigned failures; /* in a row */
+    /* The last failure: its kind, what its words mean, and those words for people. */
+    enum model_trouble trouble;
+    enum sign sign;
+    char why[MODEL_TEXT];
+};
+
+struct model_alarm {
+    uint64_t member;
+    int kind; /* Etcdserverpb__AlarmType */
+};
+
+/* A member's answer to HashKV. */
+struct model_hash {
+    uint32_t hash;
+    int64_t revision, compact_revision; /* 0: not reported */
+};
+
+struct model_member {
+    uint64_t serial; /* identifies this row for the life of the model */
+    bool has_id;
+    uint64_t id;
+    char name[64];
+    char endpoint[MODEL_TEXT]; /* the address we ask; "": not known yet */
+    char metrics_endpoint
+        [MODEL_TEXT];            /* a given one that serves its metrics, if `endpoint` does not; "": none */
+    char client_url[MODEL_TEXT]; /* the advertised one that suits us best; "": none */
+    char peer_url[MODEL_TEXT];
+    bool from_user; /* the endpoint was given on the command line */
+    bool was_ours;  /* the endpoint has led to this cluster earlier */
+    bool listed;    /* in the member list */
+    bool is_learner;
+    bool
+        is_unseen; /* in the past: no recorder has it, which says nothing against it (tools/playback/playback.h) */
+    uint64_t cluster_id; /* as the member reported it; 0: not yet */
+
+    struct model_fetch status;
+    char version[24];
+    uint64_t leader, term, index, applied;
+    bool is_at_rest; /* `applied` and `revision` are as in the previous status, so they match */
+    int64_t revision, db_size, db_in_use, quota; /* quota 0: not reported */
+    int64_t round_trip;                          /* ns */
+    char downgrade_to[16];                       /* "": no downgrade enabled */
+    char errors[MODEL_TEXT];                     /* errors it reports, except alarms and a missing leader */
+    struct model_alarm alarms[MODEL_ALARMS_MAX]; /* the whole cluster's alarms, as this member knows them */
+    size_t alarm_count;
+
+    /* Whether client_url leads to this member; asked only where `endpoint` differs from it. */
+    struct model_fetch advertised;
+    uint64_t advertised_id;     /* the id of the member that answers there */
+    unsigned answers_elsewhere; /* at client_url, since the last one at `endpoint` */
+    struct model_hash hash;
+
+    struct model_fetch metrics;
+    struct scrape scrapes[MODEL_WINDOW]; /* [scrape_next - 1] is the newest */
+    size_t scrape_count, scrape_next;
+    /* Bit i: i pages ago, one took as long as a second attempt to connect. */
+    uint8_t late_pages;
+    uint64_t intruder;   /* the id in the last page that was no known member's; 0: none */
+    int64_t intruded_at; /* monotonic */
+
+    double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
+    size_t start_count;
+    struct series_history levels; /* of all its metrics */
+
+    /* What the member last said about itself, to us or to another member; etcd itself says nothing. */
+    struct model_fetch conditions;      /* our own question */
+    const Cetcdpb__Report *last_report; /* in report_arena; NULL: there has been none */
+    struct arena *report_arena;
+    int64_t reported; /* monotonic; when it was made */
+
+    struct model_fetch clients;
+    const Cetcdpb__ClientListResponse *last_clients; /* in clients_arena; NULL: there has been no answer */
+    struct arena *clients_arena;
+    char local[MODEL_TEXT *
+               32]; /* facts about why it does not answer, if it is on this host (tools/host/postmortem.h) */
+
+    /* What this program causes there besides those reads, and which is not the cluster's load. */
+    struct model_own {
+        uint64_t ranges, events;
+        uint64_t refusals;      /* among those ranges */
+        uint64_t keyless_reads; /* those of the linearizable reads that were no Range */
+        bool is_watching;
+    } own;
+
+    struct model_fetch read; /* our linearizable reads */
+    struct experience experience;
+
+    /* Derived by model_derive; NAN: unknown. */
+    const Cetcdpb__Report *report; /* last_report while it is current; otherwise NULL */
+    enum model_trouble trouble;
+    bool is_foreign; /* belongs to another cluster and is left out of everything */
+    bool is_up, is_fresh, has_metrics;
+    bool is_isolated;  /* runs but knows no leader, while others have one */
+    bool is_connected; /* it is the leader, or the leader reaches it */
+    bool disk_hangs;   /* its log has waited long for a write to finish */
+    double lag;        /* entries behind the leader's index */
+    double put_rate; /* keys written per second, also in transactions; the same on all members that keep up */
+    double range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
+    double event_rate;                                                          /* to watchers, per second */
+    double sent_rate;             /* bytes per second to clients */
+    double grant_rate;            /* leases per second */
+    double growth;                /* of the database, bytes per second */
+    int64_t growth_span;          /* for how long that has been observed */
+    int64_t grown_since;          /* monotonic */
+    int64_t grown_from, grown_to; /* bytes */
+    double fsync, commit, range;  /* 99th percentiles, in seconds */
+    double fsync_typical;         /* median, in seconds; NAN also if there were too few syncs */
+    struct waits waits;           /* over the window */
+    double quota_used;            /* fraction */
+    int64_t down_since;           /* wall; 0: it is up, or was never seen up */
+    bool was_up, was_slow;
+    bool has_lapsed; /* in a glance: it has failed to answer, though it ran before or took the connection */
+    /* One value for each refresh, in seconds: model.wall_history has the times. */
+    struct ring fsync_history, commit_history, round_trip_history;
+    struct ring read_history, write_history; /* experience.read_peak and experience.write_p99 */
+    /* The same for other numbers. */
+    struct ring lag_history, db_history, in_use_history, memory_history, cpu_history;
+    struct ring wait_history[WAITS];
+    struct ring watcher_history, event_history, sent_history, grant_history;
+};
+
+/* An endpoint from the command line that has no row, because its member has answered at another one, too. */
+struct model_alias {
+    uint64_t serial, id;
+    char endpoint[MODEL_TEXT];
+    bool is_checked; /* its member list has come, or has been refused */
+    bool is_twin;    /* another process answers there, which has the same id in a cluster of its own */
+};
+
+struct model_event {
+    int64_t wall;
+    enum model_severity severity;
+    bool is_election; /* a leader was lost or found */
+    char text[MODEL_TEXT];
+};
+
+enum { MODEL_SHARES = 3, MODEL_PATH_SHOWN = 72 };
+
+/* A prefix or a key, with what it takes. */
+struct model_share {
+    char name[MODEL_PATH_SHOWN + 32]; /* in ASCII; empty: none */
+    struct usage usage;
+};
+
+/* What fills the database. Only our members tell it, and they are asked only while space is a concern. */
+struct model_usage {
+    struct usage total;
+    struct model_share prefixes[MODEL_SHARES], key; /* the largest */
+};
+
+/* The memory of a finding that has been there lately. */
+struct model_episode {
+    struct model_finding finding; /* as last seen */
+    size_t times;                 /* how often it has come */
+    int64_t first, last;          /* wall; when it was seen */
+    uint64_t generation;          /* of the model, at the last time */
+};
+
+struct model {
+    int64_t interval;
+    const struct report_program *program; /* with which views print commands; NULL: plain etcdctl */
+    int64_t now, wall;                    /* times of the last refresh */
+    int64_t begun;       /* wall; the first refresh at which a member answered; 0: none has */
+    uint64_t generation; /* number of refreshes so far */
+    bool is_glance;      /* the model gets only a few refreshes, so rules cannot wait for more samples */
+    bool is_replayed;    /* from a recording, so nothing else can be asked */
+    /* What the user has declared to be intended: names of members, separated by commas. Borrowed; NULL: none. */
+    struct model_intent {
+        const char *far, *standby;
+        int64_t dial_timeout, command_timeout; /* 0: not given */
+    } intent;
+    /* Who can get the user's password or token at an endpoint. */
+    enum model_login {
+        MODEL_LOGIN_OPEN,     /* whoever listens there */
+        MODEL_LOGIN_VERIFIED, /* only a server with a trusted certificate */
+        MODEL_LOGIN_NONE,     /* nobody: there is none */
+    } login;
+    const char *past_limit; /* borrowed: what a quick look at the past has left out; or NULL */
+    /* The collector sets these two. */
+    int64_t own_delay; /* for how long this program was kept from running lately; 0: not enough to matter */
+    int64_t
+        slack; /* how much later than usual an answer may come, for that reason or by the given timeouts */
+    struct model_host *host; /* what this host shows (collect/host_account.h); NULL: nothing */
+    int64_t watched_since;   /* monotonic; the first refresh */
+
+    struct model_member *members[MODEL_MEMBERS_MAX]; /* sorted by name; those without one come last */
+    size_t member_count;
+    struct model_alias aliases[MODEL_ALIASES_MAX];
+    size_t alias_count;
+    uint64_t next_serial;
+    size_t endpoints_dropped; /* endpoints beyond MODEL_MEMBERS_MAX */
+
+    bool has_cluster_id;
+    uint64_t cluster_id;
+    uint64_t first_cluster_id; /* the one that was watched before the model began anew; 0: it has not */
+    int64_t renewed;           /* wall; when it last did */
+    int64_t revision;
+    uint64_t term;
+    uint64_t leader;            /* 0: none, or no member tells */
+    uint64_t last_leader;       /* as last told; 0: there was none */
+    int64_t leader_since;       /* wall */
+    bool leader_since_is_known; /* false: it was already the leader when we first looked */
+    int64_t leaderless_since;   /* wall; 0: there is a leader, or there may be one */
+
+    int64_t elections[MODEL_ELECTIONS_MAX]; /* wall; ring of the times at which the leader changed */
+    size_t election_count;                  /* all elections seen, also those the ring has dropped */
+    int64_t moves[MODEL_ELECTIONS_MAX];     /* the same for calls of MoveLeader */
+    size_t move_count;
+
+    struct model_fetch member_list, lease_list;
+    struct model_fetch key_read; /* a serializable read, which shows whether our login is good */
+    struct access access;        /* what our user may read; the collector keeps it current */
+    bool auth_may_have_changed;  /* the metrics suggest so; the collector clears it */
+    struct model_alarm alarms[MODEL_ALARMS_MAX];
+    size_t alarm_count;
+    bool alarms_are_known;
+    double leases, watchers, keys;
+    int64_t lease_ids[MODEL_LEASE_IDS_MAX]; /* in the order the members report: least time left first */
+    size_t lease_id_count;
+
+    struct model_verdict verdict;
+    size_t voters, voters_up, members_up; /* up: the member answers us */
+    double put_rate, range_rate, txn_rate, proposal_rate, commit, range, fsync_worst;
+    struct model_member *fsync_worst_member; /* NULL: none known */
+    struct ring put_history, range_rate_history, proposal_history, commit_history, range_history,
+        fsync_history, lease_history;
+    struct ring wall_history; /* the time of each refresh, in seconds since 1970 */
+
+    struct traffic traffic;
+    struct model_usage usage;
+    struct model_clients clients;
+    struct model_finding findings[MODEL_FINDINGS_MAX]; /* most severe first */
+    size_t finding_count;
+    const struct facts *facts; /* on which they rest, in facts_arena; NULL before the first refresh */
+    struct arena *facts_arena;
+    bool wants_usage; /* space is a concern, so the collector asks what takes it */
+    bool is_decided;  /* these four as in struct judgement */
+    unsigned patience;
+    char awaited[MODEL_TEXT];
+    const char *broken;
+    struct model_episode episodes[MODEL_EPISODES_MAX]; /* unused ones have no times */
+    struct model_event events[MODEL_EVENTS_MAX];       /* a ring */
+    size_t event_count, event_next;
+};
+
+struct model *model_new(int64_t interval) __attribute__((returns_nonnull, warn_unused_result));
+/* NULL is allowed. */
+void model_free(struct model *model);
+
+/* Adds a row for an endpoint from the command line. Duplicates, and endpoints beyond the maximum, are
+ * dropped. */
+void model_add_endpoint(struct model *model, const char *endpoint);
+/* Returns NULL if the row is gone. */
+struct model_member *model_member_by_serial(const struct model *model, uint64_t serial);
+const struct model_member *model_member_by_id(const struct model *model, uint64_t id);
+/* A member's metrics `age` scrapes ago, 0 being the newest. Only meaningful for `age` < scrape_count. */
+const struct scrape *model_scrape(const struct model_member *member, size_t age);
+/* The member's name, else its id, else its endpoint. */
+struct model_label {
+    char text[64];
+} model_member_label(const struct model_member *member);
+
+/* Answers from the cluster. model_apply_status may find that two rows are the same member, and then removes
+ * one. model_apply_members adds and removes rows. */
+void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
+                        int64_t round_trip, int64_t now);
+void model_fail_status(struct model *model, uint64_t serial, struct model_failure failure);
+void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape);
+/* How long the request for metrics has taken, whatever its end. */
+void model_time_metrics(struct model *model, uint64_t serial, int64_t took);
+void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure);
+void model_apply_members(struct model *model, const Etcdserverpb__MemberListResponse *list, int64_t now,
+                         int64_t wall);
+/* Takes the status of whoever answers at the member's advertised client URL. */
+void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
+                            int64_t now);
+void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
+/* Takes the member list as it is told at an alias. */
+void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
+void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure);
+void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response);
+void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
+/* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
+void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,
+                      int64_t now);
+void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
+                            int64_t now);
+/* If no member serves, one that waits tells who the members are. */
+void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
+                         int64_t wall);
+/* Takes why a member does not answer (tools/host/postmortem.h), or with the serial 0 the survey of this host (tools/host/survey.h). */
+void model_apply_local(struct model *model, uint64_t serial, const char *account);
+/* Of the member that has sent this header; NULL if it is not known. */
+struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header);
+/* Reading a key succeeded. */
+void model_apply_access(struct model *model, int64_t now);
+void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);
+void model_fail(struct model_fetch *fetch, struct model_failure failure);
+
+/* The first step of model_refresh. */
+void model_derive(struct model *model, int64_t now, int64_t wall);
+
+/* Whether the last answer is recent enough to show as current. */
+bool model_is_fresh(const struct model *model, const struct model_fetch *fetch);
+/* Whether something noticed at this time may be older: it was there as soon as the model knew the members. */
+bool model_is_from_start(const struct model *model, int64_t wall);
+/* Age of the last answer in nanoseconds; negative if there was none. */
+int64_t model_age(const struct model *model, const struct model_fetch *fetch);
+/* The member's role, or why it does not answer: one or two words, for a table column. */
+const char *model_member_state(const struct model *model, const struct model_member *member);
+/* Whether it counts for the quorum. Once the member list is known, an endpoint that is not in it does not. */
+bool model_member_is_voter(const struct model *model, const struct model_member *member);
+/* Nanoseconds until the member's quota is full at the observed growth; 0: never, or too far off to predict. */
+int64_t model_quota_full_in(const struct model_member *member);
+/* Whether the member is known to be etcd itself, which tells less than this program does. */
+bool model_member_is_original(const struct model_member *member);
+/* Whether its reports still come on time. Only then does the last one tell what it is doing now. */
+bool model_member_reports(const struct model_member *member);
+/* Whether it tells, us or the others, that it runs but does not serve clients yet. */
+bool model_member_waits(const struct model_member *member);
+/* Whether it tells us itself what it sees of the others: it answers, or it waits and gives its report. */
+bool model_member_is_witness(const struct model_member *member);
+bool model_has_witness(const struct model *model);
+/* Seconds for which its log has been waiting for the disk; NAN: unknown. */
+double model_log_wait(const struct model_member *member);
+/* Seconds since its process has started; NAN: unknown. */
+double model_uptime(const struct model *model, const struct model_member *member);
+/* Whether both have the same host and port; the scheme is ignored. */
+bool model_same_endpoint(const char *a, const char *b);
+/* Whether the member answers and belongs to this cluster, so that it may be asked about the cluster. */
+bool model_member_is_ours(const struct model *model, const struct model_member *member);
+/* Whether the member has named another cluster. Unlike is_foreign, this does not wait for a refresh. */
+bool model_member_is_foreign(const struct model *model, const struct model_member *member);
+/* Whether this is no longer the cluster that the user has started the tool for. */
+bool model_is_successor(const struct model *model);
+/* It is silent at the endpoint that the user gave, and advertises another one. */
+bool model_member_may_have_moved(const struct model_member *member);
+/* Whether an endpoint from the command line has neither answered nor failed yet. Until all have, the member
+ * list cannot be matched with them. */
+bool model_waits_for_endpoints(const struct model *model);
+/* The event `age` events ago, 0 being the newest. */
+const struct model_event *model_event_at(const struct model *model, size_t age);
+
+#endif

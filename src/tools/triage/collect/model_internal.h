@@ -1,0 +1,15 @@
+/* Shared by the model's files: model.c (rows and answers) and derive.c (derived values). */
+#ifndef TOOLS_TRIAGE_COLLECT_MODEL_INTERNAL_H
+#define TOOLS_TRIAGE_COLLECT_MODEL_INTERNAL_H
+
+#include "tools/triage/collect/model.h"
+
+struct model_event *model_add_event(struct model *model, enum model_severity severity, const char *format,
+                                    ...) __attribute__((format(printf, 3, 4)));
+struct model_member *model_find(const struct model *model, uint64_t id);
+
+/* Begins anew, with the given endpoints alone, if they now lead to another cluster. */
+void model_follow_endpoints(struct model *model);
+void model_drop_report(struct model_member *member);
+
+#endif

@@ -1,0 +1,285 @@
+#include "tools/triage/collect/scrape.h"
+
+#include "tools/triage/collect/metrics_text.h"
+
+#include <math.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Each row sums up all samples of the metric that have the given label value. */
+static const struct {
+    const char *name, *label, *value;
+    size_t at;
+} numbers[] = {
+#define FIELD(field) offsetof(struct scrape, field)
+    {"etcd_mvcc_put_total", NULL, NULL, FIELD(puts)},
+    {"etcd_mvcc_delete_total", NULL, NULL, FIELD(removals)},
+    {"grpc_server_handled_total", "grpc_method", "Range", FIELD(ranges)},
+    {"grpc_server_handled_total", "grpc_method", "DeleteRange", FIELD(deletes)},
+    {"grpc_server_handled_total", "grpc_method", "Txn", FIELD(txns)},
+    {"etcd_server_proposals_committed_total", NULL, NULL, FIELD(proposals_committed)},
+    {"etcd_server_proposals_applied_total", NULL, NULL, FIELD(proposals_applied)},
+    {"etcd_server_proposals_failed_total", NULL, NULL, FIELD(proposals_failed)},
+    {"etcd_server_proposals_pending", NULL, NULL, FIELD(proposals_pending)},
+    {"etcd_server_has_leader", NULL, NULL, FIELD(has_leader)},
+    {"etcd_server_leader_changes_seen_total", NULL, NULL, FIELD(leader_changes)},
+    {"etcd_disk_defrag_inflight", NULL, NULL, FIELD(defragmenting)},
+    {"etcd_disk_backend_defrag_duration_seconds_sum", NULL, NULL, FIELD(defragmented)},
+    {"etcd_server_apply_duration_seconds_sum", NULL, NULL, FIELD(apply_seconds)},
+    {"etcd_server_slow_apply_total", NULL, NULL, FIELD(slow_applies)},
+    {"etcd_server_slow_read_indexes_total", NULL, NULL, FIELD(slow_read_indexes)},
+    {"etcd_debugging_mvcc_watcher_total", NULL, NULL, FIELD(watchers)},
+    {"etcd_debugging_mvcc_watch_stream_total", NULL, NULL, FIELD(watch_streams)},
+    {"etcd_debugging_mvcc_slow_watcher_total", NULL, NULL, FIELD(slow_watchers)},
+    {"etcd_debugging_mvcc_pending_events_total", NULL, NULL, FIELD(pending_events)},
+    {"etcd_debugging_mvcc_events_total", NULL, NULL, FIELD(watch_events)},
+    {"etcd_server_heartbeat_send_failures_total", NULL, NULL, FIELD(heartbeat_failures)},
+    {"etcd_debugging_mvcc_keys_total", NULL, NULL, FIELD(keys)},
+    {"etcd_server_quota_backend_bytes", NULL, NULL, FIELD(quota)},
+    {"etcd_mvcc_db_total_size_in_bytes", NULL, NULL, FIELD(db_size)},
+    {"etcd_mvcc_db_total_size_in_use_in_bytes", NULL, NULL, FIELD(db_in_use)},
+    {"process_resident_memory_bytes", NULL, NULL, FIELD(resident)},
+    {"process_cpu_seconds_total", NULL, NULL, FIELD(cpu)},
+    {"process_open_fds", NULL, NULL, FIELD(open_files)},
+    {"process_max_fds", NULL, NULL, FIELD(open_files_limit)},
+    {"process_start_time_seconds", NULL, NULL, FIELD(started)},
+    {"etcd_server_disk_available_bytes", NULL, NULL, FIELD(disk_space)},
+    {"etcd_server_log_write_wait_seconds", NULL, NULL, FIELD(log_wait)},
+    {"etcd_network_client_grpc_sent_bytes_total", NULL, NULL, FIELD(sent)},
+    {"etcd_network_client_grpc_received_bytes_total", NULL, NULL, FIELD(received)},
+    {SCRAPE_CLOCK_AHEAD, NULL, NULL, FIELD(clock_ahead)},
+    {SCRAPE_CERTIFICATE_ENDS, NULL, NULL, FIELD(certificate_ends)},
+    {"etcd_server_backup_interval_seconds", NULL, NULL, FIELD(backup_interval)},
+    {"etcd_server_backup_last_success_timestamp_seconds", NULL, NULL, FIELD(backup_at)},
+    {"etcd_server_backup_last_size_bytes", NULL, NULL, FIELD(backup_size)},
+    {"etcd_server_backup_last_failed", NULL, NULL, FIELD(backup_failed)},
+    {"etcd_server_backup_restorable_age_seconds", NULL, NULL, FIELD(restorable_age)},
+    {"etcd_server_backup_ship_failing", NULL, NULL, FIELD(ship_failing)},
+    {"etcd_server_backup_ship_waiting_seconds", NULL, NULL, FIELD(ship_waiting)},
+    {"etcd_server_backup_unshipped_removed_total", NULL, NULL, FIELD(unshipped_removed)},
+    {"etcd_server_backup_ship_trial_timestamp_seconds", NULL, NULL, FIELD(ship_proved_at)},
+    {"etcd_server_backup_ship_trial_failed", NULL, NULL, FIELD(ship_trial_failed)},
+    {"etcd_server_archive_trial_failed", NULL, NULL, FIELD(archive_trial_failed)},
+    {"etcd_server_archive_lag_seconds", NULL, NULL, FIELD(archive_lag)},
+    {"etcd_server_archive_first_timestamp_seconds", NULL, NULL, FIELD(archive_since)},
+    {"etcd_server_archive_size_bytes", NULL, NULL, FIELD(archive_size)},
+    {"etcd_server_archive_failing", NULL, NULL, FIELD(archive_failing)},
+    {"etcd_server_archive_gaps_total", NULL, NULL, FIELD(archive_gaps)},
+    {"etcd_debugging_lease_granted_total", NULL, NULL, FIELD(leases_granted)},
+    {"etcd_debugging_lease_revoked_total", NULL, NULL, FIELD(leases_revoked)},
+    {"etcd_debugging_server_lease_expired_total", NULL, NULL, FIELD(leases_expired)},
+    {"etcd_debugging_mvcc_compact_revision", NULL, NULL, FIELD(compact_revision)},
+    {"etcd_debugging_mvcc_current_revision", NULL, NULL, FIELD(current_revision)},
+    {"etcd_debugging_auth_revision", NULL, NULL, FIELD(auth_revision)},
+};
+
+static const struct {
+    const char *name, *label, *value;
+    size_t at;
+} histograms[] = {
+    {"etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL, FIELD(fsync)},
+    {"etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL, FIELD(commit)},
+    {"grpc_server_handling_seconds_bucket", "grpc_method", "Range", FIELD(range)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "Put", FIELD(write)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "Txn", FIELD(write)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "DeleteRange", FIELD(write)},
+    {"grpc_server_handling_seconds_bucket", "grpc_method", "Put", FIELD(write)},
+    {"grpc_server_handling_seconds_bucket", "grpc_method", "Txn", FIELD(write)},
+#undef FIELD
+};
+
+enum {
+    NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
+    HISTOGRAMS = sizeof(histograms) / sizeof(histograms[0])
+};
+
+static bool fits(const struct metrics_line *line, const char *name, const char *label, const char *value)
+{
+    if (!bytes_equal(line->name, bytes_from_string(name))) return false;
+    return label == NULL || bytes_equal(metrics_label(line, label), bytes_from_string(value));
+}
+
+static void add(double *number, double value)
+{
+    *number = isnan(*number) ? value : *number + value;
+}
+
+const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
+{
+    for (size_t i = 0; i < scrape->peer_count; i++)
+        if (scrape->peers[i].id == id) return &scrape->peers[i];
+    return NULL;
+}
+
+/* 0: the text is no hexadecimal id. */
+static uint64_t id_of(struct bytes text)
+{
+    char hex[20];
+    if (text.size == 0 || text.size >= sizeof(hex)) return 0;
+    bytes_copy(hex, text);
+    hex[text.size] = 0;
+    return strtoull(hex, NULL, 16);
+}
+
+/* The row of the peer with this id; NULL if the text is no id or the table is full. */
+static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
+{
+    uint64_t id = id_of(text);
+    if (id == 0 && !bytes_equal(text, BYTES_LITERAL("0"))) return NULL; /* etcd counts keepalives there */
+    struct scrape_peer *known = (struct scrape_peer *)(uintptr_t)scrape_peer(scrape, id);
+    if (known != NULL || scrape->peer_count == SCRAPE_PEERS_MAX) return known;
+    known = &scrape->peers[scrape->peer_count++];
+    *known =
+        (struct scrape_peer){.id = id, .active = NAN, .sent_failures = NAN, .received = NAN, .sent = NAN};
+    return known;
+}
+
+static void take_peer_line(struct scrape *scrape, const struct metrics_line *line)
+{
+    struct scrape_peer *peer = NULL;
+    if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_active_peers"))) {
+        peer = take_peer(scrape, metrics_label(line, "Remote"));
+        if (peer != NULL) peer->active = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_sent_failures_total"))) {
+        peer = take_peer(scrape, metrics_label(line, "To"));
+        if (peer != NULL) peer->sent_failures = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_received_bytes_total"))) {
+        peer = take_peer(scrape, metrics_label(line, "From"));
+        if (peer != NULL) peer->received = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_sent_bytes_total"))) {
+        peer = take_peer(scrape, metrics_label(line, "To"));
+        if (peer != NULL) peer->sent = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_round_trip_time_seconds_count"))) {
+        peer = take_peer(scrape, metrics_label(line, "To"));
+        if (peer != NULL) peer->probes = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_snapshot_send_inflights_total"))) {
+        peer = take_peer(scrape, metrics_label(line, "To"));
+        if (peer != NULL) peer->snapshots = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_id"))) {
+        scrape->server_id = id_of(metrics_label(line, "server_id"));
+    }
+}
+
+/* Streams end with an error as a matter of course, and the collector itself makes most other calls. */
+static bool is_call_of_clients(struct bytes method)
+{
+    static const char *const methods[] = {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "Authenticate"};
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+        if (bytes_equal(method, bytes_from_string(methods[i]))) return true;
+    return false;
+}
+
+static void take_calls(struct scrape *scrape, const struct metrics_line *line)
+{
+    struct bytes code = metrics_label(line, "grpc_code");
+    if (!bytes_equal(code, BYTES_LITERAL("OK")))
+        add(&scrape->rpc_failures, line->value);
+    else if (fits(line, "grpc_server_handled_total", "grpc_method", "MoveLeader"))
+        scrape->leader_moves += line->value;
+    if (!(line->value > 0) || !is_call_of_clients(metrics_label(line, "grpc_method"))) return;
+    for (int i = 0; i < GRPC_CODES; i++)
+        if (bytes_equal(code, bytes_from_string(grpc_code_name((enum grpc_code)i))))
+            scrape->calls[i] += line->value;
+}
+
+static void take_method(struct scrape *scrape, const struct metrics_line *line)
+{
+    static const char *const names[SCRAPE_METHODS] = {"Range",        "Put",     "DeleteRange", "Txn",
+                                                      "Authenticate", "Compact", "Snapshot",    "Lock"};
+    for (size_t i = 0; i < SCRAPE_METHODS && line->value > 0; i++) {
+        struct scrape_calls *calls = &scrape->methods[i];
+        if (fits(line, "grpc_server_started_total", "grpc_method", names[i])) calls->started += line->value;
+        if (!fits(line, "grpc_server_handled_total", "grpc_method", names[i])) continue;
+        calls->handled += line->value;
+        if (bytes_equal(metrics_label(line, "grpc_code"), BYTES_LITERAL("OK")))
+            calls->succeeded += line->value;
+    }
+}
+
+double scrape_open(const struct scrape *scrape, enum scrape_method method)
+{
+    return fmax(0, scrape->methods[method].started - scrape->methods[method].handled);
+}
+
+static void take_version(struct scrape *scrape, const struct metrics_line *line)
+{
+    char text[16];
+    int major, minor;
+    if (line->value != 1) return;
+    if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_go_version")))
+        scrape->is_written_in_go =
+            bytes_starts_with(metrics_label(line, "server_go_version"), BYTES_LITERAL("go"));
+    if (!bytes_equal(line->name, BYTES_LITERAL("etcd_cluster_version"))) return;
+    struct bytes version = metrics_label(line, "cluster_version");
+    if (version.size == 0 || version.size >= sizeof(text)) return;
+    bytes_copy(text, version);
+    text[version.size] = 0;
+    if (sscanf(text, "%3d.%3d", &major, &minor) == 2) scrape->cluster_version = major * 1000 + minor;
+}
+
+static void take_certificate(struct scrape *scrape, const struct metrics_line *line)
+{
+    if (!fits(line, "etcd_server_certificate_days_left", NULL, NULL) || line->value >= scrape->file_days)
+        return;
+    struct bytes path = metrics_label(line, "file");
+    size_t size = path.size < sizeof(scrape->expiring_file) ? path.size : sizeof(scrape->expiring_file) - 1;
+    scrape->file_days = line->value;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t byte = path.data[path.size - size + i];
+        scrape->expiring_file[i] = (char)(byte < ' ' || byte >= 0x7f ? '.' : byte);
+    }
+    scrape->expiring_file[size] = 0;
+}
+
+static void take_line(struct scrape *scrape, const struct metrics_line *line)
+{
+    char *base = (char *)scrape;
+    for (size_t i = 0; i < NUMBERS; i++)
+        if (fits(line, numbers[i].name, numbers[i].label, numbers[i].value))
+            add((double *)(void *)(base + numbers[i].at), line->value);
+    for (size_t i = 0; i < HISTOGRAMS; i++) {
+        if (!fits(line, histograms[i].name, histograms[i].label, histograms[i].value)) continue;
+        if (histograms[i].at == offsetof(struct scrape, write)) {
+            /* The two sources have different bounds, so only the first on the page counts. */
+            bool is_of_grpc = bytes_starts_with(line->name, BYTES_LITERAL("grpc"));
+            if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
+            if (scrape->write_is_of_grpc != is_of_grpc) continue;
+        }
+        char bound[32];
+        struct bytes text = metrics_label(line, "le");
+        if (text.size == 0 || text.size >= sizeof(bound)) continue;
+        bytes_copy(bound, text);
+        bound[text.size] = 0;
+        histogram_add((struct histogram *)(void *)(base + histograms[i].at), strtod(bound, NULL),
+                      line->value);
+    }
+    if (bytes_equal(line->name, BYTES_LITERAL("grpc_server_handled_total"))) take_calls(scrape, line);
+    take_method(scrape, line);
+    take_peer_line(scrape, line);
+    take_version(scrape, line);
+    take_certificate(scrape, line);
+}
+
+void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
+{
+    *scrape = (struct scrape){.at = at, .rpc_failures = NAN, .file_days = NAN};
+    for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
+    struct metrics_line line;
+    struct series_reader reader;
+    series_begin(&reader, &scrape->all);
+    for (struct bytes before = page; metrics_text_next(&page, &line); before = page) {
+        take_line(scrape, &line);
+        wait_sample_take(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
+                         line.value);
+        series_take(&reader, bytes_of(before.data, (size_t)(line.name.data - before.data)), &line);
+    }
+}
+
+double scrape_rate(double before, double now, int64_t nanoseconds)
+{
+    if (isnan(before) || isnan(now) || nanoseconds <= 0) return NAN;
+    double more = now < before ? now : now - before;
+    return more * 1e9 / (double)nanoseconds;
+}

@@ -1,0 +1,159 @@
+/* How calls fare at each member, and where their time goes. */
+#include "tools/triage/facts/gather_internal.h"
+
+#define CALLS_SLOW  0.5 /* seconds, on average */
+#define SHARE_LARGE 0.4 /* of the time of calls */
+#define CPU_HIGH    0.7 /* of one processor */
+#define CPU_LOW     0.3
+
+/* A status needs no other member and no disk. The slowest of the last ones may be an accident. */
+static double status_time(const struct model_member *member)
+{
+    double slowest = NAN, second = NAN;
+    for (size_t age = 0; age < 6; age++) {
+        double time = ring_at(&member->round_trip_history, age);
+        if (isnan(time)) continue;
+        second = isnan(slowest) ? NAN : fmax(second, fmin(slowest, time));
+        slowest = fmax(slowest, time);
+    }
+    return isnan(second) ? slowest : second;
+}
+
+/* A read from far away takes one round trip to the member, and one from there to the leader. */
+static bool is_only_far(const struct gathering *on)
+{
+    const struct experience *experience = &on->member->experience;
+    const struct model_member *leader = model_member_by_id(on->model, on->model->leader);
+    double trip = leader == NULL ? NAN : link_of(on->model, on->member, leader).round_trip;
+    if (isnan(trip)) trip = status_time(on->member);
+    bool has_clients =
+        on->member->waits.source == WAITS_MEASURED ? on->member->waits.calls > 0.5 : experience->calls > 3;
+    bool is_declared = gather_is_declared(on->model->intent.far, on->member->name);
+    return experience->reads_failed == 0 && !experience->writes_are_stuck && !experience->calls_fail &&
+           experience->read_typical < 3 * trip + EXPERIENCE_SLOW / 2 &&
+           (is_declared ||
+            (gather_is_far_on_purpose(on, trip) && !experience->writes_are_slow && !has_clients));
+}
+
+static const char *describe(const struct gathering *on)
+{
+    struct buf text = {0};
+    experience_describe(&text, &on->member->experience, LABEL(on->member));
+    const char *kept = TEXT("%s", buf_string(&text));
+    buf_deinit(&text);
+    return kept;
+}
+
+static void gather_symptoms(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct experience *experience = &member->experience;
+    double mean = member->waits.source == WAITS_MEASURED && member->waits.calls >= 1
+                      ? waits_service(&member->waits) / member->waits.calls
+                      : 0;
+    if (member->has_lapsed && member->is_up) STATE(on, LAPSED);
+    if (is_only_far(on)) return;
+    if (experience_has_waits(experience))
+        STATE(on, SLOW, .text = describe(on));
+    else if (experience->is_bad)
+        STATE(on, FAILING, .text = describe(on));
+    else if (mean > CALLS_SLOW)
+        STATE(on, SLOW,
+              .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
+    if (experience->is_doubtful)
+        STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+    else if (experience->is_bad || HAS(on, SLOW))
+        STATE(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);
+}
+
+/* Whether writes that clients have sent here have been committed since the metrics before the last. */
+static bool commits_writes(const struct gathering *on)
+{
+    if (on->now == NULL || on->member->scrape_count < 2) return false;
+    const struct scrape *before = model_scrape(on->member, 1);
+    return on->now->puts > before->puts &&
+           (on->now->methods[SCRAPE_PUT].succeeded > before->methods[SCRAPE_PUT].succeeded ||
+            on->now->methods[SCRAPE_TXN].succeeded > before->methods[SCRAPE_TXN].succeeded);
+}
+
+void gather_experience(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct experience *experience = &member->experience;
+    double cpu = RATE(on, cpu), status = status_time(member), open = 0;
+    gather_symptoms(on);
+    if (member->is_up && member->read.good) STATE(on, READS_WORK);
+    if (commits_writes(on)) STATE(on, WRITES_COMMIT);
+    if (experience->writes_are_stuck) STATE(on, WRITES_STUCK);
+    if (experience->cannot_read)
+        STATE(on, CANNOT_READ, .text = experience->read_error);
+    else if (experience->reads_are_bad && experience->reads_failed > 0)
+        STATE(on, READS_FAIL, .text = experience->read_error);
+    if (!experience->reads_are_bad && experience->read_typical < EXPERIENCE_SLOW)
+        STATE(on, READS_QUICK, .value = experience->read_typical);
+    /* A status that is a little slow does not account for reads that take far longer. */
+    if (status > fmax(EXPERIENCE_SLOW / 2, experience->read_typical / 4))
+        STATE(on, STATUS_SLOW, .value = status);
+    if (cpu >= CPU_HIGH) STATE(on, CPU_HIGH, .value = cpu);
+    if (cpu < CPU_LOW) STATE(on, CPU_LOW, .value = cpu);
+    for (enum scrape_method method = SCRAPE_RANGE; on->now != NULL && method <= SCRAPE_TXN; method++)
+        open += scrape_open(on->now, method);
+    if (open > 2) STATE(on, CALLS_PILE_UP, .value = open);
+}
+
+/* The largest share of the time names the resource, and the accounts name who uses it up. */
+static void gather_time(const struct gathering *on)
+{
+    static const enum fact_kind kinds[WAITS] = {[WAIT_ADMISSION] = F_TIME_ADMISSION,
+                                                [WAIT_PROCESSOR] = F_TIME_PROCESSOR,
+                                                [WAIT_LOG] = F_TIME_LOG,
+                                                [WAIT_QUORUM] = F_TIME_QUORUM,
+                                                [WAIT_APPLY] = F_TIME_APPLY,
+                                                [WAIT_PAGES] = F_TIME_PAGES};
+    const struct waits *waits = &on->member->waits;
+    enum wait wait = waits_largest(waits);
+    double all = waits_service(waits);
+    if (wait == WAITS || kinds[wait] == F_NONE || waits->of[wait] < SHARE_LARGE * all ||
+        all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
+        return;
+    bool has_user =
+        wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES; /* these are slow for anybody */
+    facts_add(on->facts,
+              (struct fact){.kind = kinds[wait],
+                            .subject = on->subject,
+                            .value = waits->of[wait] / all,
+                            .client = has_user ? gather_heaviest(on, waits_user(NULL, wait).measure)
+                                               : (struct fact_client){0}});
+}
+
+/* The metric that differs most from the other members', or else from a minute ago. */
+static void gather_outlier(const struct gathering *on)
+{
+    const struct series_levels *usual[MODEL_MEMBERS_MAX] = {&on->member->levels.earlier};
+    struct series_outlier outlier;
+    size_t count = 0;
+    EACH_MEMBER (each, on)
+        if (each != on && each->now != NULL) usual[count++] = &each->member->levels.now;
+    if (series_outliers(&on->member->levels.now, usual, count > 0 ? count : 1, &outlier, 1) > 0)
+        STATE(on, OUTLIER,
+              .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
+                           LABEL(on->member), outlier.usual, outlier.unit,
+                           count > 0 ? "elsewhere" : "a minute ago"));
+}
+
+/* Every call passes the leader, so it is the suspect if clients wait at most members. */
+void gather_shared_pain(const struct gathering *on)
+{
+    const struct gathering *leader = gather_by_id(on, on->model->leader);
+    uint64_t slow = facts_having(on->facts, F_SLOW);
+    size_t count = (size_t)__builtin_popcountll(slow);
+    if (!gather_has_symptoms(on)) return;
+    EACH_MEMBER (each, on) {
+        if (each->now == NULL) continue;
+        if (slow != 0) gather_time(each);
+        gather_outlier(each);
+    }
+    if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
+        (HAS(leader, CANNOT_READ) || facts_having(on->facts, F_CANNOT_READ) == 0))
+        STATE(leader, ALL_SLOW, .others = slow, .text = facts_own(on->facts, leader->subject, F_SLOW)->text);
+}

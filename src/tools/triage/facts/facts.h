@@ -1,0 +1,132 @@
+/* facts: what is known about a cluster at one moment, as the judge takes it.
+ *
+ * A fact has a subject, which is a member or the whole cluster, and a kind from facts.def. A subject has at most one
+ * fact of a kind. Whether a number is high enough to matter is decided where it is gathered (gather.h), so the judge
+ * asks only whether a fact is there.
+ *
+ * Facts need nothing else to be judged: not the model, no clock, no network. They can be written as text and read
+ * again, which is how a host's account is recorded and how tests replay a fault. Any thread. */
+#ifndef TOOLS_TRIAGE_FACTS_FACTS_H
+#define TOOLS_TRIAGE_FACTS_FACTS_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "tools/triage/finding.h"
+
+/* A subject is the index of a member, or this. Sets of members are masks, in which bit i stands for index i. */
+enum { FACTS_CLUSTER = MODEL_MEMBERS_MAX, FACTS_SUBJECTS };
+
+static inline uint64_t facts_bit(size_t subject)
+{
+    return subject < FACTS_CLUSTER ? UINT64_C(1) << subject : 0;
+}
+
+/* How far a fact is from the root of a trouble. A cause explains only facts of later layers, so that no two findings
+ * can explain each other. */
+enum layer {
+    LAYER_ROOT,
+    LAYER_TLS,       /* our own handshake fails */
+    LAYER_RUNS,      /* restarts */
+    LAYER_PROCESSOR, /* the process stands still */
+    LAYER_DISK,
+    LAYER_STORAGE, /* a member's complaints about its files, descriptors or memory */
+    LAYER_PEERS,   /* members refuse each other */
+    LAYER_LINK,
+    LAYER_HOST, /* this host's account of a member that does not answer */
+    LAYER_JOINING,
+    LAYER_QUORUM,
+    LAYER_PATH,    /* a member runs, but not for clients */
+    LAYER_DOWN,    /* it does not serve */
+    LAYER_SILENCE, /* it does not answer, for no known reason */
+    LAYER_SPACE,
+    LAYER_LOAD,
+    LAYER_FLOOD, /* very many calls of any kind */
+    LAYER_BUSY,  /* a resource is used up, but it is not known by whom */
+    LAYER_ELECTIONS,
+    LAYER_LAG,
+    LAYER_VICTIMS, /* single clients fail */
+    LAYER_LOGGED,
+    LAYER_SHARED, /* clients suffer at most members */
+    LAYER_FAILS,  /* calls fail */
+    LAYER_WAITS,  /* calls wait */
+    LAYER_PAST,
+    LAYER_PROBE, /* a question of ours fails */
+    LAYER_HINT,
+    LAYER_CONTEXT, /* no trouble by itself */
+    LAYER_DOUBT,   /* watching for as many rounds as its value says may decide something */
+};
+
+enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
+
+enum fact_trait {
+    OF_CLUSTER = 1 << 3,  /* its subject is always the cluster */
+    UNSOUND = 1 << 0,     /* such a member cannot be counted on if others fail */
+    CONFIRMS = 1 << 1,    /* it tells where the time of calls goes, so a cause that it supports comes first */
+    IN_TRANSIT = 1 << 2,  /* on the link between its subject and `others`, so either end can explain it */
+    FALLS = 1 << 4,       /* a lower value is worse */
+                          /* For the facts of past.def. */
+    CALLS_FAIL = 1 << 8,  /* clients of its subject fail while it lasts */
+    MEMBER_DOWN = 1 << 9, /* its subject does not run */
+    BY_LINES = 1 << 10,   /* each line of the log is one occurrence */
+};
+
+enum fact_kind {
+    F_NONE,
+#define FACT(name, ...) F_##name,
+#include "tools/triage/facts/facts.def"
+#undef FACT
+    FACT_KINDS
+};
+
+struct fact_type {
+    const char *name;
+    enum layer layer;
+    const char *source; /* "probe", "metrics", "report", "accounts", "host", "log", "user" or "judge" */
+    enum fact_unit unit;
+    unsigned traits;
+    const char *sentence; /* as evidence, with the placeholders of judge/phrase.h; "": it is not shown */
+};
+
+struct fact {
+    enum fact_kind kind;
+    size_t subject;
+    double value;     /* in the unit of its kind */
+    const char *text; /* a name, or words of others; only ever shown */
+    enum sign sign;   /* what those words mean */
+    uint64_t others;  /* the members that it is also about */
+    int degree;       /* -1: it is mild; 1: it is grave */
+    double age;       /* seconds for which it is known to have held */
+    /* Who does it, by the members' accounts: "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
+    struct fact_client {
+        const char *name, *id, *requests;
+    } client;
+};
+
+struct facts;
+
+const struct fact_type *fact_type(enum fact_kind kind) __attribute__((returns_nonnull));
+/* F_NONE if there is no such kind. */
+enum fact_kind fact_kind_named(struct bytes name);
+
+/* The facts and their texts live as long as the arena. */
+struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
+/* Replaces the subject's fact of that kind. Texts may be NULL. Each is copied as one line, and loses its middle if it
+ * is long, since an error ends with its cause. The caller may change the numbers and the sign of the result. */
+struct fact *facts_add(struct facts *facts, struct fact fact) __attribute__((returns_nonnull));
+/* The subject's own fact; NULL: there is none. */
+const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind);
+/* The same, or else the cluster's. */
+const struct fact *facts_get(const struct facts *facts, size_t subject, enum fact_kind kind);
+/* The members that have such a fact. */
+uint64_t facts_having(const struct facts *facts, enum fact_kind kind);
+/* One more than the highest index of a member. */
+size_t facts_member_count(const struct facts *facts);
+
+/* A line for each fact, with tabs between: subject ("*" for the cluster), kind, value, sign, others in hexadecimal,
+ * degree, age, text, and the three of the client. Kinds and signs are written by name. */
+void facts_write(const struct facts *facts, struct buf *out);
+/* Adds such lines, and skips all others. Unless `subject` is FACTS_SUBJECTS, all facts become its. Safe with any
+ * input. */
+void facts_read(struct facts *facts, struct bytes text, size_t subject);
+
+#endif

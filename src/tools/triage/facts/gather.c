@@ -1,0 +1,144 @@
+#include "tools/triage/facts/gather_internal.h"
+
+#include <stdlib.h>
+
+struct facts *gather_facts(const struct model *model, struct arena *arena)
+{
+    static gather_fn *const of_members[] = {gather_identity, gather_survey,      gather_experience,
+                                            gather_reach,    gather_replication, gather_process,
+                                            gather_log,      gather_disk,        gather_member_load};
+    static gather_fn *const of_cluster[] = {gather_shape,       gather_access,      gather_links,
+                                            gather_settings,    gather_spells,      gather_data,
+                                            gather_shared_pain, gather_client_load, gather_host};
+    struct gathering *all = arena_zalloc(arena, (model->member_count + 1) * sizeof(*all)),
+                     *cluster = &all[model->member_count];
+    *cluster = (struct gathering){.model = model,
+                                  .facts = facts_new(arena),
+                                  .arena = arena,
+                                  .subject = FACTS_CLUSTER,
+                                  .all = all,
+                                  .cluster = cluster};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        all[i] = *cluster;
+        all[i].subject = i;
+        all[i].member = member;
+        all[i].report = member->report;
+        if (!member->has_metrics || member->is_foreign) continue;
+        all[i].now = model_scrape(member, 0);
+        all[i].first = model_scrape(member, member->scrape_count - 1);
+    }
+    for (size_t k = 0; k < sizeof(of_members) / sizeof(of_members[0]); k++)
+        EACH_MEMBER (each, cluster)
+            if (!each->member->is_foreign || of_members[k] == gather_identity) of_members[k](each);
+    for (size_t k = 0; k < sizeof(of_cluster) / sizeof(of_cluster[0]); k++) of_cluster[k](cluster);
+    return cluster->facts;
+}
+
+const struct gathering *gather_by_id(const struct gathering *on, uint64_t id)
+{
+    EACH_MEMBER (each, on)
+        if (each->member->has_id && each->member->id == id) return each;
+    return on->cluster;
+}
+
+double gather_span(const struct gathering *on)
+{
+    return on->now == NULL ? 0 : (double)(on->now->at - on->first->at) / 1e9;
+}
+
+const char *gather_age(const struct gathering *on, double seconds)
+{
+    return TEXT("%s", units_age((int64_t)(fmax(0, fmin(seconds, 1e9)) * 1e9)).text);
+}
+
+const char *gather_join(const struct gathering *on, const char *list, const char *separator, const char *part)
+{
+    return list == NULL ? TEXT("%s", part) : TEXT("%s%s%s", list, separator, part);
+}
+
+const char *gather_initial_cluster(const struct gathering *on, const char *unnamed)
+{
+    const char *list = NULL;
+    EACH_MEMBER (each, on)
+        if (each->member->listed)
+            list = gather_join(on, list, ",",
+                               TEXT("%s=%s", each->member->name[0] != 0 ? each->member->name : unnamed,
+                                    each->member->peer_url));
+    return list;
+}
+
+const char *gather_setting(const struct gathering *on, const char *name)
+{
+    for (size_t i = 0; on->report != NULL && i < on->report->n_settings; i++)
+        if (strcmp(on->report->settings[i]->name, name) == 0) return on->report->settings[i]->value;
+    return NULL;
+}
+
+enum sign gather_sign(const Cetcdpb__Condition *condition)
+{
+    const ProtobufCEnumValue *kind =
+        protobuf_c_enum_descriptor_get_value(&cetcdpb__condition__kind__descriptor, (int)condition->kind);
+    return kind != NULL && condition->kind != CETCDPB__CONDITION__KIND__OTHER
+               ? sign_named(kind->name)
+               : sign_of(AT_MESSAGE, condition->message);
+}
+
+/* The detail of a slow request is its kind. */
+static enum sign request_of(const Cetcdpb__Condition *condition)
+{
+    return gather_sign(condition) == SIGN_SLOW_APPLY ? sign_of(AT_MESSAGE, condition->detail) : SIGN_NONE;
+}
+
+const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds)
+{
+    const Cetcdpb__Condition *newest = NULL;
+    for (size_t i = 0; on->report != NULL && i < on->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = on->report->conditions[i];
+        if (gather_tally(condition->recent, condition->n_recent, seconds, 0).count > 0 &&
+            (newest == NULL || condition->recent[0]->age < newest->recent[0]->age) &&
+            (gather_sign(condition) == sign || request_of(condition) == sign))
+            newest = condition;
+    }
+    return newest;
+}
+
+bool gather_has_symptoms(const struct gathering *on)
+{
+    return (facts_having(on->facts, F_SLOW) | facts_having(on->facts, F_FAILING)) != 0;
+}
+
+bool gather_is_declared(const char *names, const char *name)
+{
+    for (size_t size; names != NULL && *names != 0; names += size + (names[size] != 0)) {
+        size = strcspn(names, ",");
+        if (size == strlen(name) && memcmp(names, name, size) == 0) return true;
+    }
+    return false;
+}
+
+bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
+{
+    const char *heartbeat = gather_setting(on, "heartbeat-interval");
+    /* The usual 100 ms is no choice. */
+    double interval = heartbeat == NULL ? 0 : strtod(heartbeat, NULL) / 1e3;
+    return gather_is_declared(on->model->intent.far, on->member->name) ||
+           (interval > 0.1 && interval >= round_trip / 2);
+}
+
+struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least)
+{
+    enum { FULL = 16 }; /* a member keeps no more, so they may cover less than the window */
+    struct tally tally = {.count = 0};
+    double covered = 0;
+    for (size_t i = 0; i < count && recent[i]->age / 1e3 <= window; i++) {
+        double took = recent[i]->took / 1e3;
+        covered = recent[i]->age / 1e3 + took;
+        if (took < least) continue;
+        tally.count++;
+        tally.seconds += took;
+        tally.longest = fmax(tally.longest, took);
+    }
+    tally.share = fmin(1, tally.seconds / (tally.count >= FULL && covered > 0 ? covered : window));
+    return tally;
+}

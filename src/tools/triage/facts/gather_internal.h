@@ -1,0 +1,93 @@
+/* What the gatherers share. Each file has one subject, with a function for a member and one for the cluster. Those for
+ * the cluster run last. */
+#ifndef TOOLS_TRIAGE_FACTS_GATHER_INTERNAL_H
+#define TOOLS_TRIAGE_FACTS_GATHER_INTERNAL_H
+
+#include "accounting/measure.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/facts/gather.h"
+#include "tools/triage/units.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
+#define LABEL(member) model_member_label(member).text
+#define TEXT(...)     arena_printf(on->arena, __VA_ARGS__)
+/* STATE(on, DISK_SLOW, .value = 0.15) */
+#define STATE(about, name, ...)                                                                              \
+    facts_add((about)->facts, (struct fact){.kind = F_##name, .subject = (about)->subject, __VA_ARGS__})
+#define HAS(about, name) (facts_own((about)->facts, (about)->subject, F_##name) != NULL)
+/* Runs over all members, with `each` as the struct gathering about one. */
+#define EACH_MEMBER(each, on)                                                                                \
+    for (const struct gathering *each = (on)->all; each < (on)->all + (on)->model->member_count; each++)
+
+/* Rounds that a doubt is worth. */
+enum { PATIENCE_SOME = 3, PATIENCE_LOAD = 5, PATIENCE_MOST = 8 };
+
+/* The subject on which facts are being gathered. */
+struct gathering {
+    const struct model *model;
+    struct facts *facts;
+    struct arena *arena;
+    size_t subject;
+    const struct gathering *all, *cluster;
+    /* These are NULL for the cluster. */
+    const struct model_member *member;
+    const Cetcdpb__Report *report;    /* NULL if there is no current one */
+    const struct scrape *now, *first; /* the newest and the oldest metrics; NULL if there are none */
+};
+
+/* The cluster if there is no such member. */
+const struct gathering *gather_by_id(const struct gathering *on, uint64_t id)
+    __attribute__((returns_nonnull));
+/* Per second, between the oldest and the newest metrics; NAN: unknown. */
+#define RATE(on, field)                                                                                      \
+    ((on)->now == NULL ? NAN                                                                                 \
+                       : scrape_rate((on)->first->field, (on)->now->field, (on)->now->at - (on)->first->at))
+/* Seconds between them. */
+double gather_span(const struct gathering *on);
+const char *gather_age(const struct gathering *on, double seconds);
+/* Adds a part to a list; `list` may be NULL. */
+const char *gather_join(const struct gathering *on, const char *list, const char *separator,
+                        const char *part);
+/* A flag's value in the member's report; NULL: unknown. */
+const char *gather_setting(const struct gathering *on, const char *name);
+/* A member tells the kind of a warning by the name of its sign. Earlier releases tell only the message. */
+enum sign gather_sign(const Cetcdpb__Condition *condition);
+/* The newest message with this sign that the member has logged in the last seconds; NULL: there is none. */
+const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
+/* Whether clients suffer at any member. */
+bool gather_has_symptoms(const struct gathering *on);
+/* Whether the name is among these, which are separated by commas. */
+bool gather_is_declared(const char *names, const char *name);
+/* Whether the member's distance from another is declared, or the timers were made for it. */
+bool gather_is_far_on_purpose(const struct gathering *on, double round_trip);
+
+/* The client that has much of this measure; all NULL if none has. */
+struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);
+
+/* How often something has occurred in the last seconds. */
+struct tally {
+    size_t count;
+    double seconds, longest; /* that it took */
+    double share;            /* of the time */
+};
+/* Counts the occurrences that took at least `least` seconds. */
+struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least);
+
+/* The member list as a value of --initial-cluster. A member that has never started is called `unnamed`. NULL: no list. */
+const char *gather_initial_cluster(const struct gathering *on, const char *unnamed);
+
+typedef void gather_fn(const struct gathering *on);
+gather_fn gather_identity, gather_shape;    /* shape.c: who the members are */
+gather_fn gather_reach, gather_access;      /* reach.c: whether they answer us */
+gather_fn gather_replication, gather_links; /* network.c: whether they reach each other */
+gather_fn gather_process, gather_settings;  /* process.c: what a process lacks, and how its runs have ended */
+gather_fn gather_log, gather_spells;        /* log.c: what they have logged */
+gather_fn gather_disk, gather_data;         /* storage.c: disks, space, hashes and backups */
+gather_fn gather_experience, gather_shared_pain;  /* calls.c: how calls fare, and where their time goes */
+gather_fn gather_member_load, gather_client_load; /* load.c: what clients do */
+gather_fn gather_survey, gather_host;             /* host.c: what this host shows */
+
+#endif

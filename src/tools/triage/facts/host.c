@@ -1,0 +1,209 @@
+/* What this host shows about its members, set against what they show over the network. */
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/facts/gather_internal.h"
+
+#include <string.h>
+
+#define DAY_SECONDS 86400.0
+
+static double seconds_left(const struct gathering *on, const struct model_certificate *row)
+{
+    return (double)row->ends - (double)on->model->wall / 1e9;
+}
+
+static const char *describe(const struct gathering *on, const struct model_certificate *row)
+{
+    static const char *const roles[CERTIFICATE_ROLES] = {"the CA", "the server certificate",
+                                                         "the peer certificate",
+                                                         "the API server's client certificate",
+                                                         "a client certificate"};
+    static const char *const faults[CERTIFICATE_STATES] = {[CERTIFICATE_NOT_YET_VALID] = "is not valid yet",
+                                                           [CERTIFICATE_WRONG_KEY] = "has no matching key",
+                                                           [CERTIFICATE_WRONG_ISSUER] =
+                                                               "is not from the trusted CA",
+                                                           [CERTIFICATE_WRONG_USE] =
+                                                               "was issued for another use",
+                                                           [CERTIFICATE_DAMAGED] = "is damaged",
+                                                           [CERTIFICATE_MISSING] = "is missing"};
+    const char *age = gather_age(on, fabs(seconds_left(on, row)));
+
+    if (row->state == CERTIFICATE_EXPIRED) return TEXT("%s expired %s ago", roles[row->role], age);
+    if (row->state == CERTIFICATE_ENDS_SOON) return TEXT("%s expires in %s", roles[row->role], age);
+    return TEXT("%s %s", roles[row->role], faults[row->state]);
+}
+
+/* That of the error which the other side gets. */
+static enum sign sign_of_fault(const struct model_certificate *row)
+{
+    bool is_peer = row->role == CERTIFICATE_OF_PEER;
+    if (row->state == CERTIFICATE_EXPIRED) return is_peer ? SIGN_PEER_EXPIRED : SIGN_SERVER_EXPIRED;
+    if (row->state == CERTIFICATE_NOT_YET_VALID)
+        return is_peer ? SIGN_PEER_NOT_YET_VALID : SIGN_SERVER_NOT_YET_VALID;
+    return SIGN_OWN_CERTIFICATE;
+}
+
+/* Roles are in the order of the harm that their faults do. */
+static bool is_worse(const struct model_certificate *a, const struct model_certificate *b)
+{
+    if (b == NULL) return true;
+    if (b->state == CERTIFICATE_ENDS_SOON) return a->state > b->state || a->ends < b->ends;
+    return a->state > CERTIFICATE_ENDS_SOON && a->role < b->role;
+}
+
+/* All files make one finding, since they are renewed together. Returns whether there is one. */
+static bool gather_faults(const struct gathering *on)
+{
+    const struct model_host *host = on->model->host;
+    const struct model_certificate *worst = NULL;
+    const char *files = NULL;
+    size_t count = 0;
+    for (const struct model_certificate *row = host->certificates;
+         row < host->certificates + host->certificate_count; row++) {
+        if (row->member != on->member->serial || !row->is_needed || row->state < CERTIFICATE_ENDS_SOON)
+            continue;
+        const char *slash = strrchr(row->path, '/');
+        files = gather_join(on, files, ", ",
+                            TEXT("%s (%s)", slash == NULL ? row->path : slash + 1,
+                                 certificate_state_name(row->state)));
+        count++;
+        if (is_worse(row, worst)) worst = row;
+        if (row->state == CERTIFICATE_NOT_YET_VALID)
+            STATE(on, HOST_CERTS_EARLY, .value = (double)row->begins - (double)on->model->wall / 1e9);
+    }
+    if (worst == NULL) return false;
+
+    const char *text = count == 1 ? describe(on, worst)
+                                  : TEXT("%s, and %zu more must be renewed", describe(on, worst), count - 1);
+    STATE(on, HOST_CERT_FILES, .text = files);
+    if (worst->state == CERTIFICATE_ENDS_SOON) {
+        STATE(on, HOST_CERTS_END, .text = text,
+              .degree = seconds_left(on, worst) < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS);
+        return true;
+    }
+
+    STATE(on, HOST_CERTS_BAD, .text = text, .degree = worst->role == CERTIFICATE_OF_CLIENT ? -1 : 0,
+          .others = facts_having(on->facts, F_TLS_FAILS) | facts_having(on->facts, F_TLS_EXPIRED));
+    if (worst->role <= CERTIFICATE_OF_PEER) STATE(on, HOST_CERTS_OWN, .sign = sign_of_fault(worst));
+    return true;
+}
+
+/* etcd itself reads its CAs only at its start. Any member misses a new file if the old one is mounted into its container. */
+static void gather_unused(const struct gathering *on)
+{
+    const struct model_host *host = on->model->host;
+    const struct fact *started = facts_own(on->facts, on->subject, F_HOST_STARTED);
+    const struct fact *refusal = facts_own(on->facts, on->subject, F_TLS_EXPIRED);
+    if (started == NULL) return;
+
+    bool may_keep_ca =
+        HAS(on, ORIGINAL) || (on->member->last_report == NULL && (refusal != NULL || HAS(on, TLS_FAILS)));
+
+    for (const struct model_certificate *row = host->certificates;
+         row < host->certificates + host->certificate_count; row++) {
+        if (row->member != on->member->serial || !row->is_needed || row->state > CERTIFICATE_NOT_CHECKED)
+            continue;
+        bool is_newer = (double)row->begins > started->value;
+        bool shows_older =
+            (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED) ||
+            (HAS(on, CERTIFICATE_ENDS) && on->now != NULL && on->now->certificate_ends < (double)row->ends);
+        if ((row->role == CERTIFICATE_OF_CA && is_newer && may_keep_ca) ||
+            (row->role == CERTIFICATE_OF_SERVER && shows_older))
+            STATE(on, HOST_CERTS_UNUSED, .text = row->path, .degree = !on->member->is_up);
+    }
+}
+
+static void copy_fact(const struct gathering *from, enum fact_kind kind, const struct gathering *to,
+                      enum fact_kind as)
+{
+    const struct fact *fact = facts_own(from->facts, from->subject, kind);
+    if (fact != NULL)
+        facts_add(to->facts,
+                  (struct fact){.kind = as, .subject = to->subject, .text = fact->text, .sign = fact->sign});
+}
+
+/* One installer sets up all hosts of a cluster. */
+static void gather_other_hosts(const struct gathering *on)
+{
+    EACH_MEMBER (each, on) {
+        if (!HAS(on, HOST_RENEW_ALL) || HAS(each, HOST_INSTALLER)) continue;
+        copy_fact(on, F_HOST_RENEW_ALL, each, F_RENEW_THERE);
+        copy_fact(on, F_HOST_RESTART_CLIENTS, each, F_HOST_RESTART_CLIENTS);
+    }
+}
+
+/* ---- Replacing this host's member ---- */
+
+/* The row of the member list that has its peer URL. A member that has never started has no client URL there, so that is
+ * not always the row of its endpoint. NULL: there is none. */
+static const struct gathering *listed_row(const struct gathering *on)
+{
+    const struct fact *url = facts_own(on->facts, on->subject, F_HOST_PEER_URL);
+    EACH_MEMBER (each, on)
+        if (url != NULL && each->member->listed && model_same_endpoint(each->member->peer_url, url->text))
+            return each;
+    return NULL;
+}
+
+/* The member list and the host's files tell how far a replacement has come, so the advice has only the steps that remain. */
+static void gather_replacement(const struct gathering *on)
+{
+    static const enum fact_kind steps[] = {F_HOST_STOP,      F_HOST_REPLACE, F_HOST_SETTINGS_IN,
+                                           F_HOST_SET_ASIDE, F_HOST_START,   F_HOST_DATA_ALONE};
+    enum { LIST_MAX = 250 }; /* a fact with a longer text may be shortened */
+    const struct gathering *listed = listed_row(on);
+    uint64_t serving = facts_having(on->facts, F_VOTER) & facts_having(on->facts, F_ANSWERS) &
+                       ~(facts_having(on->facts, F_KNOWS_NO_LEADER) | facts_having(on->facts, F_CANNOT_READ));
+    if (listed == NULL || serving == 0 || !HAS(on, HOST_REPLACE) || on->member->is_up ||
+        HAS(listed, HOST_PROCESS))
+        return;
+
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) copy_fact(on, steps[i], listed, steps[i]);
+    STATE(listed, REPLACE_AT, .text = LABEL(on->all[__builtin_ctzll(serving)].member));
+
+    const struct fact *error = facts_own(on->facts, listed->subject, F_HOST_ERROR);
+    if (error != NULL && sign_entry(error->sign)->resource == CETCDPB__RESOURCE__DATA)
+        copy_fact(listed, F_HOST_ERROR, listed, F_HOST_DATA_BAD);
+    bool has_other_fault = error != NULL && !HAS(listed, HOST_DATA_BAD) && error->sign != SIGN_REMOVED;
+    if (!HAS(listed, UNSTARTED) || !HAS(listed, LEARNER) || has_other_fault) return;
+
+    const struct fact *name = facts_own(on->facts, on->subject, F_HOST_NAME);
+    const char *list = name == NULL ? NULL : gather_initial_cluster(on, name->text);
+    copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
+    if (list != NULL && strlen(list) <= LIST_MAX &&
+        facts_having(on->facts, F_UNSTARTED) == facts_bit(listed->subject))
+        STATE(listed, INITIAL_CLUSTER, .text = list);
+    STATE(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
+}
+
+/* ---- The whole ---- */
+
+/* NULL: the member is not on this host. */
+static const struct host_account_member *account_of(const struct gathering *on)
+{
+    const struct model_host *host = on->model->host;
+    for (size_t i = 0; host != NULL && i < host->member_count; i++)
+        if (host->members[i].serial == on->member->serial && !on->member->is_foreign)
+            return &host->members[i];
+    return NULL;
+}
+
+void gather_survey(const struct gathering *on)
+{
+    const struct host_account_member *account = account_of(on);
+    if (account != NULL) facts_read(on->facts, account->lines, on->subject);
+}
+
+void gather_host(const struct gathering *on)
+{
+    EACH_MEMBER (each, on) {
+        const struct fact *refusal = facts_own(on->facts, each->subject, F_TLS_EXPIRED);
+        if (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED)
+            STATE(each, SERVES_EXPIRED, .sign = refusal->sign);
+        if (account_of(each) == NULL) continue;
+
+        if (each->report != NULL) STATE(each, REPORTS);
+        if (!gather_faults(each)) gather_unused(each);
+        gather_other_hosts(each);
+        gather_replacement(each);
+    }
+}

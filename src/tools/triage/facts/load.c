@@ -1,0 +1,442 @@
+/* What clients do. The metrics show the sums, also of etcd itself. The accounts that our members keep name the client,
+ * and show one that the sums hide among many others. Rates are for a second. */
+#include "accounting/caller.h"
+#include "accounting/summary.h"
+#include "tools/triage/facts/gather_internal.h"
+
+#define BLAMED_SHARE     0.4   /* of a measure */
+#define BUSY_SHARE       0.2   /* of a member's time */
+#define READ_HIGH        5e6   /* bytes to one client */
+#define READ_LARGE       200e3 /* bytes of an answer */
+#define SENT_HIGH        20e6  /* bytes to all clients */
+#define RECEIVED_HIGH    5e6
+#define HOT_BYTES        500e3 /* to one key */
+#define ERRORS_HIGH      0.7   /* for one kind of request: a loop that retries, and no person */
+#define COMPACTIONS_HIGH 0.2
+enum {
+    SEVERAL = 4,      /* refusals in about ten seconds */
+    GRANTS_HIGH = 30, /* for one client */
+    GRANTS_MANY = 100,
+    EXPIRIES_MANY = 50,
+    LOGINS_MANY = 3,
+    CONNECTIONS_MANY = 15,
+    CALLS_MANY = 1000,
+    EVENTS_MANY = 10000,
+    SLOW_WATCHERS_MANY = 100,
+    WATCHERS_MANY = 2000,
+    WATCHERS_GAINED = 50,
+    BACKLOG_SOME = 16384,   /* bytes of events */
+    LOCK_WAITERS_MANY = 10, /* a few are spare copies of a program */
+    LOCK_HELD_LONG_MS = 10000,
+};
+
+/* ---- Who ---- */
+
+/* Runs over the clients in the accounts, without these tools. */
+#define EACH_CLIENT(each, list)                                                                              \
+    for (Cetcdpb__Client *const *each = (list) == NULL ? NULL : (list)->clients;                             \
+         each != NULL && each < (list)->clients + (list)->n_clients; each++)                                 \
+        if (!caller_is_dashboard(bytes_from_string((*each)->caller->agent)))
+
+/* NULL: no connection has most of it. */
+static const Cetcdpb__Connection *main_connection(const Cetcdpb__Client *client, enum measure_id id)
+{
+    for (size_t i = 0; i < client->n_connections; i++)
+        if (measure_of(client->connections[i]->load, id) > measure_of(client->load, id) / 2)
+            return client->connections[i];
+    return NULL;
+}
+
+/* The member at which the client does most of it, or the cluster. */
+static const struct gathering *place_of(const struct gathering *on, const Cetcdpb__Client *client,
+                                        enum measure_id id)
+{
+    const Cetcdpb__Connection *connection = main_connection(client, id);
+    return connection == NULL ? on->cluster : gather_by_id(on, connection->member_id);
+}
+
+static const char *caller_text(const struct gathering *on, const Cetcdpb__Caller *caller)
+{
+    struct buf text = {0};
+    summary_write_caller(&text, caller);
+    const char *kept = TEXT("%s", buf_string(&text));
+    buf_deinit(&text);
+    return kept;
+}
+
+static struct fact_client client_of(const struct gathering *on, const Cetcdpb__Client *client,
+                                    enum measure_id id)
+{
+    const Cetcdpb__Connection *connection = main_connection(client, id);
+    Cetcdpb__Caller caller = *client->caller;
+    if (connection != NULL) caller.address = connection->address;
+    struct fact_client named = {caller_text(on, &caller), client->id, NULL};
+    for (size_t i = 0; i < client->n_requests; i++) {
+        if (!(measure_of(client->requests[i]->load, id) > measure_of(client->load, id) / 4)) continue;
+        struct buf kind = {0};
+        summary_write_kind(&kind, client->requests[i], "*");
+        named.requests = gather_join(on, named.requests, ", ", buf_string(&kind));
+        buf_deinit(&kind);
+    }
+    return named;
+}
+
+struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id)
+{
+    const struct wait_user user = waits_heaviest(on->model->clients.now, id);
+    return user.client != NULL && user.share >= BLAMED_SHARE ? client_of(on, user.client, id)
+                                                             : (struct fact_client){0};
+}
+
+/* ---- Refusals ---- */
+
+/* What a code that blames the request may mean; SIGN_NONE: it blames the member. */
+static enum sign sign_of_code(uint32_t code)
+{
+    static const enum sign signs[GRPC_CODES] = {[GRPC_UNAUTHENTICATED] = SIGN_BAD_TOKEN,
+                                                [GRPC_PERMISSION_DENIED] = SIGN_NO_PERMISSION,
+                                                [GRPC_INVALID_ARGUMENT] = SIGN_CODE_INVALID,
+                                                [GRPC_OUT_OF_RANGE] = SIGN_CODE_RANGE,
+                                                [GRPC_NOT_FOUND] = SIGN_LEASE_GONE,
+                                                [GRPC_FAILED_PRECONDITION] = SIGN_CODE_PRECONDITION,
+                                                [GRPC_RESOURCE_EXHAUSTED] = SIGN_CODE_EXHAUSTED};
+    return code < GRPC_CODES ? signs[code] : SIGN_NONE;
+}
+
+/* The commonest refusal that has this method, or without one this code; NULL: no member tells one. */
+static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, const char *method,
+                                                 enum grpc_code code)
+{
+    const Cetcdpb__Refusal *most = NULL;
+    EACH_MEMBER (each, on)
+        for (size_t i = 0; each->report != NULL && i < each->report->n_refusals; i++) {
+            const Cetcdpb__Refusal *refusal = each->report->refusals[i];
+            bool fits =
+                method != NULL ? strcmp(refusal->method, method) == 0 : refusal->code == (uint32_t)code;
+            if (fits && sign_of_code(refusal->code) != SIGN_NONE &&
+                (most == NULL || refusal->weight > most->weight))
+                most = refusal;
+        }
+    return most;
+}
+
+static void state_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
+{
+    if (refusal != NULL)
+        STATE(on, REFUSAL, .text = TEXT("%s is refused with \"%s\"", refusal->method, refusal->error),
+              .sign = sign_of(AT_CALL, refusal->error));
+}
+
+static void gather_refusals(const struct gathering *on)
+{
+    enum { LASTING_MS = 4000 };
+    const struct experience *experience = &on->member->experience;
+    enum grpc_code code = experience->failed_code;
+    if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
+        STATE(on, CALLS_REFUSED, .value = experience->failed_share,
+              .client = gather_heaviest(on, MEASURE_ERRORS),
+              .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
+                                                                                 : sign_of_code(code),
+              .text = TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
+                           LABEL(on->member), grpc_code_name(code)));
+        state_refusal(on, commonest_refusal(on, NULL, code));
+    }
+    /* No metric and no account counts these. One burst may be a scanner. */
+    for (size_t i = 0; on->report != NULL && i < on->report->n_refusals; i++) {
+        const Cetcdpb__Refusal *refusal = on->report->refusals[i];
+        if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= SEVERAL)
+            STATE(on, HTTP_REFUSED, .value = refusal->weight, .text = refusal->error,
+                  .degree = refusal->span >= LASTING_MS);
+    }
+}
+
+static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind *kind)
+{
+    double errors = measure_of(kind->load, MEASURE_ERRORS),
+           share = errors / measure_of(kind->load, MEASURE_CALLS);
+    /* Tools repeat a change of members until the cluster is ready. To a check of health, a denied read is a good one. */
+    if (kind->load->total->errors < SEVERAL || strncmp(kind->method, "Member", strlen("Member")) == 0 ||
+        (kind->exact_key && strcmp(kind->prefix, "health") == 0))
+        return false;
+    if (errors >= ERRORS_HIGH && share >= 0.4) return true;
+    /* A list in pages fails with one of its many calls. Tokens expire as a matter of course, and so do leases. */
+    const Cetcdpb__Refusal *most = commonest_refusal(on, kind->method, GRPC_OK);
+    return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= SEVERAL &&
+           most->code != GRPC_UNAUTHENTICATED && strcmp(kind->method, "LeaseRevoke") != 0;
+}
+
+/* ---- At one member ---- */
+
+/* In how many of its last metrics in a row the member has had many more watchers than before. */
+static size_t watchers_grow(const struct model_member *member)
+{
+    size_t age = 0;
+    for (; age + 1 < member->scrape_count; age++) {
+        const struct scrape *now = model_scrape(member, age), *before = model_scrape(member, age + 1);
+        if (!(now->watchers - before->watchers > WATCHERS_GAINED * (double)(now->at - before->at) / 1e9))
+            break;
+    }
+    return age;
+}
+
+/* Clients that come back after a restart bring their watchers within a few seconds. */
+static void gather_watchers(const struct gathering *on)
+{
+    enum { STEPS_LEAST = 5 };
+    size_t steps = watchers_grow(on->member);
+    const struct scrape *now = on->now, *first = model_scrape(on->member, steps);
+    if (steps >= STEPS_LEAST && now->watchers >= WATCHERS_MANY)
+        STATE(on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
+              .text =
+                  TEXT("%s",
+                       units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text));
+    else if (steps > 0)
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+    /* etcd takes a moment to send a new watcher its past. */
+    if (on->model->clients.now == NULL && (now->slow_watchers >= SLOW_WATCHERS_MANY ||
+                                           (now->slow_watchers > 0 && on->first->slow_watchers > 0 &&
+                                            now->pending_events >= SLOW_WATCHERS_MANY)))
+        STATE(on, WATCHERS_SLOW, .value = now->slow_watchers,
+              .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
+}
+
+/* These matter only while they hurt: a member that has the means may be as busy as it likes. */
+static void gather_strain(const struct gathering *on)
+{
+    const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
+    double applying = slow != NULL        ? gather_tally(slow->recent, slow->n_recent, 5, 0).share
+                      : HAS(on, ORIGINAL) ? RATE(on, apply_seconds)
+                                          : 0;
+    double reads = RATE(on, methods[SCRAPE_RANGE].handled),
+           writes = RATE(on, methods[SCRAPE_PUT].handled) + RATE(on, methods[SCRAPE_TXN].handled);
+    if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
+        STATE(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
+    if (on->member->event_rate >= EVENTS_MANY)
+        STATE(on, FAN_OUT, .value = on->member->event_rate,
+              .text = TEXT("%s", units_count(on->now->watchers).text),
+              .client = gather_heaviest(on, MEASURE_WATCHERS));
+    if (RATE(on, received) >= RECEIVED_HIGH)
+        STATE(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
+              .client = gather_heaviest(on, MEASURE_IN));
+    else if (fmax(reads, writes) >= CALLS_MANY)
+        STATE(on, FLOOD,
+              .text = TEXT("%s %s a second", units_count(fmax(reads, writes)).text,
+                           reads > writes ? "reads" : "writes"),
+              .client = gather_heaviest(on, MEASURE_CALLS));
+}
+
+void gather_member_load(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    gather_refusals(on);
+    if (on->now == NULL) return;
+    gather_watchers(on);
+    bool hurts = facts_having(on->facts, F_SLOW) != 0,
+         is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
+    double logins = RATE(on, methods[SCRAPE_LOGIN].handled),
+           waiting = fmin(scrape_open(on->now, SCRAPE_LOGIN), scrape_open(on->first, SCRAPE_LOGIN));
+    if (hurts) gather_strain(on);
+    if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
+        STATE(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
+              .client = gather_heaviest(on, MEASURE_ADMISSION));
+    else if (member->waits.connections >= CONNECTIONS_MANY &&
+             member->waits.connections >= member->waits.calls / 4 &&
+             (is_strained || member->waits.connections >= 4 * CONNECTIONS_MANY))
+        STATE(on, HANDSHAKES, .value = member->waits.connections,
+              .text = TEXT("%s", units_count(member->waits.calls).text),
+              .client = gather_heaviest(on, MEASURE_CONNECTIONS));
+}
+
+/* ---- In the cluster ---- */
+
+/* A watcher that has asked for old revisions is behind, too, but it gains. */
+static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client *client)
+{
+    EACH_CLIENT (before, clients->before)
+        if (strcmp((*before)->id, client->id) == 0)
+            return (*before)->load->slow_watchers > 0 && client->load->slow_watchers > 0 &&
+                   client->load->backlog_revisions >= (*before)->load->backlog_revisions;
+    return false;
+}
+
+/* States the fact where the client causes it, unless another client causes more there. */
+static void blame(const struct gathering *on, const Cetcdpb__Client *client, enum measure_id id,
+                  struct fact fact)
+{
+    fact.subject = place_of(on, client, id)->subject;
+    fact.client = client_of(on, client, id);
+    const struct fact *known = facts_own(on->facts, fact.subject, fact.kind);
+    if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
+}
+
+static void gather_requests(const struct gathering *on, const Cetcdpb__Client *client)
+{
+    double bytes = 0, calls = 0, time = 0;
+    for (size_t i = 0; i < client->n_requests; i++) {
+        const Cetcdpb__RequestKind *kind = client->requests[i];
+        if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind)) {
+            STATE(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
+                  .client = client_of(on, client, MEASURE_ERRORS));
+            state_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
+        }
+        bool is_read =
+            strncmp(kind->method, "Range", strlen("Range")) == 0 || strcmp(kind->method, "Txn") == 0;
+        if (!is_read ||
+            measure_of(kind->load, MEASURE_OUT) < measure_of(kind->load, MEASURE_CALLS) * READ_LARGE)
+            continue;
+        bytes += measure_of(kind->load, MEASURE_OUT);
+        calls += measure_of(kind->load, MEASURE_CALLS);
+        time += measure_of(kind->load, MEASURE_TIME);
+    }
+    /* One list, as before a watch, is no fault. */
+    if ((bytes >= READ_HIGH || time >= BUSY_SHARE) && calls >= 0.6)
+        blame(on, client, MEASURE_OUT,
+              (struct fact){.kind = F_LARGE_READS,
+                            .value = bytes,
+                            .text = TEXT("%s range requests/s, with answers of %s each",
+                                         units_count(calls).text, units_bytes(bytes / calls).text)});
+}
+
+static void gather_client(const struct gathering *on, const Cetcdpb__Client *client)
+{
+    const struct model_clients *clients = &on->model->clients;
+    const Cetcdpb__Load *load = client->load;
+    if (client->idle_seconds <= 2) gather_requests(on, client);
+    if (measure_of(load, MEASURE_GRANTS) >= GRANTS_HIGH && client->idle_seconds <= 1)
+        blame(on, client, MEASURE_GRANTS,
+              (struct fact){.kind = F_LEASE_GRANTS,
+                            .value = measure_of(load, MEASURE_GRANTS),
+                            .text = TEXT("%s", units_count((double)load->leases).text)});
+    if (is_losing(clients, client))
+        blame(on, client, MEASURE_BACKLOG,
+              (struct fact){.kind = F_WATCHERS_SLOW,
+                            .value = (double)load->slow_watchers,
+                            .text = TEXT(", by up to %s revisions; %s of events wait",
+                                         units_count((double)load->backlog_revisions).text,
+                                         units_bytes((double)load->backlog_bytes).text)});
+    else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME)
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+    /* A member may be behind its client for a moment, so the revision must have been awaited at the last refresh. */
+    if (load->awaited_revision > (uint64_t)on->model->revision + 1 && clients->before != NULL &&
+        load->awaited_revision == clients->before->load->awaited_revision)
+        blame(on, client, MEASURE_WATCHERS,
+              (struct fact){.kind = F_WATCH_AHEAD, .value = (double)load->awaited_revision});
+    if (client != clients->most_connected) return;
+    enum { GAINS_LEAST = 4, USUAL_MOST = 200 };
+    bool has_new = clients->gains != 0;
+    for (size_t i = 0; i < client->n_connections; i++) has_new |= client->connections[i]->age_seconds <= 3;
+    if (__builtin_popcount(clients->gains) >= GAINS_LEAST)
+        blame(on, client, MEASURE_CALLS,
+              (struct fact){.kind = F_CONNECTIONS_GROW,
+                            .value = (double)client->connection_count,
+                            .degree = client->connection_count > USUAL_MOST});
+    else if (has_new)
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+}
+
+/* What the accounts have not shown, or cannot. */
+static void gather_sums(const struct gathering *on)
+{
+    const struct gathering *sender = NULL;
+    double sent = 0, answers = 0, grants = 0, expiries = 0;
+    EACH_MEMBER (each, on) {
+        if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
+        sent += each->member->sent_rate;
+        answers += fmax(0, scrape_rate(each->first->ranges - each->first->own_reads,
+                                       fmax(each->now->ranges - each->now->own_reads,
+                                            each->first->ranges - each->first->own_reads),
+                                       each->now->at - each->first->at));
+        grants = fmax(grants, each->member->grant_rate);
+        expiries = fmax(expiries, RATE(each, leases_expired));
+        if (sender == NULL || each->member->sent_rate > sender->member->sent_rate) sender = each;
+    }
+    double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
+    if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
+        facts_having(on->facts, F_LARGE_READS) == 0 && !HAS(on, LARGE_READS))
+        STATE(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
+              .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
+                           units_bytes(sent / answers).text));
+    if (grants > GRANTS_MANY && facts_having(on->facts, F_LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
+        STATE(on, LEASE_GRANTS, .value = grants, .text = TEXT("%s", units_count(on->model->leases).text));
+    else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
+        STATE(on, LEASES_EXPIRE, .value = expiries);
+}
+
+/* Seen twice, or seen once and borne out by the count since the start. One alone may be a job's that runs hourly. */
+static void gather_compactions(const struct gathering *on)
+{
+    double seen = 0, seconds = 0, usual = 0;
+    EACH_MEMBER (each, on) {
+        if (each->now == NULL) continue;
+        seen += each->now->methods[SCRAPE_COMPACT].succeeded - each->first->methods[SCRAPE_COMPACT].succeeded;
+        seconds = fmax(seconds, gather_span(each));
+        if (each->now->methods[SCRAPE_COMPACT].succeeded >= 5)
+            usual += each->now->methods[SCRAPE_COMPACT].succeeded / model_uptime(on->model, each->member);
+    }
+    double rate = seen >= 2 ? seen / seconds : seen >= 1 ? usual : 0;
+    if (rate >= COMPACTIONS_HIGH)
+        STATE(on, COMPACTS_OFTEN, .value = 1 / rate, .client = gather_heaviest(on, MEASURE_COMPACTIONS),
+              .text = TEXT("%.0f compaction%s in the last %s", seen, seen > 1 ? "s" : "",
+                           units_seconds(seconds).text));
+    else if (seen > 0 || usual >= COMPACTIONS_HIGH)
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+}
+
+static void gather_locks(const struct gathering *on)
+{
+    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
+    double waiting = 0, passed = 0, seconds = 0;
+    if (list != NULL && list->n_locks > 0) {
+        const Cetcdpb__Lock *lock = list->locks[0];
+        if (lock->waiters < LOCK_WAITERS_MANY || lock->held_milliseconds < LOCK_HELD_LONG_MS) return;
+        const struct fact_client holder = {lock->holder == NULL ? NULL : caller_text(on, lock->holder),
+                                           lock->holder_id, NULL};
+        STATE(on, LOCK_QUEUE, .value = (double)lock->waiters,
+              .age = (double)lock->longest_wait_milliseconds / 1e3);
+        STATE(on, LOCK_HELD, .value = (double)lock->held_milliseconds / 1e3, .text = lock->name,
+              .client = holder);
+        STATE(on, LOCK_LEASE, .text = TEXT("%" PRIx64, (uint64_t)lock->lease));
+        return;
+    }
+    EACH_MEMBER (each, on) {
+        if (each->now == NULL) continue;
+        waiting += fmin(scrape_open(each->now, SCRAPE_LOCK), scrape_open(each->first, SCRAPE_LOCK));
+        passed += each->now->methods[SCRAPE_LOCK].succeeded - each->first->methods[SCRAPE_LOCK].succeeded;
+        seconds = fmax(seconds, gather_span(each));
+    }
+    if (waiting < LOCK_WAITERS_MANY || passed > 0) return;
+    if (seconds >= PATIENCE_SOME)
+        STATE(on, LOCK_QUEUE, .value = waiting);
+    else
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+}
+
+static void gather_hot_key(const struct gathering *on)
+{
+    char text[TRAFFIC_KEY_MAX + 1];
+    const struct traffic *traffic = &on->model->traffic;
+    const struct traffic_row *key = traffic_most(traffic->keys, traffic->key_count);
+    double seconds = traffic_seconds(traffic);
+    if (key == NULL || !(seconds > 0) || key->bytes / seconds <= HOT_BYTES || key->bytes < traffic->bytes / 2)
+        return;
+    STATE(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
+          .client = gather_heaviest(on, MEASURE_IN));
+    STATE(on, HOT_KEY_RATE, .value = key->bytes / seconds,
+          .text = TEXT("%s", units_count(key->writes / seconds).text));
+}
+
+void gather_client_load(const struct gathering *on)
+{
+    const Cetcdpb__ClientListResponse *now = on->model->clients.now, *before = on->model->clients.before;
+    /* A load that has just begun takes seconds to show in rates, and to fill the buffers of a watcher. */
+    if (now != NULL && before != NULL &&
+        ((double)now->load->total->bytes_out - (double)before->load->total->bytes_out > READ_HIGH / 4 ||
+         (double)now->load->total->lease_grants - (double)before->load->total->lease_grants >
+             GRANTS_HIGH / 4.0))
+        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+    gather_compactions(on);
+    gather_locks(on);
+    EACH_CLIENT (each, now) gather_client(on, *each);
+    gather_sums(on);
+    gather_hot_key(on);
+}

@@ -1,0 +1,274 @@
+/* What members have logged, and the times at which calls were slow. A look of a few seconds misses what comes now and
+ * then, but our members remember it. Times are in seconds, and ages count back from the last refresh. */
+#include "base/duration.h"
+#include "tools/triage/facts/gather_internal.h"
+
+#include <stdlib.h>
+
+enum {
+    REPORTED_WINDOW = 60,
+    REPEATED_WINDOW = 10,
+    REPEATED = 3,
+    BURSTS_APART = 3,      /* one command may try several times */
+    BACKOFF_LONGEST = 150, /* of gRPC's clients, with its jitter */
+    FILES_MISSED = 35,     /* a member that misses its files stops within this time */
+};
+
+static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
+{
+    return gather_tally(condition->recent, condition->n_recent, seconds, 0).count;
+}
+
+/* Clients that are refused try ever more rarely, and jobs have their periods. So it goes on until the next time is
+ * long overdue. */
+static bool goes_on(const Cetcdpb__Condition *condition)
+{
+    if (times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0) return true;
+    Cetcdpb__Occurrence *const *recent = condition->recent;
+    for (size_t i = 1, bursts = 1; i < condition->n_recent; i++) {
+        bursts += recent[i]->age - recent[i - 1]->age >= BURSTS_APART * 1000;
+        if (bursts == REPEATED)
+            return recent[0]->age < fmin(2.0 * (recent[i]->age - recent[0]->age), BACKOFF_LONGEST * 1000);
+    }
+    return false;
+}
+
+/* The message tells what the member was doing, but its error may tell what it lacks. */
+static enum sign sign_of_condition(const Cetcdpb__Condition *condition)
+{
+    enum sign message = gather_sign(condition), error = sign_of(AT_SYSTEM, condition->detail);
+    if (message == SIGN_REJECTS_CLIENT && sign_of(AT_MESSAGE, condition->detail) == SIGN_TLS_VERSIONS)
+        return SIGN_TLS_VERSIONS;
+    if (sign_entry(message)->remedy[0] != 0) return message;
+    if (error != SIGN_NONE && condition->resource != CETCDPB__RESOURCE__LINK) return error;
+    return condition->resource == CETCDPB__RESOURCE__DATA   ? SIGN_OF_DATA
+           : condition->resource == CETCDPB__RESOURCE__DISK ? SIGN_OF_DISK
+                                                            : SIGN_NONE;
+}
+
+static bool is_of_storage(enum sign sign)
+{
+    return sign_entry(sign)->resource == CETCDPB__RESOURCE__DATA ||
+           sign_entry(sign)->resource == CETCDPB__RESOURCE__DISK;
+}
+
+/* F_LOGGED is only evidence for other findings. */
+static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sign)
+{
+    Cetcdpb__Resource resource = sign_entry(sign)->resource != CETCDPB__RESOURCE__UNSPECIFIED
+                                     ? sign_entry(sign)->resource
+                                     : condition->resource;
+    bool is_news = times_within(condition, REPORTED_WINDOW) > 0;
+    if (condition->is_effect)
+        return condition->peer == 0 && times_within(condition, REPEATED_WINDOW) > 0 ? F_LOGGED : F_NONE;
+    if (sign == SIGN_FILES_GONE && times_within(condition, FILES_MISSED) > 0) return F_FILES_GONE;
+    /* These do not fix themselves, so they count for as long as the member remembers them. */
+    if (is_of_storage(sign)) return is_news || goes_on(condition) ? F_LOGS_DAMAGE : F_LOGS_NOTE;
+    if ((resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY) &&
+        times_within(condition, REPEATED_WINDOW) > 0)
+        return F_LOGS_DAMAGE;
+    /* A member takes these back as soon as they are fixed. */
+    if (sign == SIGN_NEW_CERTIFICATE || sign == SIGN_CONFIGURATION_REFUSED) return F_START_WILL_FAIL;
+    if (sign == SIGN_PEER_CERTIFICATE_REFUSED) return F_PEERS_WILL_REFUSE;
+    if (sign == SIGN_LOG_DROPS) return is_news ? F_LOG_DROPS : F_LOGGED;
+    /* A port scanner or a health check causes the same words as a client with wrong settings. */
+    bool may_be_stranger =
+        resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
+    if (goes_on(condition)) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
+    /* Any typo causes one refusal. */
+    if (resource == CETCDPB__RESOURCE__CLIENTS || resource == CETCDPB__RESOURCE__CERTIFICATES)
+        return times_within(condition, REPEATED_WINDOW) >= REPEATED ? F_LOGS_NOTE : F_LOGGED;
+    return is_news ? F_LOGS_NOTE : F_LOGGED;
+}
+
+/* A member reports a contradiction in its start until that is resolved. Returns false for other conditions. */
+static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    enum sign sign = gather_sign(condition);
+    if (sign == SIGN_RESTORED_APART) STATE(on, RESTORED_APART, .text = condition->detail);
+    if (sign == SIGN_STARTED_EMPTY) STATE(on, STARTED_EMPTY, .text = condition->detail);
+    return sign == SIGN_RESTORED_APART || sign == SIGN_STARTED_EMPTY;
+}
+
+/* A rejection says nothing about certificates that were written after it. */
+static bool predates_renewal(const struct gathering *on, enum sign sign, double age)
+{
+    const struct fact *renewed = facts_own(on->facts, on->subject, F_HOST_RENEWED);
+    return (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER) && renewed != NULL &&
+           (double)on->model->wall / 1e9 - age < renewed->value;
+}
+
+void gather_log(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    for (size_t i = 0; on->report != NULL && i < on->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = on->report->conditions[i];
+        if (gather_contradiction(on, condition)) continue;
+
+        enum sign sign = sign_of_condition(condition);
+        enum fact_kind kind = condition->n_recent == 0 ? F_NONE : kind_of(condition, sign);
+        if (kind == F_NONE) continue;
+        const struct fact *known = facts_own(on->facts, on->subject, kind);
+        double age = (double)(on->model->now - member->reported) / 1e9 + condition->recent[0]->age / 1e3;
+        if (predates_renewal(on, sign, age)) continue;
+
+        /* A port scanner shows no certificate. */
+        enum sign caller = sign == SIGN_REJECTS_CLIENT ? sign_of(AT_CALLER, condition->detail) : SIGN_NONE;
+        if (sign_entry(caller)->resource == CETCDPB__RESOURCE__CERTIFICATES) sign = caller;
+        if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
+                                                                                : is_of_storage(known->sign)))
+            continue;
+        facts_add(on->facts,
+                  (struct fact){.kind = kind,
+                                .subject = on->subject,
+                                .value = age,
+                                .sign = sign,
+                                .others = facts_bit(gather_by_id(on, condition->peer)->subject),
+                                .text = TEXT("%s%s%s", condition->message,
+                                             condition->detail[0] != 0 ? ": " : "", condition->detail)});
+    }
+    if (member->is_up && member->errors[0] != 0) STATE(on, LOGS_ERROR, .text = member->errors);
+}
+
+/* ---- Slow spells ---- */
+
+enum {
+    SPELLS_WINDOW = 300,
+    APART = 1,       /* less than this between two slow calls makes them one spell */
+    FELT = 1,        /* a single wait of this length is worth a note */
+    LASTING = 5,     /* a spell of this length is as bad as many */
+    AFTER_START = 5, /* of any member; spells until then may be those of a planned restart */
+    SPELLS_MAX = 256,
+    SPELLS_MANY = 3,
+};
+
+/* A time in which clients had to wait. */
+struct spell {
+    double began, ended; /* ages */
+    double longest;
+    uint64_t members;
+};
+
+static struct spell spell_of(const struct gathering *on, const Cetcdpb__Occurrence *occurrence)
+{
+    double ended = (double)(on->model->now - on->member->reported) / 1e9 + occurrence->age / 1e3;
+    return (struct spell){ended + fmax(occurrence->span, occurrence->took) / 1e3, ended,
+                          occurrence->took / 1e3, facts_bit(on->subject)};
+}
+
+static void join(struct spell *newer, const struct spell *older)
+{
+    newer->began = fmax(newer->began, older->began);
+    newer->longest = fmax(newer->longest, older->longest);
+    newer->members |= older->members;
+}
+
+static int compare_ends(const void *a, const void *b)
+{
+    double first = ((const struct spell *)a)->ended, second = ((const struct spell *)b)->ended;
+    return (first > second) - (first < second);
+}
+
+/* Newest first. */
+static size_t find_spells(const struct gathering *on, struct spell spells[SPELLS_MAX])
+{
+    size_t count = 0, kept = 0;
+    EACH_MEMBER (each, on)
+        for (size_t k = 0; each->report != NULL && !each->member->is_learner &&
+                           k < each->report->n_slow_calls && count < SPELLS_MAX;
+             k++) {
+            spells[count] = spell_of(each, each->report->slow_calls[k]);
+            count += spells[count].ended < SPELLS_WINDOW;
+        }
+    qsort(spells, count, sizeof(spells[0]), compare_ends);
+    for (size_t i = 0; i < count; i++) {
+        if (kept > 0 && spells[i].ended < spells[kept - 1].began + APART)
+            join(&spells[kept - 1], &spells[i]);
+        else
+            spells[kept++] = spells[i];
+    }
+    return kept;
+}
+
+/* It is over once the next spell is long overdue. */
+static bool spells_go_on(const struct gathering *on, const struct spell *spells, size_t count)
+{
+    const struct spell *last = &spells[0], *third = &spells[SPELLS_MANY - 1];
+    double settled = INFINITY;
+    EACH_MEMBER (each, on) settled = fmin(settled, model_uptime(on->model, each->member) - AFTER_START);
+    if (fmin(last->began, settled) - last->ended >= LASTING + last->longest &&
+        last->ended < APART + last->longest)
+        return true;
+    return count >= SPELLS_MANY && third->ended < settled &&
+           last->ended < third->ended - last->began + last->longest;
+}
+
+/* Whether the member has noted this at the times of most spells, and for about as long. */
+static bool coincides(const struct gathering *on, enum sign sign, const struct spell *spells, size_t count)
+{
+    const Cetcdpb__Condition *logged = gather_logged(on, sign, SPELLS_WINDOW);
+    if (on->report == NULL || (logged == NULL && sign != SIGN_STOOD_STILL)) return false;
+    Cetcdpb__Occurrence *const *recent = logged != NULL ? logged->recent : on->report->stalls;
+    size_t fitting = 0;
+    for (const struct spell *spell = spells; spell < spells + count; spell++)
+        for (size_t i = 0; i < (logged != NULL ? logged->n_recent : on->report->n_stalls); i++) {
+            const struct spell noted = spell_of(on, recent[i]);
+            if (fmin(noted.began, spell->began) - fmax(noted.ended, spell->ended) < spell->longest / 2)
+                continue;
+            fitting++;
+            break;
+        }
+    return 2 * fitting > count;
+}
+
+/* Every member applies a write. If most took long over it, the request is the reason, and not a member's host. */
+static bool gather_long_request(const struct gathering *on, enum sign sign)
+{
+    enum { CURRENT = 30 };
+    size_t count = 0;
+    EACH_MEMBER (each, on) count += gather_logged(each, sign, SPELLS_WINDOW) != NULL;
+    if (2 * count <= on->model->voters) return false;
+
+    EACH_MEMBER (each, on) {
+        const Cetcdpb__Condition *slow = gather_logged(each, sign, CURRENT);
+        double took = slow == NULL ? 0 : gather_tally(slow->recent, slow->n_recent, CURRENT, 0).longest;
+        if (took > 2 * EXPERIENCE_SLOW)
+            STATE(each, LONG_REQUEST, .value = took, .text = slow->detail, .sign = sign);
+    }
+    return true;
+}
+
+void gather_spells(const struct gathering *on)
+{
+    /* A process that stands still also has slow syncs and requests. */
+    enum sign request = gather_long_request(on, SIGN_SLOW_REVOKE) ? SIGN_SLOW_REVOKE : SIGN_NONE;
+    if (gather_long_request(on, SIGN_SLOW_DELETE)) request = SIGN_SLOW_DELETE;
+    const enum sign signs[] = {request, SIGN_STOOD_STILL, SIGN_SLOW_SYNC, SIGN_SLOW_APPLY};
+    struct spell spells[SPELLS_MAX];
+    size_t found = find_spells(on, spells), count = 0;
+    bool is_current = found > 0 && spells_go_on(on, spells, found);
+    for (size_t i = 0; i < found && count < SPELLS_MANY; i++)
+        if (is_current || spells[i].longest >= FELT) spells[count++] = spells[i];
+    if (count == 0) return;
+    struct spell all = spells[0];
+    const char *times = NULL, *names = NULL;
+    for (size_t i = 0; i < count; i++) {
+        join(&all, &spells[i]);
+        times = gather_join(on, times, ", ",
+                            TEXT("%s for %s",
+                                 units_clock(on->model->wall - (int64_t)(spells[i].began * SECOND)).text,
+                                 units_seconds(spells[i].began - spells[i].ended).text));
+    }
+    const struct gathering *at =
+        __builtin_popcountll(all.members) == 1 ? &on->all[__builtin_ctzll(all.members)] : on;
+    for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]) && names == NULL; k++) {
+        EACH_MEMBER (each, on) {
+            if (signs[k] == SIGN_NONE || !coincides(each, signs[k], spells, count)) continue;
+            at = names == NULL ? each : on;
+            names = gather_join(on, names, ", ", LABEL(each->member));
+        }
+        if (names != NULL) STATE(at, SPELL_SIGN, .text = names, .sign = signs[k]);
+    }
+    STATE(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
+          .text = TEXT("calls were slow from %s", times));
+}

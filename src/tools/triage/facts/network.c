@@ -1,0 +1,387 @@
+/* Whether members reach each other and keep up, and the network between them and their clients. */
+#include "base/duration.h"
+#include "tools/triage/collect/listening.h"
+#include "tools/triage/facts/gather_internal.h"
+
+#include <stdlib.h>
+
+/* Times are in seconds. */
+enum { CONNECTING = 3, STARTING = 30, LAG_HIGH = 5000, ELECTIONS_MANY = 4, ELECTIONS_WINDOW = 600 };
+
+/* ---- One member ---- */
+
+static void gather_client_links(const struct gathering *on)
+{
+    enum { CURRENT_MS = 8000, LOST_LEAST = 5, LOST_PERCENT = 3, SLOW_LEAST = 10 };
+    for (size_t i = 0; on->report != NULL && i < on->report->n_client_links; i++) {
+        const Cetcdpb__ClientLink *link = on->report->client_links[i];
+        double loss = (double)link->packets_lost / fmax(1, link->packets);
+        if (link->is_heard)
+            STATE(on, CLIENTS_DEAF, .text = link->host);
+        else if (link->age <= CURRENT_MS && link->packets_lost >= LOST_LEAST && 100 * loss >= LOST_PERCENT)
+            STATE(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host);
+        else if (link->age <= CURRENT_MS && link->packets_slow >= SLOW_LEAST &&
+                 link->packets_slow > link->packets / 2)
+            STATE(on, CLIENTS_SLOW, .value = link->round_trip_us / 1e6, .text = link->host);
+        else if (link->is_stuck)
+            STATE(on, CLIENTS_GONE, .text = link->host);
+    }
+}
+
+/* One snapshot that breaks off is the effect of a restart. If all do, that is the fault. */
+static void gather_snapshots(const struct gathering *on, const struct gathering *sender)
+{
+    const struct scrape_peer *peer = sender->now == NULL ? NULL : scrape_peer(sender->now, on->member->id);
+    const Cetcdpb__Condition *failure = gather_logged(sender, SIGN_SNAPSHOT_FAILS, 10);
+    if (peer != NULL && peer->snapshots > 0)
+        STATE(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size,
+              .text = TEXT("%s", LABEL(sender->member)));
+    if (failure == NULL || (sender != on && failure->peer != on->member->id)) return;
+    size_t count = gather_tally(failure->recent, failure->n_recent, STARTING, 0).count;
+    if (count >= 3)
+        STATE(on, SNAPSHOTS_FAIL, .value = (double)count,
+              .text = TEXT("%s: %s", failure->message, failure->detail));
+}
+
+void gather_replication(const struct gathering *on)
+{
+    const struct model *model = on->model;
+    const struct model_member *member = on->member;
+    int degree = member->is_learner ? -1 : 0;
+    gather_client_links(on);
+    if (member->lag > LAG_HIGH) STATE(on, BEHIND, .value = member->lag, .degree = degree);
+    if (RATE(on, heartbeat_failures) > 0)
+        STATE(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
+    if (!member->listed) return;
+    EACH_MEMBER (each, on) gather_snapshots(on, each);
+    /* A member serves, and gets its name, only when it has caught up. */
+    bool is_starting =
+        on->report != NULL && !on->report->is_serving && model_uptime(model, member) < STARTING;
+    if (model->leader != 0 && (!member->is_unseen || on->report != NULL) &&
+        (HAS(on, GETS_SNAPSHOT) || (HAS(on, RUNS) && (member->client_url[0] == 0 || is_starting))))
+        STATE(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
+    if (model_member_is_original(member) && model->voters > 2)
+        STATE(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
+
+    /* Only its next requests for votes show which of its links still work. */
+    if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
+        STATE(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
+    double nearest = NAN;
+    EACH_MEMBER (each, on) {
+        struct link link = link_of(model, member, each->member);
+        nearest = fmin(nearest, link.round_trip);
+        if (each != on && each->member->is_up && each->member->listed &&
+            model_uptime(model, member) < CONNECTING + 1 && link.state != LINK_WHOLE)
+            STATE(on, AWAIT_PEERS, .value = PATIENCE_MOST);
+    }
+    /* A candidate starts over when its timeout ends, so the votes must be back well before. */
+    const char *timeout = gather_setting(on, "election-timeout");
+    if (timeout != NULL && strtod(timeout, NULL) / 1e3 < 3 * nearest &&
+        (model->leader == 0 || gather_has_symptoms(on)))
+        STATE(on, TIMER_SHORT, .value = nearest, .text = timeout);
+}
+
+/* ---- Links ---- */
+
+/* What one member has to say about its link to another. */
+struct complaint {
+    const struct gathering *by, *about;
+    struct link link;
+    enum sign sign;
+};
+
+/* Of a refused handshake the caller learns only an alert, or that it ends. The reason is in the other's log. */
+static struct complaint complaint_of(const struct gathering *from, const struct gathering *to)
+{
+    struct complaint complaint = {from, to, link_of(from->model, from->member, to->member), SIGN_NONE};
+    complaint.sign = sign_of(AT_PEER, complaint.link.error);
+    if (complaint.sign != SIGN_PEER_ALERT && complaint.sign != SIGN_PEER_HANGS_UP) return complaint;
+    const Cetcdpb__Condition *reason = gather_logged(to, SIGN_REJECTS_PEER, CONNECTING);
+    enum sign told = reason == NULL ? SIGN_NONE : sign_of(AT_PEER, reason->detail);
+    if (sign_entry(told)->resource != CETCDPB__RESOURCE__CERTIFICATES) return complaint;
+    complaint.link.error = reason->detail;
+    return (struct complaint){to, from, complaint.link, told};
+}
+
+/* A member without a leader cannot check a new login, so it may serve us only its metrics. */
+static bool answers(const struct gathering *on)
+{
+    return model_member_is_witness(on->member) || HAS(on, KNOWS_NO_LEADER);
+}
+
+static bool is_settled(const struct gathering *on)
+{
+    if (on->member->is_unseen && on->report == NULL) return on->member->client_url[0] != 0;
+    return (answers(on) || on->report != NULL) && !(model_uptime(on->model, on->member) < CONNECTING);
+}
+
+/* A member may listen elsewhere than at its peer URL if that is forwarded, as into a container. So this counts only if
+ * its address answers, or if nobody has come in since its start. */
+static bool listens_elsewhere(const struct complaint *call)
+{
+    const Cetcdpb__Report *report = call->about->report;
+    if (report == NULL || listening_at(report->listen_peer_urls, call->about->member->peer_url) != MODEL_NO)
+        return false;
+    bool was_reached = false;
+    for (size_t i = 0; i < report->n_links; i++)
+        was_reached |= sign_of(AT_PEER, report->links[i]->send_error) != SIGN_PEER_NEVER_CALLED;
+    return !was_reached || call->sign == SIGN_PEER_REFUSES || call->sign == SIGN_PEER_HANGS_UP ||
+           call->sign == SIGN_PEER_STATUS;
+}
+
+/* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
+static enum fact_kind fault_of(const struct complaint *there, const struct complaint *back,
+                               const struct gathering *a, const struct gathering *b)
+{
+    Cetcdpb__Resource one = sign_entry(there->sign)->resource, other = sign_entry(back->sign)->resource;
+    if (one == CETCDPB__RESOURCE__DATA || other == CETCDPB__RESOURCE__DATA) return F_PEERS_FOREIGN;
+    if (one == CETCDPB__RESOURCE__CERTIFICATES || other == CETCDPB__RESOURCE__CERTIFICATES)
+        return F_PEERS_TLS;
+    if (!is_settled(a) || !is_settled(b)) return F_NONE;
+    if (one == CETCDPB__RESOURCE__NAMES || other == CETCDPB__RESOURCE__NAMES) return F_PEERS_NAME;
+    enum link_state worst = there->link.state > back->link.state ? there->link.state : back->link.state;
+    if (worst != LINK_CUT)
+        return worst == LINK_ONE_WAY ? F_LINK_ONE_WAY
+               : worst == LINK_LOSSY ? F_LINK_LOSSY
+               : worst == LINK_SLOW  ? F_LINK_SLOW
+                                     : F_NONE;
+    /* The report of a process that has just ended or stopped is still current. Its host answers for it. */
+    if ((!answers(a) || !answers(b)) && (answers(a) ? there : back)->link.host_is_silent != MODEL_YES)
+        return F_NONE;
+    if (there->link.state == LINK_LOSSY || back->link.state == LINK_LOSSY) return F_LINK_LOSSY;
+    if (!link_carries(there->link.state) && !link_carries(back->link.state)) return F_LINK_CUT;
+    if (listens_elsewhere(there) || listens_elsewhere(back)) return F_LINK_ONE_WAY;
+    return a->report != NULL || b->report != NULL || a->member->is_isolated || b->member->is_isolated
+               ? F_LINK_CUT
+               : F_LINK_ONE_WAY;
+}
+
+/* All links. The kinds of their faults are in the order of facts.def, from the most telling to the least. */
+struct mesh {
+    size_t size;
+    struct edge {
+        struct complaint said; /* by the first member about the second */
+        enum fact_kind fault;
+    } * edges;
+};
+
+static struct edge *edge_of(const struct mesh *mesh, const struct gathering *from, const struct gathering *to)
+{
+    return &mesh->edges[from->subject * mesh->size + to->subject];
+}
+
+static uint64_t faulty_links(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault,
+                             uint64_t among)
+{
+    uint64_t found = 0;
+    EACH_MEMBER (each, on)
+        if (edge_of(mesh, on, each)->fault == fault) found |= facts_bit(each->subject);
+    return found & among;
+}
+
+/* Whose fault the error is by itself; NULL: either's. */
+static const struct gathering *culprit_of(const struct complaint *said, const struct complaint *answer)
+{
+    if (said->sign == SIGN_PEER_FILE_MISSING || said->link.proxy[0] != 0) return said->by;
+    /* Who answers in another's place refuses its callers, but is not refused by them. */
+    if (said->sign == SIGN_PEER_FOREIGN && answer->sign == SIGN_NONE) return said->about;
+    return said->sign == SIGN_PEER_NAME_MISSING || said->sign == SIGN_PEER_EXPIRED || listens_elsewhere(said)
+               ? said->about
+               : NULL;
+}
+
+/* A fault of one member shows on all of its links. On a tie, it is the one whose clients suffer, and not the leader. */
+static int suspicion(const struct mesh *mesh, const struct gathering *on, uint64_t among)
+{
+    int links = 0;
+    EACH_MEMBER (each, on) {
+        const struct edge *there = edge_of(mesh, on, each), *back = edge_of(mesh, each, on);
+        if (there->fault == F_NONE || (among & facts_bit(each->subject)) == 0) continue;
+        links += 1 + 2 * (culprit_of(&there->said, &back->said) == on ||
+                          culprit_of(&back->said, &there->said) == on);
+    }
+    bool suffers = on->member->experience.is_bad || on->member->experience.reads_failed > 0 ||
+                   on->member->late_pages != 0 || !on->member->is_up;
+    return 4 * links + 2 * suffers + !HAS(on, LEADER);
+}
+
+static const char *describe(const struct gathering *on, const struct complaint *said)
+{
+    const struct link *link = &said->link;
+    const char *what = link->error[0] != 0                 ? link->error
+                       : link->state <= LINK_WHOLE         ? NULL
+                       : link->host_is_silent == MODEL_YES ? "packets get no answer"
+                       : link->state == LINK_CUT           ? "nothing arrives from there"
+                       : isnan(link->loss)
+                           ? "messages are lost"
+                           : TEXT("%s of packets lost, round trip %s%s", units_percent(link->loss).text,
+                                  units_seconds(link->round_trip).text,
+                                  link->breaks > 0 ? ", connections have broken lately" : "");
+    return what == NULL ? NULL
+                        : TEXT("%s to %s: %s", LABEL(said->by->member), LABEL(said->about->member), what);
+}
+
+static int weight_of(const struct complaint *said)
+{
+    bool is_vague =
+        said->sign == SIGN_PEER_ALERT || said->sign == SIGN_PEER_HANGS_UP || said->sign == SIGN_NONE;
+    return (said->link.state > LINK_WHOLE) + 2 * (said->link.error[0] != 0) + 4 * !is_vague +
+           8 * (sign_entry(said->sign)->resource != CETCDPB__RESOURCE__LINK && !is_vague);
+}
+
+/* The flag counts only at the first start, so it is often left out later: its default does not mean a move.
+ * NULL: the member list has one of the URLs that the member wants. */
+static const char *new_peer_urls(const struct gathering *on)
+{
+    const char *told = on->report == NULL ? "" : on->report->advertise_peer_urls;
+    return told[0] != 0 && strcmp(told, "http://localhost:2380") != 0 &&
+                   strcasestr(told, on->member->peer_url) == NULL &&
+                   listening_at(on->report->listen_peer_urls, on->member->peer_url) != MODEL_YES
+               ? told
+               : NULL;
+}
+
+static void state_fault(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault,
+                        uint64_t links)
+{
+    const struct complaint *best = NULL, *other = NULL;
+    bool is_dialed = true, is_told = on->report != NULL;
+    EACH_MEMBER (each, on) {
+        if ((links & facts_bit(each->subject)) == 0) continue;
+        const struct complaint *both[] = {&edge_of(mesh, each, on)->said, &edge_of(mesh, on, each)->said};
+        for (size_t k = 0; k < 2; k++) {
+            if (best != NULL && weight_of(both[k]) <= weight_of(best)) continue;
+            best = both[k];
+            other = both[!k];
+        }
+        is_dialed &= both[0]->link.state < LINK_ONE_WAY;
+        is_told |= each->report != NULL;
+        if (both[1]->link.proxy[0] != 0) STATE(on, PROXIED, .text = both[1]->link.proxy);
+        if (both[0]->about == on && listens_elsewhere(both[0]))
+            STATE(on, PEERS_ELSEWHERE, .text = on->report->listen_peer_urls);
+    }
+    if (best == NULL) return;
+    facts_add(on->facts, (struct fact){.kind = fault,
+                                       .subject = on->subject,
+                                       .others = links,
+                                       .sign = best->sign,
+                                       .text = describe(on, best)});
+    STATE(on, LINK_BACK, .text = describe(on, other));
+    if (is_dialed) STATE(on, DIALS_NOBODY);
+    if (!is_told) STATE(on, LINKS_UNTOLD);
+    if (!is_dialed && new_peer_urls(on) != NULL) STATE(on, MOVED, .text = new_peer_urls(on));
+}
+
+/* Gives the links with this fault to the member that is most suspect, and what is left to the next. If all links have
+ * it, no member is more at fault than another. */
+static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault, uint64_t *left)
+{
+    bool is_everywhere = __builtin_popcountll(*left) > 2;
+    EACH_MEMBER (each, on)
+        if ((*left & facts_bit(each->subject)) != 0)
+            is_everywhere &= (faulty_links(mesh, each, fault, *left) | facts_bit(each->subject)) == *left;
+    for (uint64_t all = *left;;) {
+        const struct gathering *worst = NULL;
+        uint64_t among = is_everywhere ? all : *left;
+        int most = -1;
+        EACH_MEMBER (each, on) {
+            if ((*left & facts_bit(each->subject)) == 0 || faulty_links(mesh, each, fault, among) == 0 ||
+                suspicion(mesh, each, among) <= most)
+                continue;
+            worst = each;
+            most = suspicion(mesh, each, among);
+        }
+        if (worst == NULL) return;
+        state_fault(mesh, worst, fault, faulty_links(mesh, worst, fault, among));
+        *left &= ~facts_bit(worst->subject);
+    }
+}
+
+/* A distance that was planned for is no fault, and such a member can be counted on. */
+static void gather_mesh(const struct gathering *on)
+{
+    size_t size = on->model->member_count;
+    struct mesh mesh = {size, arena_zalloc(on->arena, (size * size + 1) * sizeof(struct edge))};
+    uint64_t left = facts_having(on->facts, F_LISTED);
+    EACH_MEMBER (a, on)
+        EACH_MEMBER (b, on) edge_of(&mesh, a, b)->said = complaint_of(a, b);
+    EACH_MEMBER (a, on) {
+        uint64_t unsound = 0, unknown = 0;
+        EACH_MEMBER (b, on) {
+            struct edge *there = edge_of(&mesh, a, b), *back = edge_of(&mesh, b, a);
+            enum link_state worst = there->said.link.state > back->said.link.state ? there->said.link.state
+                                                                                   : back->said.link.state;
+            double round_trip = fmax(there->said.link.round_trip, back->said.link.round_trip);
+            if (a == b || (worst == LINK_SLOW && (gather_is_far_on_purpose(a, round_trip) ||
+                                                  gather_is_far_on_purpose(b, round_trip))))
+                continue;
+            if (a->member->listed && b->member->listed)
+                there->fault = fault_of(&there->said, &back->said, a, b);
+            if (worst != LINK_WHOLE) *(worst == LINK_UNKNOWN ? &unknown : &unsound) |= facts_bit(b->subject);
+        }
+        if (unsound != 0) STATE(a, LINKS_UNSOUND, .others = unsound);
+        if (unknown != 0) STATE(a, LINKS_UNKNOWN, .others = unknown);
+    }
+    for (enum fact_kind fault = F_PEERS_FOREIGN; fault <= F_LINK_SLOW; fault++)
+        blame(&mesh, on, fault, &left);
+}
+
+/* ---- Elections ---- */
+
+static double count_recent(const struct model *model, const int64_t ring[MODEL_ELECTIONS_MAX], size_t count)
+{
+    double recent = 0;
+    for (size_t i = 0; i < count && i < MODEL_ELECTIONS_MAX; i++)
+        recent += model->wall - ring[i] < ELECTIONS_WINDOW * SECOND;
+    return recent;
+}
+
+/* Each may have cost an election, as in a rolling restart. */
+static double count_restarts(const struct gathering *on)
+{
+    double count = 0, now = (double)on->model->wall / 1e9;
+    const Cetcdpb__Report *report = on->report;
+    for (size_t k = 0; report != NULL && k < report->n_runs; k++)
+        count += now - (double)(k == 0 ? report->started : report->runs[k - 1]->started) < ELECTIONS_WINDOW;
+    for (size_t k = 0; report == NULL && k + 1 < on->member->start_count; k++)
+        count += now - on->member->starts[k] < ELECTIONS_WINDOW;
+    return count;
+}
+
+/* Those seen here, or those that a member has counted since a recent start. It also counts its first leader, and when
+ * it finds the same one again, so another must have as many. */
+static void gather_elections(const struct gathering *on)
+{
+    const struct model *model = on->model;
+    double count = count_recent(model, model->elections, model->election_count), seconds = ELECTIONS_WINDOW,
+           restarts = 0, moves = 0;
+    EACH_MEMBER (each, on) {
+        double uptime = model_uptime(model, each->member), elsewhere = NAN;
+        restarts += count_restarts(each);
+        if (each->now == NULL || !(uptime < ELECTIONS_WINDOW)) continue;
+        moves += each->now->leader_moves;
+        EACH_MEMBER (other, on)
+            if (other != each && other->now != NULL) elsewhere = fmax(elsewhere, other->now->leader_changes);
+        if (!(fmin(each->now->leader_changes, elsewhere) - 1 > count)) continue;
+        count = fmin(each->now->leader_changes, elsewhere) - 1;
+        seconds = uptime;
+    }
+    if (count - restarts < ELECTIONS_MANY) return;
+    STATE(on, LEADER_FLAPS, .value = count, .text = TEXT("%.0f min", ceil(seconds / 60)));
+    moves = fmax(moves, count_recent(model, model->moves, model->move_count));
+    if (2 * moves > count - restarts) STATE(on, LEADER_MOVED, .value = moves);
+}
+
+void gather_links(const struct gathering *on)
+{
+    const char *list = NULL;
+    gather_mesh(on);
+    gather_elections(on);
+    EACH_MEMBER (each, on)
+        if (each->member->listed && facts_having(on->facts, F_MOVED) != 0)
+            list =
+                gather_join(on, list, ",",
+                            TEXT("%s=%s", LABEL(each->member),
+                                 new_peer_urls(each) != NULL ? new_peer_urls(each) : each->member->peer_url));
+    if (list != NULL) STATE(on, NEW_PEER_URLS, .text = list);
+}

@@ -1,0 +1,265 @@
+/* What a member's process lacks, how its runs have ended, and its settings. */
+#include "tools/triage/facts/gather_internal.h"
+
+/* Times are in seconds. */
+#define NEARLY_ALL      0.9 /* of descriptors or memory */
+#define STALLED_SHARE   0.25
+#define STALLED_SUSPECT 0.08 /* enough if clients suffer, and the other members stall much less */
+enum {
+    RESTARTS_WINDOW = 600,
+    RESTARTS_RAPID = 120, /* for orderly stops, and for etcd itself, which does not say how a run has ended */
+    FAILURE_NEWS = 60,    /* for which a run that has ended on an error is a warning */
+    CRASHES_MANY = 3,
+    STOPS_MANY = 4,
+    STALLS_WINDOW = 10,
+    FREEZES_WINDOW = 60,
+    THROTTLED_PERCENT = 50,
+    PAGE_FAULTS_MANY = 100, /* per second */
+    ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
+    LOG_WAIT_LONG_MS = 3000,
+};
+
+static bool lacks_memory(const Cetcdpb__Report *report)
+{
+    return report->memory_limit > 0 &&
+           (double)report->memory_used >= NEARLY_ALL * (double)report->memory_limit;
+}
+
+static enum sign sign_of_end(const char *words)
+{
+    enum sign sign = sign_of(AT_SYSTEM | AT_END, words);
+    return sign == SIGN_NONE ? SIGN_FAILED : sign;
+}
+
+/* ---- Ends and starts ---- */
+
+/* Last words explain ports that refuse connections. If these take them, something else has happened since. */
+static void gather_last_words(const struct gathering *on, const char *words, double age)
+{
+    const struct fact *dead = facts_own(on->facts, on->subject, F_DEAD);
+    enum sign sign = sign_of_end(words);
+    bool is_closed = !HAS(on, HANGS) && !HAS(on, UNREACHABLE),
+         is_locked_out = HAS(on, HANGS) && sign == SIGN_LOCKED;
+    if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
+        return;
+    STATE(on, LAST_WORDS, .value = age, .age = age, .text = words, .sign = sign);
+    if ((sign_entry(sign)->effects & NO_START) == 0) STATE(on, START_HINT, .text = "start it again");
+    const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
+    if (list != NULL) STATE(on, INITIAL_CLUSTER, .text = list);
+}
+
+/* What a member that does not answer has last told the others. */
+static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
+{
+    double age = (double)(on->model->now - on->member->reported) / 1e9;
+    if (last->last_words[0] != 0) {
+        gather_last_words(on, last->last_words, age);
+        return;
+    }
+    if (last->is_stopping) STATE(on, STOPPING, .value = age);
+    if (!HAS(on, DOWN)) return;
+    if (last->log_wait >= LOG_WAIT_LONG_MS)
+        STATE(on, ENDED_ON_DISK, .value = last->log_wait / 1e3);
+    else if (!last->is_stopping && lacks_memory(last))
+        STATE(on, ENDED_AT_LIMIT, .value = (double)last->memory_used,
+              .text = TEXT("%s", units_bytes((double)last->memory_limit).text));
+    if (!last->is_stopping) STATE(on, ENDED_SILENTLY, .value = age);
+}
+
+struct restarts {
+    size_t crashes, rapid;
+    double span; /* since the first of them */
+};
+
+static struct restarts told_restarts(const Cetcdpb__Report *report, double uptime)
+{
+    struct restarts restarts = {.crashes = 0};
+    for (size_t i = 0; i < report->n_runs; i++) {
+        double age = (double)report->started + uptime -
+                     (double)(i == 0 ? report->started : report->runs[i - 1]->started);
+        if (age > RESTARTS_WINDOW) break;
+        restarts.crashes += report->runs[i]->end != CETCDPB__RUN__END__STOPPED;
+        restarts.rapid += age <= RESTARTS_RAPID;
+        restarts.span = age;
+    }
+    return restarts;
+}
+
+/* The first start that was seen is a restart, too, if another member had been running by then. */
+static struct restarts seen_restarts(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    struct restarts restarts = {.crashes = 0};
+    double oldest = INFINITY;
+    EACH_MEMBER (each, on)
+        if (each->member->start_count > 0)
+            oldest = fmin(oldest, each->member->starts[each->member->start_count - 1]);
+    for (size_t i = 0; i < member->start_count; i++) {
+        double age = (double)on->model->wall / 1e9 - member->starts[i];
+        if (age > RESTARTS_RAPID || (i + 1 == member->start_count && member->starts[i] < oldest + 3)) break;
+        restarts.rapid++;
+        restarts.span = age;
+    }
+    return restarts;
+}
+
+static void gather_restarts(const struct gathering *on)
+{
+    static const enum sign ends[] = {[CETCDPB__RUN__END__KILLED] = SIGN_SILENT_END,
+                                     [CETCDPB__RUN__END__STOPPED] = SIGN_STOPPED,
+                                     [CETCDPB__RUN__END__FAILED] = SIGN_FAILED,
+                                     [CETCDPB__RUN__END__OUT_OF_MEMORY] = SIGN_NO_MEMORY};
+    const struct model_member *member = on->member;
+    const Cetcdpb__Report *report = member->last_report;
+    const Cetcdpb__Run *run =
+        report != NULL && report->n_runs > 0 && (size_t)report->runs[0]->end < sizeof(ends) / sizeof(ends[0])
+            ? report->runs[0]
+            : NULL;
+    double uptime = report == NULL
+                        ? model_uptime(on->model, member)
+                        : (double)report->uptime / 1e3 + (double)(on->model->now - member->reported) / 1e9;
+    const struct restarts restarts = report != NULL ? told_restarts(report, uptime) : seen_restarts(on);
+    double count = (double)(restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid);
+    bool are_many = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
+                                   : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
+    bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
+    /* etcd itself keeps no memory for us, so a second restart has to be seen. */
+    if (model_member_is_original(member) && restarts.rapid == 1 && uptime < 10)
+        STATE(on, AWAIT_RESTART, .value = PATIENCE_MOST);
+    /* It is over once a run has lasted much longer than those before. */
+    if (are_many && !(uptime > 30 + 3 * (restarts.span - uptime) / count))
+        STATE(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span), .age = restarts.span);
+    else if (are_many || (member->is_up && (restarts.crashes >= 2 || has_reason)))
+        STATE(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
+              .degree = has_reason && uptime < FAILURE_NEWS);
+    else
+        return;
+    if (!isnan(uptime)) STATE(on, JUST_STARTED, .value = uptime);
+    if (run != NULL)
+        STATE(on, LAST_END, .text = run->error,
+              .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
+}
+
+/* ---- Resources ---- */
+
+static void gather_descriptors(const struct gathering *on)
+{
+    const Cetcdpb__Report *report = on->report;
+    if (report == NULL && on->now == NULL) return;
+    double used = report != NULL ? (double)report->descriptors_used : on->now->open_files;
+    double limit = report != NULL ? (double)report->descriptors_limit : on->now->open_files_limit;
+    double clients = report != NULL ? (double)report->connections : used;
+    double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVE;
+    if (limit > 0 && used >= NEARLY_ALL * limit)
+        STATE(on, DESCRIPTORS_LOW, .value = used, .text = TEXT("and its limit is %.0f", limit));
+    else if (allowed > 0 && clients >= NEARLY_ALL * allowed)
+        STATE(on, DESCRIPTORS_LOW, .value = used,
+              .text = TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
+}
+
+static struct tally stalls_of(const struct gathering *on, double window, double least)
+{
+    return on->report == NULL ? (struct tally){.count = 0}
+                              : gather_tally(on->report->stalls, on->report->n_stalls, window, least);
+}
+
+static bool is_starved(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct tally stalls = stalls_of(on, STALLS_WINDOW, 0);
+    double others = 0, longest = stalls_of(on, FREEZES_WINDOW, 0).longest;
+    if (HAS(on, THROTTLED) && !member->disk_hangs && (stalls.count >= 2 || HAS(on, SLOW))) return true;
+    /* Short stalls do not make a sync or a read take much longer than they do. */
+    if (model_log_wait(member) > 2 * longest || member->fsync_typical > longest ||
+        member->experience.read_typical > 4 * longest)
+        return false;
+    if (stalls_of(on, FREEZES_WINDOW, 1).count >= 2 && stalls_of(on, FREEZES_WINDOW / 2.0, 1).count > 0)
+        return true;
+    /* A single stop is over once the member answers. */
+    if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
+    EACH_MEMBER (each, on)
+        if (each != on) others = fmax(others, stalls_of(each, STALLS_WINDOW, 0).share);
+    return stalls.share >= STALLED_SHARE ||
+           (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others &&
+            !(member->fsync > 2 * stalls.longest) && gather_has_symptoms(on));
+}
+
+void gather_process(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const Cetcdpb__Report *report = on->report;
+    bool is_member = member->listed || on->model->member_list.answered == 0;
+    if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
+        gather_end(on, member->last_report);
+    if (report != NULL && report->is_stopping) STATE(on, NOT_SERVING);
+    gather_restarts(on);
+    gather_descriptors(on);
+    if (report == NULL) {
+        /* All that etcd shows of standing still: it is slow in work that takes nothing, and sends heartbeats late. */
+        const struct fact *status = facts_own(on->facts, on->subject, F_STATUS_SLOW);
+        if (status != NULL && HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) &&
+            !(member->fsync_typical > status->value / 4))
+            STATE(on, HELD_UP, .value = status->value, .text = TEXT("%s", units_percent(RATE(on, cpu)).text));
+        return;
+    }
+    const char *limit =
+        report->memory_limit == 0 ? NULL : TEXT("%s", units_bytes((double)report->memory_limit).text);
+    if (lacks_memory(report))
+        STATE(on, MEMORY_FULL, .value = (double)report->memory_used, .text = limit);
+    else if (report->page_faults >= PAGE_FAULTS_MANY && gather_has_symptoms(on))
+        STATE(on, PAGING, .value = report->page_faults, .text = limit);
+    if (report->throttled_percent >= THROTTLED_PERCENT)
+        STATE(on, THROTTLED, .value = report->throttled_percent / 100.0);
+    if (is_starved(on))
+        STATE(on, STARVED, .value = stalls_of(on, FREEZES_WINDOW, 0).longest,
+              .text = TEXT("%s", units_percent(stalls_of(on, STALLS_WINDOW, 0).share).text));
+}
+
+/* ---- Settings ---- */
+
+/* The value that most members have, or on a tie the first. */
+static const char *usual_value(const struct gathering *on, const char *name)
+{
+    const char *usual = "";
+    size_t most = 0;
+    EACH_MEMBER (each, on) {
+        const char *value = gather_setting(each, name);
+        size_t same = 0;
+        EACH_MEMBER (other, on)
+            same += value != NULL && gather_setting(other, name) != NULL &&
+                    strcmp(value, gather_setting(other, name)) == 0;
+        if (same <= most) continue;
+        most = same;
+        usual = value;
+    }
+    return usual;
+}
+
+void gather_settings(const struct gathering *on)
+{
+    EACH_MEMBER (each, on) {
+        const char *values = NULL;
+        for (size_t k = 0; each->report != NULL && k < each->report->n_settings; k++) {
+            const Cetcdpb__Setting *setting = each->report->settings[k];
+            const char *usual = usual_value(on, setting->name);
+            bool differs = strcmp(usual, setting->value) != 0;
+            if (strcmp(setting->name, "unsafe-no-fsync") == 0) {
+                if (strcmp(setting->value, "true") == 0) STATE(each, SYNCS_OFF);
+                continue;
+            }
+            if (!differs) continue;
+            if (values == NULL) STATE(each, SETTING_DIFFERS, .text = setting->name);
+            if (strcmp(setting->name, "election-timeout") == 0 ||
+                strcmp(setting->name, "heartbeat-interval") == 0)
+                STATE(each, TIMER_DIFFERS);
+            values =
+                gather_join(on, values, "; ",
+                            TEXT("--%s is %s there, and %s elsewhere", setting->name, setting->value, usual));
+        }
+        if (values != NULL) STATE(each, SETTING_VALUES, .text = values);
+    }
+    /* Tests and throwaway clusters do without syncs on all members. On only some, it is a leftover. */
+    if ((size_t)__builtin_popcountll(facts_having(on->facts, F_SYNCS_OFF)) >= on->model->voters_up) return;
+    EACH_MEMBER (each, on)
+        if (HAS(each, SYNCS_OFF)) STATE(each, SYNCS_OFF, .degree = 1);
+}

@@ -1,0 +1,426 @@
+/* Whether a member answers us, and if not, what its address, the other members and this host say about it. */
+#include "tools/triage/collect/listening.h"
+#include "tools/triage/facts/gather_internal.h"
+
+/* What the members that can tell say about their links to one. */
+struct hearsay {
+    bool is_reached, is_lost;
+    uint64_t receivers; /* of its messages, just now */
+    enum model_answer host_is_silent;
+    const char *error;
+};
+
+static struct hearsay hearsay_of(const struct gathering *on)
+{
+    struct hearsay said = {.error = ""};
+    EACH_MEMBER (each, on) {
+        if (!model_member_is_witness(each->member)) continue;
+        struct link link = link_of(on->model, each->member, on->member);
+        said.is_reached |= link_carries(link.state);
+        said.is_lost |= link.state == LINK_CUT;
+        if (link_has_traffic(on->member, each->member)) said.receivers |= facts_bit(each->subject);
+        if (said.error[0] == 0) said.error = link.error;
+        if (said.host_is_silent != MODEL_YES && link.host_is_silent != MODEL_NOT_KNOWN)
+            said.host_is_silent = link.host_is_silent;
+    }
+    return said;
+}
+
+/* With etcd itself, the connections of a stopped process look open for a while. So only messages outweigh our timeout. */
+static bool is_heard(const struct gathering *on, const struct hearsay *said)
+{
+    const struct model_member *member = on->member;
+    if (member->last_report == NULL)
+        return said->is_reached && member->is_connected &&
+               (member->trouble != MODEL_HANGS || (said->receivers != 0 && !member->metrics.good));
+    return said->is_reached && model_member_reports(member) && !on->report->is_stopping;
+}
+
+/* Members behind a load balancer all advertise its address, where any of them may answer. */
+static bool is_balanced(const struct gathering *on)
+{
+    bool is_shared = false, leads_to_one = false;
+    EACH_MEMBER (each, on) {
+        const struct model_member *other = each->member;
+        if (other->client_url[0] == 0 || strcmp(other->client_url, on->member->client_url) != 0) continue;
+        is_shared |= each != on;
+        leads_to_one |= other->advertised.good && model_member_by_id(on->model, other->advertised_id) != NULL;
+    }
+    return is_shared && leads_to_one;
+}
+
+static const char *words_of(const struct model_fetch *fetch)
+{
+    return fetch->why[0] == 0 ? "no answer in time" : fetch->why;
+}
+
+/* A port that has never given a status may show by its pages what it is. */
+static enum sign sign_at(const struct model_member *member)
+{
+    if (member->trouble != MODEL_OTHER_TROUBLE || member->status.answered != 0 || member->advertised.good)
+        return member->status.sign;
+    if (member->metrics.good)
+        return sign_of(AT_ENDPOINT_TLS, member->status.why) == SIGN_LACKS_TLS ? SIGN_MIXED_SCHEMES
+                                                                              : SIGN_ONLY_METRICS;
+    return member->metrics.sign == SIGN_OTHER_PAGES ? SIGN_ONLY_PAGES : member->status.sign;
+}
+
+static void gather_error(const struct gathering *on, enum sign sign, const char *words)
+{
+    STATE(on, ERROR, .text = words);
+    if (sign_entry(sign)->meaning[0] != 0) STATE(on, KNOWN_ERROR, .text = words, .sign = sign);
+}
+
+static void gather_listeners(const struct gathering *on, const char *url, enum model_trouble trouble)
+{
+    const char *listeners = on->report == NULL ? "" : on->report->listen_client_urls;
+    enum model_answer listens = listening_at(listeners, url);
+    if (listens == MODEL_YES) STATE(on, LISTENS_THERE, .text = listeners);
+    if (listens == MODEL_NO && trouble == MODEL_REFUSED) STATE(on, LISTENS_NOT, .text = listeners);
+}
+
+/* An address that merely times out here may work for other clients, as with port forwarding, so that is mild. */
+static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
+{
+    const struct model_member *member = on->member;
+    STATE(on, URL_ASTRAY, .text = member->client_url,
+          .degree = member->advertised.good || fetch->trouble == MODEL_REFUSED ? 0 : -1);
+    if (member->advertised.good) {
+        STATE(on, URL_OF_OTHER, .text = TEXT("%" PRIx64, member->advertised_id));
+    } else {
+        STATE(on, URL_ERROR, .text = fetch->why);
+        gather_listeners(on, member->client_url, fetch->trouble);
+    }
+    /* A member publishes its flag before it serves, so another URL in the list comes from another process. */
+    const char *flag = on->report != NULL && on->report->is_serving ? on->report->advertise_client_urls : "";
+    if (flag[0] != 0 && strcasestr(flag, member->client_url) == NULL) STATE(on, URL_OF_COPY, .text = flag);
+}
+
+/* An alert tells little. The member's log has the reason. */
+static void gather_tls(const struct gathering *on, const struct model_fetch *fetch)
+{
+    const Cetcdpb__Condition *reason = gather_logged(on, SIGN_REJECTS_CLIENT, 5);
+    facts_add(on->facts, (struct fact){.kind = fetch->trouble == MODEL_EXPIRED ? F_TLS_EXPIRED : F_TLS_FAILS,
+                                       .subject = on->subject,
+                                       .text = fetch->why,
+                                       .sign = fetch->sign});
+    if (fetch->sign != SIGN_NONE) STATE(on, TLS_NAMED, .text = fetch->why, .sign = fetch->sign);
+    if (on->member->is_up) STATE(on, OLD_CLIENTS_ONLY);
+    if (reason != NULL && sign_of(AT_PEER, fetch->why) == SIGN_PEER_ALERT)
+        STATE(on, TLS_REASON, .text = reason->detail);
+}
+
+/* One failure may be an election. A missing permission is no fault of the member. */
+static void gather_refusal(const struct gathering *on, const char *what, const struct model_fetch *fetch)
+{
+    if (!fetch->good && fetch->failures >= 2 && fetch->trouble == MODEL_OTHER_TROUBLE)
+        STATE(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
+}
+
+/* The connection for metrics is opened anew now and then, so it shows what a client finds that comes now. */
+static void gather_new_connections(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct model_fetch *page = &member->metrics;
+    enum model_trouble trouble = page->asked && !page->good ? page->trouble : MODEL_ANSWERS;
+    int late = __builtin_popcount(member->late_pages);
+    bool has_stood_still =
+        on->report != NULL && gather_tally(on->report->stalls, on->report->n_stalls, 15, 0.5).count > 0;
+    if (late == 1) STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+    if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
+        gather_tls(on, page);
+    } else if (trouble != MODEL_ANSWERS && page->sign == SIGN_OWN_LIMIT) {
+        STATE(on, OWN_LIMIT, .text = page->why);
+    } else if (page->failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE)) {
+        STATE(on, NO_NEW_CLIENTS, .text = page->why);
+    } else if (late >= 2 && !has_stood_still && member->experience.read_worst < EXPERIENCE_SLOW &&
+               (page->good || trouble == MODEL_UNREACHABLE)) {
+        STATE(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
+    } else if (trouble != MODEL_ANSWERS &&
+               trouble != MODEL_REFUSED) { /* a member that ends fails only the second question */
+        STATE(on, METRICS_UNREAD, .text = page->why,
+              .degree = trouble == MODEL_HANGS && (page->answered == 0 || page->failures > 1));
+        gather_error(on, page->sign, page->why);
+        if (trouble == MODEL_HANGS) STATE(on, METRICS_HANG);
+        if (trouble == MODEL_HANGS && page->failures > 1) STATE(on, NOT_SERVING);
+    }
+}
+
+static void gather_answering(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    STATE(on, ANSWERS);
+    if (member->is_isolated) STATE(on, ISOLATED);
+    gather_new_connections(on);
+    if (!member->is_learner && !model_member_is_original(member))
+        gather_refusal(on, "to give its report", &member->conditions);
+    if (!member->is_learner) gather_refusal(on, "reads", &member->read);
+    if (member->listed && member->advertised.asked &&
+        !(member->advertised.good && member->advertised_id == member->id) && !is_balanced(on))
+        gather_advertised(on, &member->advertised);
+    /* Rates need two pages. Behind a load balancer, pages are those of any member. */
+    if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
+        STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+}
+
+static void gather_listed(const struct gathering *on, const struct hearsay *said, const char *words)
+{
+    const struct model_member *member = on->member;
+    enum model_trouble trouble = member->trouble;
+    bool runs = HAS(on, RUNS), is_hidden = !member->from_user && is_balanced(on);
+    bool is_replaced = member->advertised.good && member->advertised_id != member->id;
+    bool is_refused = trouble == MODEL_REFUSED ||
+                      (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
+    double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
+    if (is_hidden && member->is_connected) {
+        STATE(on, RUNS);
+    } else if (runs && (is_replaced || (!member->from_user && trouble != MODEL_HANGS))) {
+        gather_advertised(on, &member->status);
+    } else if (runs && trouble != MODEL_OTHER_TROUBLE && !member->metrics.good) {
+        STATE(on, NOT_FOR_US, .text = words);
+        gather_listeners(on, member->endpoint, trouble);
+    } else if (is_refused || is_hidden || is_replaced) {
+        STATE(on, DOWN, .text = words, .age = age);
+    } else if (model_has_witness(on->model)) {
+        STATE(on, SILENT, .text = words, .age = age);
+    } else {
+        STATE(on, NO_ANSWER, .text = words, .age = age);
+    }
+    /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
+    if (trouble == MODEL_HANGS
+            ? member->metrics.good && !member->disk_hangs
+            : member->is_connected && (member->down_since != 0 || trouble == MODEL_REFUSED))
+        STATE(on, AWAIT_PEERS,
+              .value = trouble == MODEL_HANGS || member->down_since != 0 ? PATIENCE_MOST : PATIENCE_SOME);
+}
+
+static void gather_hearsay(const struct gathering *on, const struct hearsay *said)
+{
+    const struct model_member *member = on->member;
+    if (is_heard(on, said)) STATE(on, RUNS);
+    if (HAS(on, RUNS) && member->trouble == MODEL_HANGS && said->receivers != 0)
+        STATE(on, SENDS, .others = said->receivers);
+    if (member->is_connected && member->trouble != MODEL_HANGS) STATE(on, CONNECTED);
+    if (said->is_lost && !said->is_reached) STATE(on, DEAD, .text = said->error);
+    if (said->host_is_silent == MODEL_YES) STATE(on, HOST_SILENT);
+    if (member->trouble == MODEL_HANGS && said->host_is_silent == MODEL_NO && member->last_report != NULL &&
+        !member->metrics.good && !HAS(on, RUNS) &&
+        on->model->now - member->reported > MODEL_REPORT_LATE * INT64_C(1000000) + on->model->own_delay)
+        STATE(on, FROZEN, .value = (double)(on->model->now - member->reported) / 1e9);
+}
+
+static void gather_silence(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct hearsay said = hearsay_of(on);
+    const char *words = words_of(&member->status);
+    enum model_trouble trouble = member->trouble;
+    gather_hearsay(on, &said);
+    if (trouble == MODEL_REFUSED) STATE(on, REFUSES);
+    if (trouble == MODEL_UNREACHABLE || (trouble == MODEL_HANGS && said.host_is_silent == MODEL_YES))
+        STATE(on, UNREACHABLE);
+    else if (trouble == MODEL_HANGS)
+        STATE(on, HANGS);
+    if (member->metrics.good) STATE(on, SERVES_METRICS);
+    if (member->status.asked) gather_error(on, sign_at(member), words);
+
+    if (model_member_waits(member)) {
+        STATE(on, WAITING);
+        STATE(on, AWAIT_PEERS, .value = PATIENCE_SOME);
+    } else if (member->listed && member->endpoint[0] == 0) {
+        STATE(on, UNSTARTED, .text = said.error, .degree = member->is_learner ? -1 : 0);
+    } else if (!member->status.asked) {
+        STATE(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
+    } else if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
+        gather_tls(on, &member->status);
+    } else if (trouble == MODEL_LOGIN_SLOW) {
+        STATE(on, LOGIN_SLOW);
+    } else if (trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN) {
+        return; /* gather_logins has these */
+    } else if (member->status.sign == SIGN_OWN_LIMIT) {
+        STATE(on, OWN_LIMIT, .text = words);
+    } else if (member->listed) {
+        gather_listed(on, &said, words);
+    } else if (!model_has_witness(on->model)) {
+        STATE(on, NO_ANSWER, .text = words);
+    }
+    if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) STATE(on, FOUNDER);
+}
+
+/* Earlier releases have recorded lines such as "text: m1 is down". */
+static void take_account(const struct gathering *on, const char *account)
+{
+    static const struct {
+        const char *label;
+        enum fact_kind kind;
+    } sentences[] = {{"text: ", F_RECORDED_TEXT},
+                     {"cause: ", F_RECORDED_CAUSE},
+                     {"advice: ", F_RECORDED_ADVICE}};
+    facts_read(on->facts, bytes_from_string(account), on->subject);
+    for (char *rest = TEXT("%s", account); rest != NULL;) {
+        const char *line = strsep(&rest, "\n");
+        for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++)
+            if (strncmp(line, sentences[i].label, strlen(sentences[i].label)) == 0)
+                facts_add(on->facts, (struct fact){.kind = sentences[i].kind,
+                                                   .subject = on->subject,
+                                                   .text = line + strlen(sentences[i].label)});
+    }
+}
+
+void gather_reach(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    double known = 1;
+    for (size_t i = 0; on->now != NULL && i < on->now->peer_count; i++) known += on->now->peers[i].id != 0;
+    if (member->is_up ? member->leader == 0 : on->now != NULL && on->now->has_leader == 0)
+        STATE(on, KNOWS_NO_LEADER, .value = known);
+    if (on->now != NULL && on->now->has_leader > 0) STATE(on, KNOWS_LEADER);
+    if (member->is_up) {
+        gather_answering(on);
+        return;
+    }
+    if (member->is_unseen) {
+        STATE(on, RUNS);
+        if (member->is_connected || hearsay_of(on).is_reached) STATE(on, CONNECTED);
+        return;
+    }
+    gather_silence(on);
+    /* The host does not know the member list, and would advise a start. */
+    if (member->listed || !model_has_witness(on->model)) take_account(on, member->local);
+}
+
+/* ---- The cluster ---- */
+
+static void gather_login(const struct gathering *on, const struct model_fetch *fetch, const char *where,
+                         int degree)
+{
+    if (!fetch->asked || fetch->good) return;
+    const char *text = TEXT("%s: %s", where, fetch->why);
+    if (fetch->trouble == MODEL_LOGIN_REFUSED && fetch->sign == SIGN_BAD_TOKEN) {
+        STATE(on, TOKEN_REFUSED, .text = text, .degree = degree);
+        return;
+    }
+    if (fetch->trouble == MODEL_LOGIN_REFUSED) STATE(on, LOGIN_WRONG);
+    if (fetch->trouble == MODEL_FORBIDDEN && degree > 0) STATE(on, LOGIN_FORBIDDEN);
+    if (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED ||
+        (fetch->trouble == MODEL_FORBIDDEN && degree > 0))
+        STATE(on, LOGIN_NEEDED, .text = text, .degree = degree);
+}
+
+/* Releases before 3.6 tell their status without a login, but nothing else. */
+static void gather_logins(const struct gathering *on)
+{
+    const struct model *model = on->model;
+    uint64_t slow = facts_having(on->facts, F_LOGIN_SLOW),
+             leaderless = facts_having(on->facts, F_KNOWS_NO_LEADER);
+    if (model->members_up > 0) gather_login(on, &model->key_read, "reading keys", 0);
+    if (!model->key_read.good && model->key_read.trouble == MODEL_FORBIDDEN) STATE(on, LACKS_ROOT);
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        if (!member->clients.good && member->clients.trouble == MODEL_FORBIDDEN) STATE(on, LACKS_ROOT);
+        if (!member->is_foreign)
+            gather_login(on, member->is_up ? &member->read : &member->status, LABEL(member), !member->is_up);
+    }
+    if (model->members_up == 0 && leaderless != 0 && (slow & ~leaderless) == 0)
+        STATE(on, LOGIN_BLOCKED, .others = UINT64_MAX);
+}
+
+/* A removed member calls the others once more, which refuse it and log its address. */
+static bool was_removed(const struct gathering *on)
+{
+    EACH_MEMBER (each, on) {
+        const Cetcdpb__Condition *refusal = gather_logged(each, SIGN_REFUSES_PEER, INFINITY);
+        if (refusal != NULL && sign_of(AT_PEER, refusal->detail) == SIGN_PEER_REMOVED &&
+            listening_same_host(TEXT("%.*s", (int)strcspn(refusal->detail, " ") - 1, refusal->detail),
+                                on->member->endpoint))
+            return true;
+    }
+    return on->member->has_id && on->model->member_list.answered != 0;
+}
+
+/* A member may be given under another address than it advertises, such as localhost. NULL: none is missing so. */
+static const struct gathering *possible_owner(const struct gathering *on)
+{
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        if (!on->member->has_id && member->listed && !member->is_up && !member->from_user &&
+            !member->is_connected && !HAS(each, MAYBE_ADDRESS))
+            return each;
+    }
+    return NULL;
+}
+
+/* The given endpoints that are silent, and are no known member's. */
+static void gather_strays(const struct gathering *on)
+{
+    uint64_t strays = 0, voters = facts_having(on->facts, F_VOTER);
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        enum model_trouble trouble = member->trouble;
+        bool is_mute = trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE || trouble == MODEL_HANGS ||
+                       trouble == MODEL_OTHER_TROUBLE;
+        if (member->listed || !is_mute || HAS(each, WAITING) || HAS(each, OWN_LIMIT) || !HAS(on, WITNESSED))
+            continue;
+        const struct gathering *owner = possible_owner(each);
+        if (owner != NULL) {
+            STATE(owner, MAYBE_ADDRESS, .text = member->endpoint);
+            if (owner->member->local[0] == 0) take_account(owner, member->local);
+            continue;
+        }
+        strays |= facts_bit(STATE(each, STRAY, .text = words_of(&member->status))->subject);
+        if (was_removed(each)) STATE(each, WAS_REMOVED);
+        if (!member->has_id && member->metrics.good)
+            STATE(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* it may be for metrics */
+        EACH_MEMBER (other, on)
+            if (other != each && other->member->peer_url[0] != 0 &&
+                model_same_endpoint(other->member->peer_url, member->endpoint))
+                STATE(each, PEER_PORT, .text = other->member->client_url);
+    }
+    EACH_MEMBER (each, on) {
+        bool is_forced = gather_setting(each, "force-new-cluster") != NULL;
+        if (is_forced) STATE(each, FORCED);
+        if (strays != 0 && (is_forced || (voters == facts_bit(each->subject) && each->member->listed &&
+                                          __builtin_popcountll(strays) > 1)))
+            STATE(each, ALONE, .others = strays);
+    }
+}
+
+static bool reaches_nobody(const struct scrape *scrape)
+{
+    size_t lost = 0;
+    for (size_t i = 0; scrape != NULL && i < scrape->peer_count; i++) {
+        if (scrape->peers[i].active > 0) return false;
+        lost += scrape->peers[i].active == 0;
+    }
+    return lost > 0;
+}
+
+void gather_access(const struct gathering *on)
+{
+    const struct model *model = on->model;
+    const struct model_fetch *list = &model->member_list;
+    uint64_t pageless = 0;
+    bool has_page = false;
+    if (model->own_delay > 0) STATE(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
+    gather_logins(on);
+    gather_strays(on);
+    if (model->members_up > 0 && list->answered == 0 && !list->asked)
+        STATE(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
+    if (model->members_up > 0 && list->answered == 0 && list->asked && list->trouble == MODEL_OTHER_TROUBLE)
+        STATE(on, LIST_REFUSED, .text = list->why, .others = UINT64_MAX);
+    else if (model->voters_up > 0)
+        gather_refusal(on, "the member list", list);
+    if (model->voters_up > 0 && !HAS(on, LIST_REFUSED))
+        gather_refusal(on, "serializable reads", &model->key_read);
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        if (member->is_up && member->is_learner && (member->leader == 0 || reaches_nobody(each->now)))
+            STATE(on, LONE_LEARNER, .text = member->endpoint);
+        has_page |= member->metrics.answered != 0;
+        if (member->status.answered != 0 && member->metrics.failures > 0 &&
+            member->metrics.trouble == MODEL_HANGS && !HAS(each, WAITING))
+            pageless |= facts_bit(each->subject);
+    }
+    /* A status fits into one packet, and a page of metrics does not. That all fail alike points to this side. */
+    if (!has_page && __builtin_popcountll(pageless) > 1) STATE(on, NO_LARGE_ANSWER, .others = pageless);
+}

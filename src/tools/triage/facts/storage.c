@@ -1,0 +1,415 @@
+/* Disks, the space in the database, whether all members have the same data, and backups. */
+#include "base/duration.h"
+#include "tools/triage/facts/gather_internal.h"
+
+#define MIB             (1024.0 * 1024)
+#define WRITE_VERY_SLOW 0.25 /* seconds */
+#define WITHOUT_SYNC    1.5  /* seconds; no more than a link's silence, which would be blamed first */
+#define BUSY_SHARE      0.2  /* of the time */
+#define QUOTA_NEARLY    0.95
+#define REQUEST_LARGEST (1.5 * MIB)
+#define FREE_MUCH       0.30        /* of the file, to be worth a finding */
+#define FREE_WORTH      0.10        /* of the file, for defragmenting to help before a compaction */
+#define FREE_SOME       0.01        /* of the file: it has not been defragmented since its last write */
+#define COPY_SHARE      1.125       /* of the part in use: what a defragmentation needs on the disk */
+#define HISTORY_LARGE   0.25        /* of the quota */
+#define SPACE_LOW       (256 * MIB) /* four segments of the log */
+#define SPACE_LAST      (64 * MIB)
+enum {
+    SLOWER_THAN_OTHERS = 3, /* times */
+    HISTORY_LONG = 10000,   /* revisions */
+    INODES_LOW = 10000,     /* if that is also less than a twentieth of all */
+    INODES_LAST = 10,
+    /* In seconds. */
+    FULL_SOON = 600,
+    ARCHIVE_LAG_MAX = 30,
+    ARCHIVE_GAP_NEWS = 3600,
+    SHIP_WAIT_MAX = 900,
+};
+
+/* ---- Disks ---- */
+
+/* etcd itself does not say that it waits for its disk. But then it receives entries, syncs none, and falls behind. */
+static double seconds_without_sync(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct gathering *leader = gather_by_id(on, on->model->leader);
+    const struct scrape *since = on->now;
+    if (!HAS(on, ORIGINAL) || on->now == NULL || leader->now == NULL ||
+        (member->is_up && !member->experience.is_bad))
+        return 0;
+    for (size_t age = 1; age < member->scrape_count &&
+                         histogram_observed(&model_scrape(member, age)->fsync, &on->now->fsync) == 0;
+         age++)
+        since = model_scrape(member, age);
+    const struct scrape_peer *last = scrape_peer(on->now, leader->member->id),
+                             *first = scrape_peer(since, leader->member->id);
+    bool is_behind =
+        on->now->proposals_pending > 0 || leader->now->proposals_committed > on->now->proposals_applied;
+    /* It then sends only keepalives. A follower on a bad link answers all that gets through. */
+    bool receives = leader == on ? on->model->voters == 1
+                                 : first != NULL && last != NULL && last->received > first->received &&
+                                       !(last->sent - first->sent >= last->received - first->received);
+    return is_behind && receives ? (double)(on->now->at - since->at) / 1e9 : 0;
+}
+
+/* The typical sync of the log counts, unless something else is much slower: the database, which can have a disk of
+ * its own, or a few syncs, if clients feel them and the process has not stood still for so long. */
+static void gather_speed(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const char *typical =
+        isnan(member->fsync_typical) ? NULL : TEXT("%s", units_seconds(member->fsync_typical).text);
+    double commit = histogram_observed(&on->first->commit, &on->now->commit) >= 2
+                        ? histogram_quantile(&on->first->commit, &on->now->commit, 0.5)
+                        : NAN;
+    double quickest = NAN,
+           stall =
+               on->report == NULL ? 0 : gather_tally(on->report->stalls, on->report->n_stalls, 15, 0).longest;
+    EACH_MEMBER (each, on)
+        if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
+    if (member->fsync > 1)
+        STATE(on, SYNC_TOO_SLOW); /* for a vote to arrive within the usual election timeout */
+    if (member->fsync_typical > MODEL_FSYNC_SLOW) {
+        if (!(member->fsync_typical < SLOWER_THAN_OTHERS * quickest))
+            STATE(on, DISK_SLOW, .value = member->fsync_typical,
+                  .text = isnan(quickest) ? NULL : TEXT("%s", units_seconds(quickest).text));
+    } else if (gather_has_symptoms(on) && member->fsync > WRITE_VERY_SLOW && stall < member->fsync / 4 &&
+               (on->report != NULL || !HAS(on, STATUS_SLOW))) {
+        STATE(on, DISK_STUMBLES, .value = member->fsync, .text = typical);
+    } else if (commit > WRITE_VERY_SLOW) {
+        STATE(on, DATABASE_SLOW, .value = commit, .text = typical);
+    } else if (member->fsync < WRITE_VERY_SLOW / 2 && !isnan(member->fsync_typical)) {
+        STATE(on, DISK_QUICK, .value = member->fsync_typical);
+    }
+}
+
+static void gather_room(const struct gathering *on)
+{
+    const Cetcdpb__Report *report = on->report;
+    const Cetcdpb__Condition *warning = gather_logged(on, SIGN_DISK_FILLS, INFINITY);
+    const char *path = warning == NULL ? NULL : warning->detail;
+    double space = on->now != NULL  ? on->now->disk_space
+                   : report != NULL ? (double)report->disk_available
+                                    : NAN;
+    uint64_t inodes = report == NULL || report->inodes_total == 0 ? UINT64_MAX : report->inodes_available;
+    if (space < SPACE_LOW)
+        STATE(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
+    else if (inodes < INODES_LAST || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
+        STATE(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
+    /* The first releases tell only the fuller of a member's two disks. */
+    if (report != NULL && report->database_available > 0) space = (double)report->database_available;
+    if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
+        STATE(on, NO_ROOM_FOR_COPY, .value = space, .text = TEXT("%s", LABEL(on->member)));
+}
+
+static const char *logged_error(const struct gathering *on, enum sign sign)
+{
+    const Cetcdpb__Condition *condition = gather_logged(on, sign, INFINITY);
+    return condition == NULL ? NULL : condition->detail;
+}
+
+void gather_disk(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct scrape *now = on->now;
+    double waited = member->disk_hangs ? model_log_wait(member) : seconds_without_sync(on);
+    if (waited >= WITHOUT_SYNC) STATE(on, DISK_HANGS, .value = waited, .age = waited);
+    gather_room(on);
+    if (now == NULL) return;
+    if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
+    /* Our members serve meanwhile, so it matters only if their clients suffer. */
+    if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
+        (!member->is_up || HAS(on, SLOW)))
+        STATE(on, DEFRAGMENTS);
+    if (now->ship_failing == 1 || now->ship_waiting > SHIP_WAIT_MAX)
+        STATE(on, UNSHIPPED, .value = now->ship_waiting, .degree = now->unshipped_removed > 0);
+    if (now->ship_failing == 1) STATE(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
+    if (now->ship_trial_failed == 1) STATE(on, COPY_FAILED);
+    if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) STATE(on, COPY_UNPROVED);
+    if (now->archive_gaps > 0 && (double)on->model->wall / 1e9 - now->archive_since <= ARCHIVE_GAP_NEWS)
+        STATE(on, ARCHIVE_GAP,
+              .text = TEXT("%s", units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text));
+}
+
+static void gather_all_disks(const struct gathering *on)
+{
+    const char *times = NULL;
+    double worst = 0;
+    size_t known = 0;
+    EACH_MEMBER (each, on) {
+        double time = each->member->fsync_typical;
+        if (!each->member->is_up || isnan(time)) continue;
+        if (time <= MODEL_FSYNC_SLOW || HAS(each, DISK_SLOW)) return;
+        known++;
+        worst = fmax(worst, time);
+        times = gather_join(on, times, ", ", TEXT("%s at %s", units_seconds(time).text, LABEL(each->member)));
+    }
+    if (known > 1) STATE(on, DISKS_SLOW, .value = worst, .text = times);
+}
+
+/* ---- Alarms and hashes ---- */
+
+/* The member that has raised it, or the cluster; NULL: there is no such alarm. */
+static const struct gathering *alarm_of(const struct gathering *on, int kind)
+{
+    for (size_t i = 0; i < on->model->alarm_count; i++)
+        if (on->model->alarms[i].kind == kind) return gather_by_id(on, on->model->alarms[i].member);
+    return NULL;
+}
+
+/* Whether two members have the same data. A hash is taken at a revision that both have, so it misses lost writes
+ * behind that. But the same entries must lead to the same revision. */
+static enum model_answer have_same_data(const struct model_member *a, const struct model_member *b)
+{
+    bool lacks_writes = a->applied == b->applied && a->revision != b->revision;
+    if (lacks_writes && a->is_up && b->is_up && a->is_at_rest && b->is_at_rest) return MODEL_NO;
+    if (a->hash.revision <= 0 || a->hash.revision != b->hash.revision ||
+        a->hash.compact_revision != b->hash.compact_revision)
+        return MODEL_NOT_KNOWN;
+    return a->hash.hash != b->hash.hash ? MODEL_NO : lacks_writes ? MODEL_NOT_KNOWN : MODEL_YES;
+}
+
+static void gather_hashes(const struct gathering *on)
+{
+    const struct gathering *corrupt = alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT), *odd = NULL;
+    const char *hashes = NULL;
+    size_t listed = (size_t)__builtin_popcountll(facts_having(on->facts, F_LISTED)), outvoted = 0;
+    bool differ = false, is_split = HAS(on, SPLIT) || facts_having(on->facts, F_SPLIT) != 0;
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        size_t answers[3] = {0};
+        if (!member->listed || !member->is_up) continue;
+        EACH_MEMBER (peer, on)
+            if (peer->member->listed) answers[have_same_data(member, peer->member)]++;
+        hashes =
+            gather_join(on, hashes, ", ",
+                        TEXT("%s is at revision %" PRId64 "%s", LABEL(member), member->revision,
+                             member->hash.revision <= 0 ? ""
+                                                        : TEXT(" (hash %08" PRIx32 " at %" PRId64 ")",
+                                                               member->hash.hash, member->hash.revision)));
+        differ |= answers[MODEL_NO] > 0;
+        if (2 * answers[MODEL_NO] > listed) odd = outvoted++ == 0 ? each : NULL;
+        if (listed > 1 && answers[MODEL_YES] == listed) STATE(on, HASHES_AGREE);
+    }
+    if (differ) STATE(on, HASHES, .text = hashes);
+    if (corrupt != NULL)
+        STATE(corrupt, CORRUPT, .others = UINT64_MAX);
+    else if (differ && !is_split) /* two sides are bound to differ */
+        STATE(odd != NULL ? odd : on, HASH_ODD);
+}
+
+/* ---- Space ---- */
+
+static double quota_of(const struct model_member *member)
+{
+    return (double)member->db_size / member->quota_used;
+}
+
+static double free_part(const struct model_member *member)
+{
+    return member->db_in_use <= 0 || member->db_size <= 0
+               ? 0
+               : 1 - (double)member->db_in_use / (double)member->db_size;
+}
+
+/* The number of revisions that can still be read; NAN: unknown. */
+static double history_of(const struct gathering *on)
+{
+    double kept = NAN;
+    EACH_MEMBER (each, on)
+        if (each->member->is_up && each->now != NULL)
+            kept = fmin(kept, (double)each->member->revision - fmax(0, each->now->compact_revision));
+    return kept;
+}
+
+/* Our members tell what keys and history take. Of etcd that is guessed: before the first compaction, each key has
+ * taken one revision, and only the rest is history. */
+static bool compaction_frees(const struct model *model, double kept, double in_use, double room)
+{
+    const struct usage *usage = &model->usage.total;
+    double size = (double)usage_size(usage);
+    if (!(kept > 0)) return false;
+    if (size > 0)
+        return usage->history_bytes > usage->bytes / 10 && in_use * (double)usage->bytes / size < room;
+    return kept < (double)model->revision
+               ? kept > model->keys
+               : (kept - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
+}
+
+/* States what could bring the member below the share `goal` of its quota. */
+static void gather_ways_out(const struct gathering *on, double goal)
+{
+    const struct model *model = on->model;
+    const struct model_member *member = on->member;
+    double kept = history_of(on), room = goal * quota_of(member),
+           in_use = (1 - free_part(member)) * (double)member->db_size;
+    double size = (double)usage_size(&model->usage.total), others = NAN;
+    EACH_MEMBER (each, on) {
+        const struct model_member *other = each->member;
+        if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
+        others = fmax(others, (double)other->db_size);
+        if ((double)member->db_size < goal * quota_of(other) && quota_of(other) > 1.1 * quota_of(member))
+            STATE(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
+        if (each->now != NULL && each->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
+    }
+    if (on->now != NULL && on->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
+    if ((double)member->db_size > 1.5 * others + MIB)
+        STATE(on, GROWS_ALONE, .value = (double)member->db_size,
+              .text = TEXT("%s", units_bytes(others).text));
+    if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
+        scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
+        STATE(on, SNAPSHOT_OPEN);
+    if (in_use < room && free_part(member) >= FREE_WORTH) STATE(on, PAGES_FREE, .value = free_part(member));
+    if (compaction_frees(model, kept, in_use, room))
+        STATE(on, HISTORY_FILLS, .value = kept, .text = TEXT("%s", units_count(model->keys).text));
+    /* Pages that a compaction has freed count as free only after the next write, and that may be refused. */
+    else if (size > 0 ? size < room / 2 : kept < 1 && free_part(member) >= FREE_SOME)
+        STATE(on, PAGES_MAYBE_FREE);
+    if (kept == 0) STATE(on, HISTORY_SHORT);
+}
+
+static void gather_largest(const struct gathering *on)
+{
+    const struct model_usage *usage = &on->model->usage;
+    const struct traffic *traffic = &on->model->traffic;
+    const struct traffic_row *prefix = traffic_most(traffic->prefixes, traffic->prefix_count);
+    double total = (double)usage_size(&usage->total);
+    bool is_one_key = (double)usage_size(&usage->key.usage) > total / 2;
+    const struct model_share *share = is_one_key ? &usage->key : &usage->prefixes[0];
+    char text[TRAFFIC_KEY_MAX + 1];
+    if (total > 0)
+        STATE(on, LARGEST, .value = (double)usage_size(&share->usage) / total,
+              .text = TEXT("%s%s: %s now, %s of history", is_one_key ? "the key " : "", share->name,
+                           units_bytes((double)share->usage.bytes).text,
+                           units_bytes((double)share->usage.history_bytes).text));
+    if (prefix != NULL)
+        STATE(on, MOST_WRITTEN, .value = prefix->bytes / traffic->bytes,
+              .text = traffic_row_text(prefix, text));
+}
+
+/* `on` is the fullest member. */
+static void gather_quota(const struct gathering *on, bool is_refusing)
+{
+    const struct model *model = on->model;
+    const struct model_member *member = on->member;
+    const char *sizes = TEXT("%s of %s, %s of it free pages", units_bytes((double)member->db_size).text,
+                             units_bytes(quota_of(member)).text, units_percent(free_part(member)).text);
+    double used = member->quota_used, kept = history_of(on);
+    double with_room =
+        fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member))); /* one request must still fit */
+    int64_t left = model_quota_full_in(member);
+    bool is_soon = left > 0 && left < 24 * HOUR;
+    if (is_refusing && used < with_room) {
+        /* alarm disarm would lift the other one, too */
+        if (alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT) == NULL)
+            STATE(on, ALARM_LEFT, .value = used, .text = TEXT("%s", LABEL(member)));
+    } else if (is_refusing) {
+        STATE(on, QUOTA_FULL, .value = used, .text = sizes);
+        gather_ways_out(on, with_room);
+    } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
+        STATE(on, QUOTA_HIGH, .value = used, .text = sizes,
+              .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR),
+              .client = is_soon ? gather_heaviest(on, MEASURE_IN) : (struct fact_client){0});
+        if (is_soon)
+            STATE(on, FILLS, .value = (double)left / 1e9,
+                  .text = TEXT("%s", units_bytes(member->growth * 60).text));
+        /* While it grows, a step helps only if it frees a good part of the database. */
+        gather_ways_out(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
+    } else if (kept > HISTORY_LONG && kept >= 10 * model->keys &&
+               used * (1 - free_part(member)) >= HISTORY_LARGE) {
+        STATE(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
+              .text = TEXT("%s revisions of %s keys", units_count(kept).text, units_count(model->keys).text));
+    }
+    if (left != 0 || on->now == NULL) return;
+    /* A writer may pause for longer than the first look takes, so the average since the start counts, too. */
+    double fast = (quota_of(member) - (double)member->db_size) / FULL_SOON;
+    if (on->now->db_size > on->first->db_size && RATE(on, db_size) > fast)
+        STATE(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
+    else if (!is_refusing && on->now->puts > 0 &&
+             (double)member->db_size / model_uptime(model, member) > fast)
+        STATE(on, AWAIT_GROWTH, .value = PATIENCE_LOAD);
+}
+
+static void gather_space(const struct gathering *on)
+{
+    const struct gathering *fullest = NULL, *emptiest = NULL;
+    const char *answering = NULL;
+    bool is_over = on->model->voters_up > 0, misses_one = false;
+    EACH_MEMBER (each, on) {
+        const struct model_member *member = each->member;
+        /* `defrag --cluster` goes to the advertised URLs, and fails at each one where nobody answers. */
+        misses_one |= member->client_url[0] != 0 &&
+                      (!member->is_up || (member->advertised.asked && !member->advertised.good));
+        if (!member->is_up) continue;
+        answering = gather_join(on, answering, ",", member->endpoint);
+        /* The alarm comes only with the next write, which it refuses. */
+        is_over &= member->is_learner || member->quota_used >= 1;
+        if (member->quota_used > (fullest == NULL ? 0 : fullest->member->quota_used)) fullest = each;
+        if (free_part(member) >= FREE_MUCH && free_part(member) * (double)member->db_size >= 16 * MIB)
+            emptiest = each;
+    }
+    bool is_refusing = is_over || alarm_of(on, ETCDSERVERPB__ALARM_TYPE__NOSPACE) != NULL;
+    if (is_refusing || on->model->alarm_count > 0) STATE(on, ALARMED);
+    if (misses_one && answering != NULL) STATE(on, DEFRAG_ENDPOINTS, .text = answering);
+    if (emptiest != NULL)
+        STATE(on, FRAGMENTED, .value = (double)emptiest->member->db_size,
+              .text = TEXT("%s", units_bytes((double)emptiest->member->db_in_use).text));
+    gather_largest(on);
+    if (fullest != NULL)
+        gather_quota(fullest, is_refusing);
+    else if (is_refusing)
+        STATE(on, QUOTA_FULL, .value = NAN, .text = "it does not tell its quota");
+}
+
+/* ---- Backups ---- */
+
+/* Only one member makes each backup, so the newest of all counts. The first is due one interval after the start. */
+static void gather_backups(const struct gathering *on)
+{
+    const struct gathering *at = on;
+    double interval = NAN, newest = 0, since = NAN, now = (double)on->model->wall / 1e9;
+    bool is_known = true;
+    EACH_MEMBER (each, on) {
+        is_known &= !each->member->listed || each->now != NULL;
+        if (each->now == NULL || isnan(each->now->backup_interval)) continue;
+        interval = fmin(interval, each->now->backup_interval);
+        newest = fmax(newest, each->now->backup_at);
+        since = fmin(since, each->now->started);
+        if (each->now->backup_failed == 1) at = each;
+    }
+    bool is_late = is_known && now - (newest > 0 ? newest : since) > 2 * interval;
+    if (at != on) STATE(at, BACKUP_FAILS, .text = logged_error(at, SIGN_BACKUP_FAILS));
+    if (is_late || at != on)
+        STATE(at, BACKUP_LATE, .value = interval, .degree = is_late || newest == 0 ? 0 : -1,
+              .text = newest > 0 ? TEXT("the newest backup is %s old", gather_age(on, now - newest))
+                                 : "there is no backup");
+}
+
+/* Without a leader nothing changes. As long as one archive is whole, nothing is at risk. */
+static void gather_archives(const struct gathering *on)
+{
+    double least_lag = NAN, least_age = NAN;
+    uint64_t late = 0;
+    EACH_MEMBER (each, on) {
+        const struct scrape *now = each->now;
+        if (now == NULL || isnan(now->archive_lag) || each->member->leader == 0) continue;
+        bool is_broken = now->archive_failing == 1 || now->archive_trial_failed == 1;
+        least_lag = fmin(least_lag, is_broken && now->archive_since == 0 ? INFINITY : now->archive_lag);
+        least_age = fmin(least_age, isnan(now->restorable_age) ? now->archive_lag : now->restorable_age);
+        if (is_broken) STATE(each, ARCHIVE_FAILS, .text = logged_error(each, SIGN_ARCHIVE_FAILS));
+        if (is_broken || now->archive_lag > ARCHIVE_LAG_MAX) late |= facts_bit(each->subject);
+    }
+    EACH_MEMBER (each, on)
+        if ((late & facts_bit(each->subject)) != 0)
+            STATE(each, ARCHIVE_LATE, .value = least_age, .degree = least_lag > ARCHIVE_LAG_MAX ? 0 : -1);
+}
+
+void gather_data(const struct gathering *on)
+{
+    gather_all_disks(on);
+    gather_hashes(on);
+    gather_space(on);
+    gather_backups(on);
+    gather_archives(on);
+}

@@ -1,0 +1,71 @@
+/* finding: the result of a diagnosis, which is a verdict and one finding for each cause. judge/ makes them, the model
+ * keeps them, and report/ and etcdtop show them. */
+#ifndef TOOLS_TRIAGE_FINDING_H
+#define TOOLS_TRIAGE_FINDING_H
+
+#include "tools/triage/signs.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    MODEL_MEMBERS_MAX = 64, /* one bit each in a uint64_t */
+    MODEL_FINDINGS_MAX = 64,
+    MODEL_EVIDENCE_MAX = 8,
+    MODEL_TEXT = 160,
+};
+
+enum model_health {
+    MODEL_UNKNOWN,  /* no member could be asked */
+    MODEL_HEALTHY,  /* works, and nothing needs attention */
+    MODEL_DEGRADED, /* works, but something is wrong */
+    MODEL_CRITICAL, /* writes are refused or blocked, or go into separate copies of the data */
+};
+
+enum model_answer { MODEL_NOT_KNOWN, MODEL_YES, MODEL_NO };
+
+/* The summary that every view shows first. */
+struct model_verdict {
+    enum model_health health;
+    enum model_answer writes, reads; /* reads: linearizable ones */
+    int spare;                       /* how many more voters may fail, whichever; negative: unknown */
+    const char *why;                 /* why the health is MODEL_UNKNOWN, in a few words; otherwise "" */
+};
+
+enum model_severity { MODEL_NOTE, MODEL_WARNING, MODEL_ALERT };
+
+/* One cause of trouble. All pointers lead to static texts. */
+struct model_finding {
+    const char *code; /* of its row in the catalogue, such as "member-down.killed" */
+    char id[32];      /* the code up to the dot */
+    enum sign sign;   /* of the error that it rests on */
+    enum model_severity severity;
+    Cetcdpb__Resource resource; /* what is at fault; unspecified if the facts do not decide */
+    uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
+    uint64_t subject;           /* tells findings with one code apart */
+    bool hurts;                 /* clients feel it */
+    bool is_guess;              /* the cause is no more than candidates */
+    bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
+    int64_t since;              /* wall */
+    char text[MODEL_TEXT];      /* what is wrong, in one line */
+    char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most telling first */
+    size_t evidence_count;
+    char cause[MODEL_TEXT * 5];
+    char advice[MODEL_TEXT * 7];
+    char command[MODEL_TEXT * 6]; /* the next command, as arguments of etcdctl; "": none */
+    char check[MODEL_TEXT * 2];   /* how to see that it worked */
+    unsigned advice_effects;      /* of following the advice now: enum effect */
+    unsigned command_effects;
+    /* These keep the rest of a report in step with the finding; NULL: it knows no better. */
+    const char *brief; /* for the top line, while the health is unknown */
+    const char *state; /* for the row of the member at fault, while that does not answer */
+};
+
+/* "HEALTHY" and so on. */
+const char *model_health_name(enum model_health health);
+/* "note", "warning", "critical". */
+const char *finding_severity_name(enum model_severity severity);
+/* "link", "disk" and so on; "" if it is unspecified. */
+const char *finding_resource_name(Cetcdpb__Resource resource);
+
+#endif

@@ -1,0 +1,209 @@
+#include "tools/triage/judge/examine.h"
+
+#include "config.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "http/http1.h"
+#include "tools/triage/judge/refresh.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define READ_INTERVAL (150 * MILLISECOND)
+#define WATCH_LONGEST (9 * SECOND)        /* no further round begins after this */
+#define ROUND_LONGEST (400 * MILLISECOND) /* answers that come later count for the next round */
+#define DELAY_MADE_UP (40 * SECOND)       /* of the time for which this program is kept from running */
+#define WAIT_UNTOLD   (2 * SECOND)
+
+struct examination {
+    struct loop *loop;
+    struct client *client;
+    struct model *model;
+    struct collector *collector;
+    int64_t interval;
+    struct collect_handler handler;
+};
+
+static void on_round(void *context)
+{
+    (void)context;
+}
+
+static void on_answer(void *context, const struct answer *answer)
+{
+    const struct examination *examination = context;
+    if (examination->handler.on_answer != NULL)
+        examination->handler.on_answer(examination->handler.context, answer);
+}
+
+struct error *examine_open(const struct client_options *options, int64_t interval,
+                           const struct collect_handler *handler, struct examination **result)
+{
+    struct examination *examination = mem_zalloc(1, sizeof(*examination));
+    const struct collect_handler own = {.context = examination, .on_round = on_round, .on_answer = on_answer};
+    examination->loop = loop_new();
+    examination->interval = interval;
+    if (handler != NULL) examination->handler = *handler;
+    /* The findings say what the client would warn of. */
+    struct client_options quiet = *options;
+    if (quiet.logger != NULL && !log_wants(quiet.logger, LOG_DEBUG)) quiet.logger = NULL;
+    quiet.user_agent = "etcdctl-diagnose/" PACKAGE_VERSION; /* members and facts leave its calls out */
+    struct error *error = client_new(examination->loop, &quiet, &examination->client);
+    if (error != NULL) {
+        loop_free(examination->loop);
+        free(examination);
+        return error;
+    }
+    examination->model = model_new(interval);
+    examination->model->is_glance = true;
+    examination->model->login = collect_login(options);
+    for (size_t i = 0; i < options->endpoint_count; i++)
+        model_add_endpoint(examination->model, options->endpoints[i]);
+    examination->collector = collector_new(examination->loop, examination->client, examination->model, &own);
+    *result = examination;
+    return NULL;
+}
+
+void examine_close(struct examination *examination)
+{
+    if (examination == NULL) return;
+    collector_close(examination->collector);
+    client_free(examination->client);
+    collector_free(examination->collector);
+    model_free(examination->model);
+    loop_free(examination->loop);
+    free(examination);
+}
+
+struct client *examine_client(const struct examination *examination)
+{
+    return examination->client;
+}
+
+struct loop *examine_loop(const struct examination *examination)
+{
+    return examination->loop;
+}
+
+struct model *examine_model(const struct examination *examination)
+{
+    return examination->model;
+}
+
+/* Reads go on between rounds: a few would miss a member that fails only some. */
+static void pause_until(struct examination *examination, int64_t end)
+{
+    for (int64_t now = clock_monotonic(), read_at = now + READ_INTERVAL; now < end; now = clock_monotonic()) {
+        if (now >= read_at) {
+            collector_read(examination->collector);
+            read_at = now + READ_INTERVAL;
+        }
+        loop_run_once(examination->loop, (read_at < end ? read_at : end) - now);
+    }
+}
+
+/* A member that hangs delays no round, so the others' answers can decide without it. */
+static void ask_members(struct examination *examination)
+{
+    int64_t end = collector_clock(examination->collector) +
+                  (examination->interval > 2 * SECOND ? examination->interval : ROUND_LONGEST);
+    collector_round(examination->collector);
+    for (int64_t now = collector_clock(examination->collector);
+         now < end && collector_is_busy(examination->collector);
+         now = collector_clock(examination->collector))
+        loop_run_once(examination->loop, end - now);
+}
+
+static void run_round(struct examination *examination, const struct examine_hooks *hooks)
+{
+    ask_members(examination);
+    int64_t waited = hooks->explain == NULL ? 0 : hooks->explain(hooks->context, examination->model);
+    collector_excuse(examination->collector, waited);
+    /* Answers from before a long wait would seem overdue. */
+    if (waited > SECOND && examination->model->members_up > 0) ask_members(examination);
+
+    model_refresh(examination->model, clock_monotonic(), clock_wall());
+}
+
+static bool has_heard_of_all(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->endpoint[0] != 0 && !model->members[i]->status.asked) return false;
+    return true;
+}
+
+/* `informed` counts the rounds that began with the members known, and `first` is the end of the first of them.
+ * Rates need that one, and it is the first to ask about the cluster as a whole. */
+static bool is_enough(const struct examination *examination, unsigned informed, int64_t first, bool is_late)
+{
+    const struct model *model = examination->model;
+    if (is_late) return !collector_awaits(examination->collector, first, true);
+    if (!has_heard_of_all(model) || informed < model->patience) return false;
+    if (model->members_up == 0 && !collector_is_busy(examination->collector)) return true;
+    return informed > 0 && !collector_awaits(examination->collector, first, model->is_decided);
+}
+
+/* A member that has neither answered nor failed gets all the time that the user has granted. */
+static int64_t time_limit(const struct examination *examination, unsigned informed, int64_t lost)
+{
+    const struct model *model = examination->model;
+    int64_t limit = informed > 0 ? WATCH_LONGEST : 2 * WATCH_LONGEST + examination->interval;
+    if (informed < 2 || !has_heard_of_all(model))
+        limit += 2 * MAX(0, collect_call_timeout(&model->intent) - COLLECT_TIMEOUT_SECONDS * SECOND);
+    return limit + MIN(lost, DELAY_MADE_UP);
+}
+
+void examine_look(struct examination *examination, const struct examine_hooks *hooks)
+{
+    const struct model *model = examination->model;
+    int64_t begun = clock_monotonic(), first = 0;
+    bool has_told = false;
+    for (unsigned informed = 0;;
+         informed +=
+         informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model))) {
+        int64_t next = clock_monotonic() + examination->interval;
+        run_round(examination, hooks);
+        if (informed == 1) first = clock_monotonic();
+        int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
+        if (is_enough(examination, informed, first, next - begun > time_limit(examination, informed, lost)))
+            return;
+        if (!has_told && next - begun > WAIT_UNTOLD - ROUND_LONGEST && hooks->tell != NULL) {
+            hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
+            has_told = true;
+        }
+        /* Counters that are read twice at once would seem to stand still. */
+        pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
+    }
+}
+
+/* ---- Pages ---- */
+
+struct visit {
+    const struct model_member *member;
+    examine_page_fn *take;
+    void *context;
+    bool is_over;
+};
+
+static void on_page(struct http1_client_request *request, const struct error *error)
+{
+    struct visit *visit = http1_client_request_context(request);
+    int status = http1_client_request_status(request);
+    const char *why = error != NULL ? error->text : status != 200 ? "the member has no such page" : NULL;
+    visit->take(visit->context, visit->member, http1_client_request_body(request), why);
+    visit->is_over = true;
+}
+
+void examine_pages(struct examination *examination, const char *target, examine_page_fn *take, void *context)
+{
+    static const struct http1_client_handler handler = {.on_done = on_page};
+    const struct model *model = examination->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct visit visit = {model->members[i], take, context, false};
+        if (!model->members[i]->is_up ||
+            !collector_get(examination->collector, model->members[i], target, &handler, &visit))
+            continue;
+        while (!visit.is_over) loop_run_once(examination->loop, SECOND);
+    }
+}

@@ -1,0 +1,40 @@
+/* examine: one look at a cluster, for commands without a screen. It collects rounds, one interval apart: two, since
+ * rates need them, and for up to about ten seconds while the judge has doubts and has not decided. Blocks the calling
+ * thread and uses its own loop. */
+#ifndef TOOLS_TRIAGE_JUDGE_EXAMINE_H
+#define TOOLS_TRIAGE_JUDGE_EXAMINE_H
+
+#include "tools/triage/collect/collect.h"
+
+struct examination;
+
+/* Borrows options and handler for the lifetime of the examination. handler may be NULL; its on_round is never
+ * called. */
+struct error *examine_open(const struct client_options *options, int64_t interval,
+                           const struct collect_handler *handler, struct examination **examination)
+    __attribute__((warn_unused_result));
+/* NULL is allowed. */
+void examine_close(struct examination *examination);
+
+/* Either function may be NULL. */
+struct examine_hooks {
+    void *context;
+    /* May add what it knows, before each refresh. Returns how long it has waited for other programs or hosts. */
+    int64_t (*explain)(void *context, struct model *model);
+    void (*tell)(void *context,
+                 const char *awaited); /* called once if the look takes more than two seconds */
+};
+
+void examine_look(struct examination *examination, const struct examine_hooks *hooks);
+/* Valid until examine_close. */
+struct model *examine_model(const struct examination *examination) __attribute__((returns_nonnull));
+struct client *examine_client(const struct examination *examination) __attribute__((returns_nonnull));
+struct loop *examine_loop(const struct examination *examination) __attribute__((returns_nonnull));
+
+/* Asks every member that answers for a page of its HTTP server, one after another. error is NULL on
+ * success. */
+typedef void examine_page_fn(void *context, const struct model_member *member, struct bytes page,
+                             const char *error);
+void examine_pages(struct examination *examination, const char *target, examine_page_fn *take, void *context);
+
+#endif

@@ -1,0 +1,115 @@
+/* invariants: what must hold for every report. The steps before are built so that it does, and a generator tries that
+ * for all rows and pairs of rows. If one is broken all the same, the report is changed to claim less. */
+#include "tools/triage/judge/judge_internal.h"
+
+#include <stdio.h>
+
+/* Each of these returns whether it is broken. Those about the verdict also correct it. */
+typedef bool verdict_rule(const struct facts *facts, struct judgement *judgement);
+typedef bool finding_rule(const struct facts *facts, const struct model_verdict *verdict,
+                          const struct model_finding *finding);
+
+/* HEALTHY: no client suffers, and every voter answers, unless the others vouch for it. */
+static bool hides_trouble(const struct facts *facts, struct judgement *judgement)
+{
+    uint64_t silent = HAVING(VOTER) & ~(HAVING(ANSWERS) | HAVING(RUNS) | HAVING(AWAIT_ANSWER));
+    if (judgement->verdict.health != MODEL_HEALTHY ||
+        (((HAVING(SLOW) | HAVING(FAILING) | HAVING(LAPSED)) & ~HAVING(LEARNER)) == 0 && silent == 0))
+        return false;
+    judgement->verdict.health = MODEL_DEGRADED;
+    return true;
+}
+
+/* "can write: no" while writes commit needs a reason that is newer than those: an alarm, or members that are gone. */
+static bool denies_writes(const struct facts *facts, struct judgement *judgement)
+{
+    if (judgement->verdict.writes != MODEL_NO || (HAVING(WRITES_COMMIT) & HAVING(ANSWERS)) == 0 ||
+        HOLDS(ALARMED) || !HOLDS(HAS_LEADER) || HAVING(DEAD) != 0)
+        return false;
+    judgement->verdict.writes = MODEL_NOT_KNOWN;
+    return true;
+}
+
+static bool promises_writes(const struct facts *facts, struct judgement *judgement)
+{
+    if (judgement->verdict.writes != MODEL_YES ||
+        (HOLDS(HAS_LEADER) && !HOLDS(ALARMED) && HAVING(ANSWERS) != 0))
+        return false;
+    judgement->verdict.writes = MODEL_NOT_KNOWN;
+    return true;
+}
+
+static bool overstates_spare(const struct facts *facts, struct judgement *judgement)
+{
+    int voters = __builtin_popcountll(HAVING(VOTER)),
+        working = voters - __builtin_popcountll(verdict_missing(facts));
+    if (judgement->verdict.spare <= 0 || judgement->verdict.spare <= working - (voters / 2 + 1)) return false;
+    judgement->verdict.spare = -1;
+    return true;
+}
+
+/* This one changes nothing: a bad verdict without a reason is still true. */
+static bool lacks_finding(const struct facts *facts, struct judgement *judgement)
+{
+    (void)facts;
+    return judgement->verdict.health >= MODEL_DEGRADED &&
+           (judgement->finding_count == 0 || judgement->findings[0].severity == MODEL_NOTE);
+}
+
+static bool needs_missing_quorum(const struct facts *facts, const struct model_verdict *verdict,
+                                 const struct model_finding *finding)
+{
+    (void)facts;
+    return ((finding->advice_effects | finding->command_effects) & NEEDS_QUORUM) != 0 &&
+           verdict->reads == MODEL_NO;
+}
+
+static bool costs_quorum(const struct facts *facts, const struct model_verdict *verdict,
+                         const struct model_finding *finding)
+{
+    uint64_t missing = verdict_missing(facts), working = HAVING(VOTER) & ~missing;
+    bool is_working = finding->member == 0 || (working & facts_bit(finding->member - 1)) != 0;
+    return (finding->advice_effects & STOPS_MEMBER) != 0 && verdict->reads == MODEL_YES && missing != 0 &&
+           is_working && 2 * (__builtin_popcountll(working) - 1) <= __builtin_popcountll(HAVING(VOTER));
+}
+
+static bool risks_data(const struct facts *facts, const struct model_verdict *verdict,
+                       const struct model_finding *finding)
+{
+    return (finding->advice_effects & LOSES_DATA) != 0 &&
+           (finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA ||
+            verdict->reads != MODEL_YES || __builtin_popcountll(HAVING(VOTER)) < 3);
+}
+
+const char *invariants_enforce(const struct facts *facts, struct judgement *judgement)
+{
+    static const struct {
+        const char *name;
+        verdict_rule *of_verdict;
+        finding_rule *of_finding;
+    } invariants[] = {
+        {"a healthy cluster has no symptom", hides_trouble, NULL},
+        {"writes that commit are not denied", denies_writes, NULL},
+        {"writes need a leader and no alarm", promises_writes, NULL},
+        {"only voters that work may fail", overstates_spare, NULL},
+        {"a bad verdict has a finding", lacks_finding, NULL},
+        {"nothing needs a quorum that is lost", NULL, needs_missing_quorum},
+        {"no advice costs the quorum", NULL, costs_quorum},
+        {"data is given up only if it is at fault and has copies", NULL, risks_data},
+    };
+    const char *broken = NULL;
+    for (size_t i = 0; i < sizeof(invariants) / sizeof(invariants[0]); i++) {
+        bool is_broken = invariants[i].of_verdict != NULL && invariants[i].of_verdict(facts, judgement);
+        for (size_t k = 0; invariants[i].of_finding != NULL && k < judgement->finding_count; k++) {
+            struct model_finding *finding = &judgement->findings[k];
+            if (!invariants[i].of_finding(facts, &judgement->verdict, finding)) continue;
+            snprintf(finding->advice, sizeof(finding->advice),
+                     "fix the other findings first: the usual step is not safe now");
+            finding->command[0] = 0;
+            finding->advice_effects = finding->command_effects = 0;
+            is_broken = true;
+        }
+        if (is_broken && broken == NULL) broken = invariants[i].name;
+    }
+    return broken;
+}

@@ -1,0 +1,335 @@
+#include "tools/triage/judge/judge_internal.h"
+
+#include "base/memory.h"
+#include "tools/triage/judge/phrase.h"
+
+#include <assert.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* What clients feel by itself. */
+#define SYMPTOMS (LAYER(QUORUM) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS))
+/* What can come of a fault at another member. */
+#define SPREADING                                                                                            \
+    (LAYER(ELECTIONS) | LAYER(LAG) | LAYER(VICTIMS) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS) |          \
+     LAYER(PAST) | LAYER(PROBE) | LAYER(HINT))
+
+struct trial {
+    const struct facts *facts;
+    const struct model_verdict *verdict;
+    struct reading *readings;
+    size_t count, capacity;
+};
+
+static enum layer layer_of(const struct reading *reading)
+{
+    return fact_type(reading->lead->kind)->layer;
+}
+
+static size_t count_needs(const struct row *row)
+{
+    size_t count = 0;
+    while (count < ROW_NEEDS_MAX && row->needs[count] != F_NONE) count++;
+    return count;
+}
+
+/* ---- Which rows apply ---- */
+
+static bool applies(const struct facts *facts, const struct row *row, size_t subject)
+{
+    for (size_t i = 1; i < count_needs(row); i++)
+        if (facts_get(facts, subject, row->needs[i]) == NULL) return false;
+    for (size_t i = 0; i < ROW_UNLESS_MAX && row->unless[i] != F_NONE; i++)
+        if (facts_get(facts, subject, row->unless[i]) != NULL) return false;
+    return true;
+}
+
+static bool is_likelier(const struct row *a, const struct row *b)
+{
+    if (b == NULL || a->odds != b->odds) return b == NULL || a->odds > b->odds;
+    return count_needs(a) != count_needs(b) ? count_needs(a) > count_needs(b) : strcmp(a->code, b->code) < 0;
+}
+
+const struct row *judge_read(const struct facts *facts, const struct fact *lead)
+{
+    const struct row *best = NULL;
+    for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++)
+        if (row->needs[0] == lead->kind && applies(facts, row, lead->subject) && is_likelier(row, best))
+            best = row;
+    assert(best != NULL);
+    return best;
+}
+
+static struct reading *reading_of(struct trial *trial, const struct fact *lead)
+{
+    for (size_t i = 0; i < trial->count; i++)
+        if (trial->readings[i].lead == lead) return &trial->readings[i];
+    if (trial->count == trial->capacity) {
+        trial->capacity = 2 * trial->capacity + 8;
+        trial->readings = mem_realloc(trial->readings, trial->capacity * sizeof(trial->readings[0]));
+    }
+    trial->readings[trial->count] =
+        (struct reading){.subject = lead->subject, .lead = lead, .subjects = facts_bit(lead->subject)};
+    return &trial->readings[trial->count++];
+}
+
+static void try_row(struct trial *trial, const struct row *row, size_t subject)
+{
+    const struct fact *lead = facts_own(trial->facts, subject, row->needs[0]);
+    if (lead == NULL || !applies(trial->facts, row, subject)) return;
+    struct reading *reading = reading_of(trial, lead);
+    if (is_likelier(row, reading->row)) {
+        const struct row *beaten = reading->row;
+        reading->row = row;
+        row = beaten;
+    }
+    if (row != NULL && count_needs(row) > 1 && (row->traits & GUESS) == 0 && is_likelier(row, reading->rival))
+        reading->rival = row;
+}
+
+/* Whether the subject is a member that clients would use, and that does not serve us. */
+static bool is_absent(const struct facts *facts, size_t subject)
+{
+    uint64_t expected = (HOLDS(WITNESSED) ? HAVING(LISTED) : HAVING(NAME)) & ~HAVING(LEARNER);
+    return (expected & facts_bit(subject) & (~HAVING(ANSWERS) | HAVING(ISOLATED))) != 0;
+}
+
+static void complete(const struct facts *facts, struct reading *reading)
+{
+    const struct row *row = reading->row;
+    int severity = (int)row->severity + reading->lead->degree;
+    reading->key = facts_get(facts, reading->subject, row->needs[count_needs(row) - 1]);
+    reading->severity = severity < 0             ? MODEL_NOTE
+                        : severity > MODEL_ALERT ? MODEL_ALERT
+                                                 : (enum model_severity)severity;
+    reading->hurts = (SYMPTOMS >> layer_of(reading) & 1) != 0 || reading->lead->kind == F_NO_LEADER ||
+                     ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, reading->subject));
+    for (size_t i = 0; i < ROW_SHOWS_MAX && row->shows[i] != F_NONE; i++) {
+        uint64_t where = reading->subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(reading->subject);
+        reading->is_confirmed |= (fact_type(row->shows[i])->traits & CONFIRMS) != 0 &&
+                                 (facts_having(facts, row->shows[i]) & where) != 0;
+    }
+}
+
+/* ---- Which explain which ---- */
+
+/* A follower's fault stays with its own clients, as long as the others make a quorum. */
+static bool is_shaky(const struct trial *trial)
+{
+    const struct facts *facts = trial->facts;
+    uint64_t faulty = 0;
+    for (const struct reading *reading = trial->readings; reading < trial->readings + trial->count; reading++)
+        if ((reading->row->explains & LAYER(WAITS)) != 0 && layer_of(reading) < LAYER_SPACE)
+            faulty |= facts_bit(reading->subject);
+    return !HOLDS(HAS_LEADER) || HOLDS(ELECTED) ||
+           2 * __builtin_popcountll(faulty & HAVING(VOTER)) >= __builtin_popcountll(HAVING(VOTER));
+}
+
+/* An error that has a reason of its own is a fault of its own, whatever other clients do. */
+static bool is_unrelated(const struct reading *cause, const struct reading *effect)
+{
+    enum sign sign = effect->key->sign;
+    return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) &&
+           (sign_entry(sign)->places & AT_CALL) != 0 && sign != SIGN_OVERLOAD && sign != SIGN_RATE_LIMIT &&
+           sign != cause->row->provokes;
+}
+
+static bool explains(const struct judge_roles *roles, const struct reading *cause,
+                     const struct reading *effect)
+{
+    unsigned layer = 1U << layer_of(effect);
+    uint64_t here = facts_bit(cause->subject), there = facts_bit(effect->subject);
+    bool is_partner = (cause->lead->others & there) != 0;
+    if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
+    if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;
+    /* What is about a link, or is logged about another member, can be that one's doing. */
+    if (here != 0 && effect->lead->others == here &&
+        ((fact_type(effect->lead->kind)->traits & IN_TRANSIT) != 0 || layer == LAYER(LOGGED)))
+        return true;
+    bool is_everywhere =
+        cause->subject == FACTS_CLUSTER || cause->row->resource == CETCDPB__RESOURCE__CLIENTS;
+    if (is_everywhere && (layer & (SPREADING | LAYER(BUSY) | LAYER(FLOOD))) != 0) return true;
+    if ((layer & SPREADING) == 0 || (roles->learners & here) != 0) return false;
+    if (effect->subject == FACTS_CLUSTER) return cause->severity > MODEL_NOTE;
+    /* A link is shared with its other end. But a leader does not wait for one follower. */
+    return (roles->leaders & here) != 0 || (roles->is_shaky && layer_of(cause) < LAYER_SPACE) ||
+           (is_partner && (roles->leaders & there) == 0);
+}
+
+bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
+                    const struct fact *effect)
+{
+    return explains(
+        roles,
+        &(struct reading){.row = row, .subject = cause->subject, .lead = cause, .severity = MODEL_WARNING},
+        &(struct reading){.subject = effect->subject, .lead = effect, .key = effect});
+}
+
+static int compare_depths(const void *first, const void *second)
+{
+    const struct reading *a = first, *b = second;
+    if (layer_of(a) != layer_of(b)) return layer_of(a) > layer_of(b) ? -1 : 1;
+    return a->lead->kind != b->lead->kind ? (int)a->lead->kind - (int)b->lead->kind
+                                          : (int)a->subject - (int)b->subject;
+}
+
+static void note_symptom(struct reading *cause, const struct fact *symptom)
+{
+    if (symptom == NULL || fact_type(symptom->kind)->sentence[0] == 0) return;
+    for (size_t i = 0; i < READING_SYMPTOMS_MAX; i++) {
+        if (cause->symptoms[i] == symptom) return;
+        if (cause->symptoms[i] != NULL) continue;
+        cause->symptoms[i] = symptom;
+        return;
+    }
+}
+
+/* From the symptoms to the roots, so that what clients feel is passed up a chain. */
+static void explain(struct trial *trial)
+{
+    struct reading *end = trial->readings + trial->count;
+    if (trial->count > 1) qsort(trial->readings, trial->count, sizeof(trial->readings[0]), compare_depths);
+    const struct judge_roles roles = {facts_having(trial->facts, F_LEADER),
+                                      facts_having(trial->facts, F_LEARNER), is_shaky(trial)};
+    for (struct reading *effect = trial->readings; effect < end; effect++)
+        for (struct reading *cause = effect + 1; cause < end; cause++) {
+            if (!explains(&roles, cause, effect)) continue;
+            effect->is_explained = true;
+            cause->hurts |= effect->hurts;
+            /* Nothing that needs attention may vanish behind a note. */
+            if (effect->severity > MODEL_NOTE && cause->severity == MODEL_NOTE &&
+                (facts_having(trial->facts, F_LEARNER) & facts_bit(effect->subject)) == 0)
+                cause->severity = MODEL_WARNING;
+            if (effect->severity > MODEL_NOTE && layer_of(effect) < LAYER_PAST)
+                note_symptom(cause, effect->lead);
+        }
+}
+
+/* ---- Their order ---- */
+
+static void weigh(const struct trial *trial, struct reading *reading)
+{
+    const struct model_verdict *verdict = trial->verdict;
+    reading->hurts |=
+        verdict->health == MODEL_UNKNOWN && reading->severity == MODEL_ALERT && reading->row->brief != NULL;
+    reading->hurts |=
+        verdict->writes == MODEL_NO && (reading->row->explains & LAYER(FAILS)) != 0 &&
+        (reading->severity == MODEL_ALERT || (fact_type(reading->lead->kind)->traits & UNSOUND) != 0);
+    if (!reading->hurts) return;
+    bool is_last_straw = verdict->spare == 0 && is_absent(trial->facts, reading->subject);
+    reading->severity = verdict->writes != MODEL_YES || is_last_straw || reading->severity == MODEL_ALERT
+                            ? MODEL_ALERT
+                            : MODEL_WARNING;
+}
+
+/* That the whole cluster has no leader is certain, even if the reason is not. */
+static bool is_guess(const struct reading *reading)
+{
+    return (reading->row->traits & GUESS) != 0 && reading->subject != FACTS_CLUSTER;
+}
+
+/* However grave a guess is, it does not get ahead of a proved cause that clients feel. */
+static double urgency_of(const struct reading *reading)
+{
+    return is_guess(reading) && reading->hurts ? MODEL_WARNING : reading->severity;
+}
+
+static int compare_ranks(const void *first, const void *second)
+{
+    const struct reading *a = first, *b = second;
+    const double keys[][2] = {
+        {a->is_explained, b->is_explained},
+        {-urgency_of(a), -urgency_of(b)},
+        {!a->hurts, !b->hurts},
+        {is_guess(a), is_guess(b)},
+        {-(double)a->severity, -(double)b->severity},
+        {layer_of(a) >= LAYER_SHARED, layer_of(b) >= LAYER_SHARED},
+        {!a->is_confirmed, !b->is_confirmed},
+        {layer_of(a), layer_of(b)},
+        {strcmp(a->row->code, b->row->code) > 0, strcmp(a->row->code, b->row->code) < 0},
+        {-fmax(0, a->lead->value), -fmax(0, b->lead->value)},
+        {(double)a->subject, (double)b->subject},
+    };
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        if (keys[i][0] != keys[i][1]) return keys[i][0] < keys[i][1] ? -1 : 1;
+    return 0;
+}
+
+static bool are_alike(const struct reading *a, const struct reading *b)
+{
+    return a->row == b->row && (a->row->traits & APART) == 0 && a->key->sign == b->key->sign &&
+           a->subject != FACTS_CLUSTER && b->subject != FACTS_CLUSTER &&
+           strcmp(a->lead->client.id, b->lead->client.id) == 0;
+}
+
+static void write_findings(struct trial *trial, struct judgement *judgement)
+{
+    struct reading *end = trial->readings + trial->count;
+    for (struct reading *reading = trial->readings; reading < end; reading++) weigh(trial, reading);
+    if (trial->count > 1) qsort(trial->readings, trial->count, sizeof(trial->readings[0]), compare_ranks);
+    for (struct reading *reading = trial->readings;
+         reading < end && judgement->finding_count < MODEL_FINDINGS_MAX; reading++) {
+        if (reading->is_explained) continue;
+        for (struct reading *other = reading + 1; other < end; other++) {
+            if (other->is_explained || !are_alike(reading, other)) continue;
+            reading->subjects |= other->subjects;
+            other->is_explained = true;
+        }
+        wording_write(trial->facts, trial->verdict, reading,
+                      &judgement->findings[judgement->finding_count++]);
+    }
+}
+
+/* ---- The whole ---- */
+
+/* That the tool lacks a login is no fault of the cluster. */
+static bool blames_cluster(const struct trial *trial)
+{
+    for (const struct reading *reading = trial->readings; reading < trial->readings + trial->count; reading++)
+        if (!reading->is_explained && reading->severity > MODEL_NOTE &&
+            reading->row->needs[0] != F_LOGIN_NEEDED)
+            return true;
+    return false;
+}
+
+static void conclude(const struct trial *trial, struct judgement *judgement)
+{
+    const struct facts *facts = trial->facts;
+    struct model_verdict *verdict = &judgement->verdict;
+    const struct model_finding *first = judgement->finding_count > 0 ? &judgement->findings[0] : NULL;
+    if (verdict->health == MODEL_HEALTHY && first != NULL && first->severity > MODEL_NOTE)
+        verdict->health = blames_cluster(trial) ? MODEL_DEGRADED : MODEL_UNKNOWN;
+    if (verdict->health == MODEL_UNKNOWN)
+        verdict->why = first == NULL ? "asking" : first->brief != NULL ? first->brief : "nothing answers";
+    judgement->is_decided = first != NULL && first->hurts && !first->is_guess && HAVING(AWAIT_ANSWER) == 0 &&
+                            !HOLDS(AWAIT_ANSWER);
+    for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
+        for (size_t subject = 0; fact_type(kind)->layer == LAYER_DOUBT && subject < FACTS_SUBJECTS;
+             subject++) {
+            const struct fact *doubt = facts_own(facts, subject, kind);
+            if (doubt == NULL || !(doubt->value > judgement->patience && doubt->value < 100)) continue;
+            judgement->patience = (unsigned)doubt->value;
+            phrase_write_fact(judgement->awaited, sizeof(judgement->awaited), facts, doubt);
+        }
+}
+
+void judge(struct facts *facts, struct judgement *judgement)
+{
+    struct trial trial = {.facts = facts, .verdict = &judgement->verdict};
+    judgement->verdict = verdict_of(facts);
+    judgement->finding_count = judgement->patience = 0;
+    judgement->awaited[0] = 0;
+    for (size_t i = 0; i < catalogue_size(); i++) {
+        const struct row *row = catalogue_row(i);
+        try_row(&trial, row, FACTS_CLUSTER);
+        for (uint64_t left = facts_having(facts, row->needs[0]); left != 0; left &= left - 1)
+            try_row(&trial, row, (size_t)__builtin_ctzll(left));
+    }
+    for (size_t i = 0; i < trial.count; i++) complete(facts, &trial.readings[i]);
+    explain(&trial);
+    write_findings(&trial, judgement);
+    conclude(&trial, judgement);
+    judgement->broken = invariants_enforce(facts, judgement);
+    free(trial.readings);
+}

@@ -1,0 +1,47 @@
+/* judge: from facts to a verdict and findings. It is a pure function of the facts.
+ *
+ *   1. verdict.c      decides whether clients can write and read, and adds what follows from that to the facts.
+ *   2. judge.c        tries every row of the catalogue on every subject, and keeps the likeliest reading of each lead.
+ *                     A reading that another explains becomes evidence for that one. Those left are ranked: by
+ *                     severity, by whether clients feel them, by whether the time of calls bears them out, and by how
+ *                     near they are to the root.
+ *   3. wording.c      writes each out, and fits its advice and its command to the state of the cluster.
+ *   4. invariants.c   checks the whole against the facts.
+ */
+#ifndef TOOLS_TRIAGE_JUDGE_JUDGE_H
+#define TOOLS_TRIAGE_JUDGE_JUDGE_H
+
+#include "tools/triage/facts/facts.h"
+
+struct judgement {
+    struct model_verdict verdict;
+    /* The most important first. `member` is the index of the subject plus one, `since` is minus the age. */
+    struct model_finding findings[MODEL_FINDINGS_MAX];
+    size_t finding_count;
+    bool
+        is_decided; /* clients suffer, and the first finding says why: more watching would only keep the user waiting */
+    unsigned patience; /* rounds after the first for which a doubt is worth watching; 0: there is none */
+    char awaited[MODEL_TEXT]; /* that doubt, to end "waiting for " */
+    const char *broken;       /* an invariant that did not hold, and was enforced; NULL: all did */
+};
+
+void judge(struct facts *facts, struct judgement *judgement);
+
+/* ---- The rules of step 2, for a timeline ---- */
+
+struct row;
+
+/* How far one member's fault reaches. */
+struct judge_roles {
+    uint64_t leaders, learners;
+    bool is_shaky; /* the fault of any member may reach all clients */
+};
+
+/* The likeliest row for a fact that is not mere context. */
+const struct row *judge_read(const struct facts *facts, const struct fact *lead)
+    __attribute__((returns_nonnull));
+/* Whether `cause`, read as this row, can have led to `effect`. */
+bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
+                    const struct fact *effect);
+
+#endif

@@ -1,0 +1,177 @@
+#include "tools/triage/judge/phrase.h"
+
+#include "tools/triage/units.h"
+
+#include <assert.h>
+#include <math.h>
+#include <string.h>
+
+struct writer {
+    const struct phrase *phrase;
+    struct buf text;
+    bool has_gap, has_odd_word;
+};
+
+bool phrase_is_word(const char *text)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.:_-[]@,+=%";
+    return text[0] != 0 && text[0] != '-' && text[strspn(text, plain)] == 0;
+}
+
+static void append_names(struct buf *out, const struct facts *facts, uint64_t members)
+{
+    const char *separator = "";
+    for (size_t i = 0; i < facts_member_count(facts); i++) {
+        const struct fact *name = facts_own(facts, i, F_NAME);
+        if ((members & facts_bit(i)) == 0 || name == NULL) continue;
+        buf_printf(out, "%s%s", separator, name->text);
+        separator = ", ";
+    }
+}
+
+static struct unit_text number_of(const struct fact *fact)
+{
+    enum fact_unit unit = fact_type(fact->kind)->unit;
+    double value = fact->value;
+    if (!(fabs(value) < 1e18)) return (struct unit_text){"?"};
+    switch (unit) {
+    case UNIT_EXACT:
+        return units_grouped((int64_t)value);
+    case UNIT_BYTES:
+        return units_bytes(value);
+    case UNIT_SECONDS:
+        return units_seconds(value);
+    case UNIT_AGE:
+        return units_age((int64_t)(fmax(0, fmin(value, 1e9)) * 1e9));
+    case UNIT_SHARE:
+        return units_percent(value);
+    default:
+        return value == floor(value) ? units_whole(value) : units_count(value);
+    }
+}
+
+static bool is(struct bytes name, const char *word)
+{
+    return bytes_equal(name, bytes_from_string(word));
+}
+
+static void append_for_manual(struct buf *out, struct bytes name)
+{
+    if (is(name, "meaning") || is(name, "remedy"))
+        buf_append_string(out, is(name, "meaning") ? "WHAT THE ERROR MEANS" : "ITS REMEDY");
+    else if (is(name, "who") || is(name, "HOST_NAME"))
+        buf_append_string(out, "NAME");
+    else
+        buf_append_string(out, is(name, "n") || name.data[0] == '#'                             ? "N"
+                               : is(name, "names") || is(name, "others") || name.data[0] == '@' ? "NAMES"
+                                                                                                : "...");
+}
+
+static void append_value(struct buf *out, const struct phrase *phrase, struct bytes name)
+{
+    const struct fact *fact = is(name, "others") && phrase->lead != NULL ? phrase->lead : phrase->key;
+    bool is_shared = __builtin_popcountll(phrase->subjects) > 1;
+    uint8_t part = is(name, "n") ? '#' : is(name, "others") ? '@' : name.data[0];
+    if (is(name, "who") || is(name, "names")) {
+        buf_append_string(out, phrase->subject == FACTS_CLUSTER ? "a member"
+                               : is_shared && is(name, "who")   ? "each of "
+                                                                : "");
+        append_names(out, phrase->facts, phrase->subjects | facts_bit(phrase->subject));
+        return;
+    }
+    if (is(name, "meaning") || is(name, "remedy")) {
+        buf_append_string(out, is(name, "meaning") ? sign_entry(fact->sign)->meaning
+                                                   : sign_entry(fact->sign)->remedy);
+        return;
+    }
+    if (is(name, "client")) {
+        buf_append_string(out, phrase->client == NULL ? "" : phrase->client);
+        return;
+    }
+    if (!is(name, "n") && !is(name, "others") && !is(name, "text")) {
+        size_t skipped = part == '#' || part == '@';
+        enum fact_kind kind = fact_kind_named(bytes_of(name.data + skipped, name.size - skipped));
+        assert(kind != F_NONE);
+        fact = facts_get(phrase->facts, phrase->subject, kind);
+    }
+    if (fact == NULL) return;
+    if (part == '#')
+        buf_append_string(out, number_of(fact).text);
+    else if (part == '@' && (fact->others & phrase->subjects) != 0 && is_shared)
+        buf_append_string(out, "the others");
+    else if (part == '@')
+        append_names(out, phrase->facts, fact->others);
+    else
+        buf_append_string(out, fact->text);
+}
+
+/* `at` is behind the opening brace. Returns the closing one. */
+static const char *append_placeholder(struct writer *writer, const char *at)
+{
+    struct buf *text = &writer->text;
+    const char *end = strchr(at, '}');
+    assert(end != NULL);
+    bool must_be_word = *at == '$';
+    at += must_be_word;
+    struct bytes name = bytes_of(at, strcspn(at, "|}"));
+    size_t start = text->size;
+    bool has_default = at[name.size] == '|';
+    if (writer->phrase->key != NULL)
+        append_value(text, writer->phrase, name);
+    else if (!has_default)
+        append_for_manual(text, name);
+    if (must_be_word && !phrase_is_word(buf_string(text) + start)) text->size = start;
+    if (text->size == start && has_default)
+        buf_append(text, at + name.size + 1, (size_t)(end - at) - name.size - 1);
+    writer->has_gap |= text->size == start;
+    writer->has_odd_word |= !phrase_is_word(buf_string(text) + start);
+    return end;
+}
+
+static void expand(struct writer *writer, const char *sentence)
+{
+    size_t optional = 0;
+    for (const char *at = sentence; *at != 0; at++) {
+        size_t plain = strcspn(at, "{[]");
+        buf_append(&writer->text, at, plain);
+        at += plain;
+        if (*at == 0) break;
+        if (*at == '{') {
+            at = append_placeholder(writer, at + 1);
+        } else if (*at == '[') {
+            optional = writer->text.size;
+            writer->has_gap = false;
+        } else if (writer->has_gap) {
+            writer->text.size = optional;
+        }
+    }
+}
+
+void phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence)
+{
+    struct writer writer = {.phrase = phrase};
+    expand(&writer, sentence);
+    if (writer.text.size >= size) {
+        writer.text.size = size - sizeof("...");
+        while (writer.text.size > 0 && (writer.text.data[writer.text.size] & 0xc0) == 0x80)
+            writer.text.size--;
+        buf_append_string(&writer.text, "...");
+    }
+    memcpy(out, buf_string(&writer.text), writer.text.size + 1);
+    buf_deinit(&writer.text);
+}
+
+void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words)
+{
+    struct writer writer = {.phrase = phrase};
+    expand(&writer, words);
+    if (writer.has_odd_word || writer.text.size >= size) buf_clear(&writer.text);
+    memcpy(out, buf_string(&writer.text), writer.text.size + 1);
+    buf_deinit(&writer.text);
+}
+
+void phrase_write_fact(char *out, size_t size, const struct facts *facts, const struct fact *fact)
+{
+    phrase_write(out, size, &(struct phrase){.facts = facts, .subject = fact->subject, .key = fact},
+                 fact_type(fact->kind)->sentence);
+}

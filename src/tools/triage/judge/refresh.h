@@ -1,0 +1,12 @@
+/* refresh: the steps of triage in their order, once per interval: derive the model from what was collected, gather
+ * facts from it, judge them, and keep the result in the model. */
+#ifndef TOOLS_TRIAGE_JUDGE_REFRESH_H
+#define TOOLS_TRIAGE_JUDGE_REFRESH_H
+
+#include "tools/triage/collect/model.h"
+
+/* Findings that still hold keep the time at which they began. One that has come three times stays for a minute after
+ * it was last seen. */
+void model_refresh(struct model *model, int64_t now, int64_t wall);
+
+#endif

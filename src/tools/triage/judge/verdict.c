@@ -1,0 +1,149 @@
+/* verdict: whether the cluster accepts writes and reads, and how many voters may fail. It goes by what clients
+ * experience, and never concludes anything from members that could not be asked. */
+#include "tools/triage/judge/judge_internal.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#define CONCLUDE(name, ...)                                                                                  \
+    facts_add(facts, (struct fact){.kind = F_##name, .subject = FACTS_CLUSTER, __VA_ARGS__})
+
+static int count(uint64_t members)
+{
+    return __builtin_popcountll(members);
+}
+
+uint64_t verdict_missing(const struct facts *facts)
+{
+    return HAVING(VOTER) & (~(HAVING(ANSWERS) | HAVING(CONNECTED)) | HAVING(ISOLATED) | HAVING(WAITING));
+}
+
+static uint64_t others_of(const struct facts *facts, size_t member, enum fact_kind kind)
+{
+    const struct fact *fact = facts_own(facts, member, kind);
+    return fact == NULL ? 0 : fact->others;
+}
+
+/* The size of a set of members that all reach each other reliably: leaves out the one with the most bad links, until
+ * none are left. */
+static int count_meshed(const struct facts *facts, uint64_t among, bool trusts_unknown)
+{
+    for (;;) {
+        size_t worst = 0;
+        int most = 0;
+        for (size_t i = 0; i < facts_member_count(facts); i++) {
+            int bad = count(among & (others_of(facts, i, F_LINKS_UNSOUND) |
+                                     (trusts_unknown ? 0 : others_of(facts, i, F_LINKS_UNKNOWN))));
+            if ((among & facts_bit(i)) == 0 || bad <= most) continue;
+            most = bad;
+            worst = i;
+        }
+        if (most == 0) return count(among);
+        among &= ~facts_bit(worst);
+    }
+}
+
+/* Voters that all reach each other can elect a leader among themselves, whichever others fail. */
+static int count_spare(const struct facts *facts, int quorum)
+{
+    uint64_t sound = HAVING(VOTER) & ~verdict_missing(facts);
+    for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
+        if ((fact_type(kind)->traits & UNSOUND) != 0) sound &= ~facts_having(facts, kind);
+    int certain = count_meshed(facts, sound, false) - quorum,
+        possible = count_meshed(facts, sound, true) - quorum;
+    return certain > 0 ? certain : possible > 0 ? -1 : 0;
+}
+
+/* No member answers. It is certain that they do not serve only if most of them refuse connections, wait, or say in
+ * their metrics that they know no leader. Otherwise the network may be the reason. */
+static bool is_surely_down(const struct facts *facts, int quorum)
+{
+    uint64_t waiting = HAVING(WAITING) | HAVING(HOST_WAITS), leaderless = HAVING(KNOWS_NO_LEADER),
+             voters = HAVING(VOTER);
+    double members = 3;
+    if (HAVING(KNOWS_LEADER) != 0) return false;
+    for (size_t i = 0; i < facts_member_count(facts); i++)
+        if ((leaderless & facts_bit(i)) != 0)
+            members = fmax(members, facts_own(facts, i, F_KNOWS_NO_LEADER)->value);
+    return (leaderless != 0 && 2 * count(leaderless | HAVING(REFUSES)) >= members) ||
+           (waiting != 0 && (HAVING(NAME) & ~(waiting | HAVING(REFUSES) | HAVING(UNSTARTED))) == 0) ||
+           (HOLDS(MEMBERS_KNOWN) && count(voters & ~(HAVING(REFUSES) | HAVING(WAITING))) < quorum);
+}
+
+/* Members notice that another has ended before a leader steps down. A write that has just been committed outweighs
+ * any sign that writes are stuck. */
+static void judge_service(const struct facts *facts, int quorum, struct model_verdict *verdict)
+{
+    uint64_t voters = HAVING(VOTER), alive = voters & ~(HAVING(DEAD) & HAVING(REFUSES)),
+             answering = voters & HAVING(ANSWERS);
+    bool has_quorum = HOLDS(HAS_LEADER) && count(alive) >= quorum;
+    bool are_all_unread = answering != 0 && (answering & ~HAVING(CANNOT_READ)) == 0;
+    bool is_stuck = are_all_unread || (HAVING(WRITES_STUCK) & HAVING(LEADER)) != 0 ||
+                    count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;
+    verdict->reads = has_quorum && !are_all_unread ? MODEL_YES : MODEL_NO;
+    verdict->writes =
+        has_quorum && !HOLDS(ALARMED) && (!is_stuck || HAVING(WRITES_COMMIT) != 0) ? MODEL_YES : MODEL_NO;
+    verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
+    if (HOLDS(MEMBERS_KNOWN)) verdict->spare = count_spare(facts, quorum);
+}
+
+/* A member that waits, or that the others refuse, runs: starting it would not help. */
+static void conclude_quorum(struct facts *facts, int quorum)
+{
+    uint64_t voters = HAVING(VOTER), silent = voters & ~HAVING(ANSWERS), refusing = 0;
+    for (size_t i = 0; i < facts_member_count(facts); i++)
+        for (enum fact_kind kind = F_PEERS_FOREIGN; kind <= F_PEERS_TLS; kind++)
+            if (facts_own(facts, i, kind) != NULL) refusing |= facts_bit(i) | others_of(facts, i, kind);
+    uint64_t missing = silent & ~(HAVING(WAITING) | HAVING(RUNS) | refusing);
+    uint64_t to_start = missing & (HAVING(DOWN) | HAVING(UNSTARTED)) & ~HAVING(LAST_WORDS);
+    uint64_t beyond = missing & ~to_start & ~(HAVING(REFUSES) | HAVING(HANGS));
+    char text[64];
+    if (HOLDS(LIST_REFUSED) || HOLDS(LOGIN_BLOCKED) || (HAVING(ANSWERS) == 0 && !HOLDS(MEMBERS_KNOWN)))
+        return;
+    if (missing == 0 || count(voters & ~missing) >= quorum) {
+        if (!HOLDS(HAS_LEADER) && HAVING(ANSWERS) != 0) CONCLUDE(NO_LEADER);
+        return;
+    }
+    snprintf(text, sizeof(text), "%d of %d voters %s, %d are needed", count(voters & ~missing), count(voters),
+             missing == silent ? "answer" : "run", quorum);
+    CONCLUDE(QUORUM_LOST, .text = text, .others = silent);
+    CONCLUDE(TO_START, .others = to_start);
+    CONCLUDE(TO_BRING_BACK, .others = missing & ~to_start);
+    if (count(beyond) >= quorum) CONCLUDE(BEYOND_REACH, .others = beyond);
+    const struct fact *url = facts_own(facts, (size_t)__builtin_ctzll(missing), F_PEER_URL);
+    if ((missing & ~(HAVING(UNSTARTED) & ~HAVING(FOUNDER))) == 0 && url != NULL)
+        CONCLUDE(NEVER_STARTED, .text = url->text);
+}
+
+struct model_verdict verdict_of(struct facts *facts)
+{
+    struct model_verdict verdict = {.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
+    int voters = count(HAVING(VOTER)), quorum = voters / 2 + 1;
+    char fewer[16];
+    if (HAVING(ANSWERS) == 0 && is_surely_down(facts, quorum))
+        verdict = (struct model_verdict){MODEL_CRITICAL, MODEL_NO, MODEL_NO,
+                                         HOLDS(MEMBERS_KNOWN) || HOLDS(LOGIN_BLOCKED) ? 0 : -1, ""};
+    else if (HAVING(ANSWERS) != 0 && voters > 0 &&
+             (!HOLDS(LIST_REFUSED) || HAVING(CANNOT_READ) != 0 || HOLDS(ALARMED)))
+        judge_service(facts, quorum, &verdict);
+    /* Silence proves nothing about a voter that this program has not had the time to ask. */
+    if (HOLDS(OWN_DELAY) &&
+        (verdict_missing(facts) & HAVING(AWAIT_ANSWER) & ~(HAVING(ANSWERS) | HAVING(DEAD))) != 0)
+        return (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
+    if (verdict.writes == MODEL_NO) CONCLUDE(WRITES_BLOCKED);
+    if (verdict.reads == MODEL_NO) {
+        CONCLUDE(NO_QUORUM);
+        /* Writes that commit prove a quorum, whatever has become of our reads. */
+        if (verdict.writes != MODEL_YES) conclude_quorum(facts, quorum);
+    }
+    if (verdict.health == MODEL_HEALTHY &&
+        (HOLDS(SPLIT) || HAVING(SPLIT) != 0 || HOLDS(TWINS) || HAVING(HOST_APART) != 0)) {
+        verdict.health = MODEL_CRITICAL;
+        verdict.spare = 0;
+    }
+    snprintf(fewer, sizeof(fewer), "%d", voters - 1);
+    if (verdict.health == MODEL_HEALTHY && HOLDS(MEMBERS_KNOWN) && voters % 2 == 0 &&
+        HAVING(LEARNER_READY) == 0)
+        CONCLUDE(EVEN_VOTERS, .value = voters, .text = fewer);
+    return verdict;
+}

@@ -1,0 +1,212 @@
+/* wording: writes a reading out as a finding. A row advises for its fault alone; here the advice and the command are
+ * fitted to what else is wrong, by their effects. */
+#include "base/duration.h"
+#include "tools/triage/judge/judge_internal.h"
+#include "tools/triage/judge/phrase.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- Evidence ---- */
+
+static void add_evidence(struct model_finding *finding, const char *line)
+{
+    if (line[0] == 0 || finding->evidence_count == MODEL_EVIDENCE_MAX || strcmp(line, finding->text) == 0)
+        return;
+    for (size_t i = 0; i < finding->evidence_count; i++)
+        if (strcmp(line, finding->evidence[i]) == 0) return;
+    snprintf(finding->evidence[finding->evidence_count++], sizeof(finding->evidence[0]), "%s", line);
+}
+
+static void show(struct model_finding *finding, const struct facts *facts, const struct fact *fact)
+{
+    char line[sizeof(finding->evidence[0])];
+    if (fact == NULL) return;
+    phrase_write_fact(line, sizeof(line), facts, fact);
+    add_evidence(finding, line);
+}
+
+/* The facts of this kind about the finding's subjects; for the cluster, those of any member. */
+static void show_all(struct model_finding *finding, const struct facts *facts, const struct reading *reading,
+                     enum fact_kind kind)
+{
+    enum { SHOWN = 3 };
+    uint64_t left = kind == F_NONE ? 0
+                                   : facts_having(facts, kind) &
+                                         (reading->subject == FACTS_CLUSTER ? UINT64_MAX : reading->subjects);
+    if (kind != F_NONE) show(finding, facts, facts_get(facts, reading->subject, kind));
+    for (int i = 0; i < SHOWN && left != 0; i++, left &= left - 1)
+        show(finding, facts, facts_own(facts, (size_t)__builtin_ctzll(left), kind));
+}
+
+/* The first two lines are all that a brief report shows: what decides, and what clients feel. */
+static void write_evidence(const struct facts *facts, const struct reading *reading,
+                           const struct fact_client *client, struct model_finding *finding)
+{
+    const struct row *row = reading->row;
+    char line[sizeof(finding->evidence[0])];
+    show(finding, facts, reading->key);
+    if (reading->subject != FACTS_CLUSTER || finding->evidence_count > 0)
+        show(finding, facts, reading->symptoms[0]);
+    if (client != NULL) {
+        snprintf(line, sizeof(line), "client %s: %s%s%s", client->id, client->name,
+                 client->requests[0] != 0 ? "; its requests: " : "", client->requests);
+        add_evidence(finding, line);
+    }
+    for (size_t i = 0; i < ROW_NEEDS_MAX; i++) show_all(finding, facts, reading, row->needs[i]);
+    for (size_t i = 0; i < ROW_SHOWS_MAX; i++) show_all(finding, facts, reading, row->shows[i]);
+    for (size_t i = 0; i < READING_SYMPTOMS_MAX; i++) show(finding, facts, reading->symptoms[i]);
+    if (reading->subject == FACTS_CLUSTER) return;
+    show(finding, facts, facts_own(facts, reading->subject, F_LOGS_NOTE));
+    show(finding, facts, facts_own(facts, reading->subject, F_LOGGED));
+}
+
+static const struct fact_client *client_of(const struct facts *facts, const struct reading *reading)
+{
+    const struct row *row = reading->row;
+    for (size_t i = 0; i < ROW_NEEDS_MAX + ROW_SHOWS_MAX && row->resource == CETCDPB__RESOURCE__CLIENTS;
+         i++) {
+        enum fact_kind kind = i < ROW_NEEDS_MAX ? row->needs[i] : row->shows[i - ROW_NEEDS_MAX];
+        const struct fact *fact = kind == F_NONE ? NULL : facts_get(facts, reading->subject, kind);
+        if (fact != NULL && fact->client.name[0] != 0) return &fact->client;
+    }
+    return NULL;
+}
+
+/* ---- Advice ---- */
+
+static bool lacks_room(const struct facts *facts, enum next next)
+{
+    return (catalogue_next(next)->effects & NEEDS_ROOM) != 0 && HOLDS(NO_ROOM_FOR_COPY);
+}
+
+/* Advice that is not safe or not possible now gets a condition, and has no effects until that is met. */
+static void write_advice(const struct phrase *phrase, const struct model_verdict *verdict,
+                         const struct row *row, struct model_finding *finding)
+{
+    const struct facts *facts = phrase->facts;
+    const struct fact missing = {.others = verdict_missing(facts)};
+    unsigned effects =
+        row->effects | (strstr(row->advice, "{remedy") != NULL ? sign_entry(phrase->key->sign)->effects : 0);
+    bool is_needed = phrase->subject == FACTS_CLUSTER ||
+                     (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
+    const char *condition = "", *advice = row->advice;
+    if ((effects & LOSES_DATA) != 0 &&
+        (__builtin_popcountll(HAVING(VOTER)) < 3 || verdict->reads != MODEL_YES || finding->is_guess ||
+         finding->resource != CETCDPB__RESOURCE__DATA))
+        condition = "keep a copy of its data directory and check its mounts. It is not safe to replace it "
+                    "now: see recovery.md",
+        advice = "";
+    else if ((effects & NEEDS_QUORUM) != 0 && verdict->reads == MODEL_NO)
+        condition = "once there is a quorum: ";
+    else if (lacks_room(facts, row->next))
+        condition = "first make room on the disk of {NO_ROOM_FOR_COPY}, which has only {#NO_ROOM_FOR_COPY} "
+                    "left; then ";
+    else if ((effects & STOPS_MEMBER) != 0 && verdict->reads == MODEL_YES && verdict->spare <= 0 &&
+             missing.others != 0 && is_needed)
+        condition = "first bring back {others}, since the quorum needs every other voter; then ";
+    else if ((effects & STOPS_MEMBER) != 0 && (HAVING(PEERS_WILL_REFUSE) | HAVING(START_WILL_FAIL)) != 0)
+        condition = "first fix what would keep a member from coming back after a restart; then ";
+    else if ((effects & STOPS_MEMBER) != 0 && __builtin_popcountll(HAVING(VOTER)) == 2 && is_needed)
+        condition = "plan for an outage, since two voters cannot spare one; then ";
+    phrase_write(finding->advice, MODEL_TEXT, &(struct phrase){.facts = facts, .key = &missing}, condition);
+    size_t used = strlen(finding->advice);
+    phrase_write(finding->advice + used, sizeof(finding->advice) - used, phrase, advice);
+    finding->advice_effects = used > 0 ? 0 : effects;
+}
+
+/* ---- The command ---- */
+
+static void append_endpoints(struct buf *out, const struct facts *facts, uint64_t members)
+{
+    for (; members != 0; members &= members - 1) {
+        const struct fact *endpoint = facts_own(facts, (size_t)__builtin_ctzll(members), F_ENDPOINT);
+        if (endpoint != NULL && phrase_is_word(endpoint->text))
+            buf_printf(out, "%s%s", out->size == 0 ? "--endpoints=" : ",", endpoint->text);
+    }
+}
+
+/* A client skips an endpoint that is down, but not one that takes the call and cannot serve it. Returns false if the
+ * command can go nowhere. */
+static bool write_target(struct buf *out, const struct facts *facts, enum next_target target, size_t subject)
+{
+    uint64_t sound = HAVING(ANSWERS) & HAVING(VOTER) & ~HAVING(KNOWS_NO_LEADER);
+    if ((sound & ~HAVING(CANNOT_READ)) != 0) sound &= ~HAVING(CANNOT_READ);
+    if (target == TO_OWN ||
+        (target == TO_CLUSTER && !HOLDS(MISLEADS) && (HAVING(GIVEN) & HAVING(ANSWERS)) != 0))
+        return true;
+    append_endpoints(out, facts,
+                     target == TO_EACH      ? HAVING(NAME) & ~HAVING(FOREIGN)
+                     : target == TO_SUBJECT ? facts_bit(subject)
+                                            : sound & -sound);
+    if (out->size == 0) return false;
+    buf_append_byte(out, ' ');
+    return true;
+}
+
+static void write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
+                          struct model_finding *finding)
+{
+    const struct facts *facts = phrase->facts;
+    if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
+    if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
+    const struct next_entry *entry = catalogue_next(next);
+    char words[sizeof(finding->command)];
+    struct buf line = {0};
+    phrase_write_command(words, sizeof(words), phrase, entry->words);
+    bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
+                       !lacks_room(facts, next) && (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
+    bool lacks_root = (entry->effects & NEEDS_ROOT) != 0 && HOLDS(LACKS_ROOT);
+    if (words[0] != 0 && is_possible && write_target(&line, facts, entry->target, phrase->subject)) {
+        buf_printf(&line, lacks_root && line.size == 0 && words[0] == '-' ? "%s%s --user=root" : "%s%s",
+                   lacks_root && words[0] != '-' ? "--user=root " : "", words);
+        if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
+        finding->command_effects = entry->effects;
+        if (lacks_root) show(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
+    }
+    buf_deinit(&line);
+}
+
+void wording_write(const struct facts *facts, const struct model_verdict *verdict,
+                   const struct reading *reading, struct model_finding *finding)
+{
+    const struct row *row = reading->row;
+    const struct fact_client *client = client_of(facts, reading);
+    const struct phrase phrase = {facts,
+                                  reading->subject,
+                                  reading->subjects,
+                                  reading->key,
+                                  client == NULL || client->id[0] == 0 ? NULL : client->id,
+                                  reading->lead};
+    Cetcdpb__Resource told = sign_entry(reading->key->sign)->resource;
+    bool is_one = __builtin_popcountll(reading->subjects) == 1;
+    *finding =
+        (struct model_finding){.code = row->code,
+                               .sign = reading->key->sign,
+                               .severity = reading->severity,
+                               .resource = told != CETCDPB__RESOURCE__UNSPECIFIED ? told : row->resource,
+                               .member = is_one ? reading->subject + 1 : 0,
+                               .subject = is_one ? 0 : reading->key->sign,
+                               .hurts = reading->hurts,
+                               .is_guess = (row->traits & GUESS) != 0,
+                               .since = -(int64_t)(reading->lead->age * (double)SECOND),
+                               .brief = row->brief,
+                               .state = row->state};
+    snprintf(finding->id, sizeof(finding->id), "%.*s", catalogue_id_size(row->code), row->code);
+    phrase_write(finding->text, sizeof(finding->text), &phrase, row->text);
+    size_t used = strlen(finding->text);
+    if (client != NULL && used + 32 < sizeof(finding->text))
+        phrase_write(finding->text + used, sizeof(finding->text) - used,
+                     &(struct phrase){.key = &(struct fact){.text = client->name}}, "; the client is {text}");
+    phrase_write(finding->cause, sizeof(finding->cause), &phrase, row->cause);
+    phrase_write(finding->check, sizeof(finding->check), &phrase,
+                 row->check != NULL ? row->check : "this finding disappears");
+    write_evidence(facts, reading, client, finding);
+    write_advice(&phrase, verdict, row, finding);
+    write_command(&phrase, verdict, row->next, finding);
+    if (reading->rival != NULL && finding->evidence_count >= 2) {
+        char line[MODEL_TEXT];
+        snprintf(line, sizeof(line), "the facts also fit %s, which is less likely", reading->rival->code);
+        add_evidence(finding, line);
+    }
+}

@@ -1,0 +1,100 @@
+/* coverage: when each member was seen, and in which state. */
+#include "tools/triage/past/history_internal.h"
+
+#define EDGE_UNSEEN MINUTE /* logs begin and end at different times, and a shorter difference is not told */
+#define GAP_UNSEEN                                                                                           \
+    (10 * MINUTE) /* between two files of a member; a busy etcd logs at least every five minutes */
+
+static void add_gap(const struct history *history, struct timeline_gap gap, int64_t least, struct buf *gaps)
+{
+    gap.span = (struct span){time_max(gap.span.begin, history->wanted.begin),
+                             time_min(gap.span.end, history->wanted.end)};
+    if (span_length(gap.span) - time_max(0, runs_absent(history, gap.member, gap.span, 0)) > least)
+        buf_append(gaps, &gap, sizeof(gap));
+}
+
+static void find_gaps(const struct history *history, size_t member, struct buf *gaps)
+{
+    struct buf spans = {0};
+    for (const struct writer *writer = history->writers.all;
+         writer < history->writers.all + history->writers.count; writer++)
+        if (writer->member == member && writer->last != 0)
+            buf_append(&spans, &(struct span){writer->first, writer->last}, sizeof(struct span));
+    if (spans.size == 0) return;
+    history_sort(&spans, sizeof(struct span));
+
+    int64_t reached = history->wanted.begin > 0 ? history->wanted.begin : history->seen.begin,
+            least = EDGE_UNSEEN;
+    EACH_ITEM (const struct span, span, spans) {
+        add_gap(history, (struct timeline_gap){{reached, span->begin}, member}, least, gaps);
+        reached = time_max(reached, span->end);
+        least = GAP_UNSEEN;
+    }
+    add_gap(history, (struct timeline_gap){{reached, history->seen.end}, member}, EDGE_UNSEEN, gaps);
+    buf_deinit(&spans);
+}
+
+void coverage_describe(struct history *history, struct timeline *timeline)
+{
+    struct buf gaps = {0};
+    timeline->history = history;
+    timeline->reading = history->reading;
+    timeline->seen = history->seen;
+    timeline->span = (struct span){time_max(history->seen.begin, history->wanted.begin),
+                                   time_min(history->seen.end, history->wanted.end)};
+    timeline->notes = ITEMS(const char *, history->notes);
+    timeline->note_count = ITEM_COUNT(const char *, history->notes);
+
+    timeline->member_count = history->writers.member_count;
+    for (size_t i = 0; i < timeline->member_count; i++) {
+        const struct past_member *member = &history->writers.members[i];
+        timeline->members[i] = (struct timeline_member){member->name,
+                                                        member->id,
+                                                        {member->first, member->last},
+                                                        member->has_lines};
+        find_gaps(history, i, &gaps);
+        timeline->has_seen |= member->has_lines && timeline->span.begin <= timeline->span.end;
+    }
+    timeline->has_seen |= timeline->episode_count > 0;
+    timeline->gap_count = ITEM_COUNT(struct timeline_gap, gaps);
+    struct timeline_gap *kept = arena_alloc(history->arena, gaps.size + 1);
+    bytes_copy(kept, buf_bytes(&gaps));
+    timeline->gaps = kept;
+    buf_deinit(&gaps);
+}
+
+static enum timeline_state state_of(const struct fact *fact)
+{
+    const struct fact_type *type = fact_type(fact->kind);
+    if ((type->traits & MEMBER_DOWN) != 0) return TIMELINE_DOWN;
+    if (fact->degree < 0 || fact->kind == F_CLOCKS_DIFFERED) return TIMELINE_UNSEEN;
+    return fact->kind == F_HAD_NO_LEADER ? TIMELINE_NO_LEADER
+           : type->layer < LAYER_BUSY    ? TIMELINE_FAULT
+                                         : TIMELINE_UNSEEN;
+}
+
+void timeline_lane(const struct timeline *timeline, size_t member, struct span span,
+                   enum timeline_state *cells, size_t count)
+{
+    const struct history *history = timeline->history;
+    int64_t width = span_length(span) / (int64_t)count + 1;
+    for (size_t i = 0; i < count; i++) {
+        const struct span cell = {span.begin + (int64_t)i * width, span.begin + (int64_t)(i + 1) * width};
+        bool is_seen = span_overlap(cell, timeline->members[member].seen) >= 0;
+        for (size_t k = 0; k < timeline->gap_count; k++)
+            is_seen &=
+                timeline->gaps[k].member != member || span_overlap(cell, timeline->gaps[k].span) < width;
+        bool leads = leaders_at(history, cell.end) == member && cell.begin <= history->seen.end;
+        cells[i] = leads ? TIMELINE_LEADS : is_seen ? TIMELINE_RUNS : TIMELINE_UNSEEN;
+    }
+
+    EACH_ITEM (const struct timed_fact, timed, history->facts) {
+        if ((timed->fact.subject != member && timed->fact.subject != FACTS_CLUSTER) ||
+            span_overlap(timed->span, span) < 0)
+            continue;
+        enum timeline_state state = state_of(&timed->fact);
+        int64_t last = (time_min(timed->span.end, span.end) - span.begin) / width;
+        for (int64_t i = time_max(0, timed->span.begin - span.begin) / width; i <= last; i++)
+            if (state > cells[i]) cells[i] = state;
+    }
+}

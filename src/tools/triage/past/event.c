@@ -1,0 +1,466 @@
+#include "tools/triage/past/event.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/secret.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    CACHE_SIZE = 8192,
+    QUOTE_MAX = 260,
+    ID_DIGITS_MIN = 12, /* IDs are written without leading zeros; one in a million is shorter */
+    ID_DIGITS_MAX = 16,
+    LARGE_READ_BYTES = 10 << 20,
+    LARGE_READ_KEYS = 10000,
+};
+
+#define MILD_SECONDS  1.0   /* the default election timeout */
+#define DELAY_LONGEST 86400 /* seconds */
+/* etcd logs that a peer does not answer only after it has waited for about this long. */
+#define STREAM_TIMEOUT  (4 * SECOND)
+#define REQUEST_TIMEOUT (7 * SECOND)
+
+static const struct message {
+    enum event_kind kind;
+    enum event_clue clue;
+    const char *patterns;
+    enum sign sign;
+} messages[] = {
+#define OF_SIGN(name)             NULL, .sign = SIGN_##name
+#define MESSAGE(what, tells, ...) {.kind = EVENT_##what, .clue = CLUE_##tells, .patterns = __VA_ARGS__},
+#include "tools/triage/past/messages.def"
+#undef MESSAGE
+};
+enum { MESSAGES = sizeof(messages) / sizeof(messages[0]) };
+
+/* A large log has the same few messages and errors millions of times, so the results of matching them are cached. */
+struct classifier {
+    struct cached {
+        uint64_t key;
+        unsigned result;
+    } cache[CACHE_SIZE];
+    struct buf error, field;
+};
+
+struct classifier *classifier_new(void)
+{
+    return mem_zalloc(1, sizeof(struct classifier));
+}
+
+void classifier_free(struct classifier *classifier)
+{
+    buf_deinit(&classifier->error);
+    buf_deinit(&classifier->field);
+    free(classifier);
+}
+
+/* ---- Matching ---- */
+
+static bool has(const char *text, const char *patterns)
+{
+    size_t length = strlen(text);
+    for (const char *at = patterns; *at != 0;) {
+        size_t size = strcspn(at, "|");
+        if (*at == '^' ? strncmp(text, at + 1, size - 1) == 0 : memmem(text, length, at, size) != NULL)
+            return true;
+        at += size + (at[size] != 0);
+    }
+    return false;
+}
+
+/* FNV-1a. It leaves out numbers of more than three digits, such as ports and revisions, which no pattern has. */
+static uint64_t key_of(const char *text, unsigned salt)
+{
+    uint64_t key = UINT64_C(0xcbf29ce484222325) + ((uint64_t)salt << 32), before_number = key;
+    for (size_t digits = 0; *text != 0; text++) {
+        digits = *text >= '0' && *text <= '9' ? digits + 1 : 0;
+        if (digits == 1) before_number = key;
+        key = digits > 3 ? before_number : (key ^ (uint8_t)*text) * UINT64_C(0x100000001b3);
+    }
+    return key;
+}
+
+/* NULL: the message has no row. */
+static const struct message *find_message(struct classifier *classifier, const char *text)
+{
+    uint64_t key = key_of(text, 0);
+    struct cached *cached = &classifier->cache[(key >> 32) % CACHE_SIZE];
+    if (cached->key != key) {
+        const struct message *row = messages;
+        while (row < messages + MESSAGES &&
+               !has(text, row->patterns != NULL ? row->patterns : sign_entry(row->sign)->patterns))
+            row++;
+        *cached = (struct cached){key, (unsigned)(row - messages)};
+    }
+    return cached->result < MESSAGES ? &messages[cached->result] : NULL;
+}
+
+static enum sign find_sign(struct classifier *classifier, unsigned places, const char *text)
+{
+    uint64_t key = key_of(text, places);
+    struct cached *cached = &classifier->cache[(key >> 32) % CACHE_SIZE];
+    if (cached->key != key) *cached = (struct cached){key, sign_of(places, text)};
+    return (enum sign)cached->result;
+}
+
+/* ---- The parts of a line. Before 3.5, etcd has them in the message. ---- */
+
+uint64_t event_next_id(const char **text)
+{
+    for (const char *at = *text; *at != 0;) {
+        size_t digits = strspn(at, "0123456789abcdef"), size = digits;
+        while (isalnum((uint8_t)at[size])) size++;
+        if (size == digits && size >= ID_DIGITS_MIN && size <= ID_DIGITS_MAX) {
+            *text = at + size;
+            return strtoull(at, NULL, 16);
+        }
+        at += size > 0 ? size : 1;
+    }
+    return 0;
+}
+
+/* The first of these fields that the line has; otherwise `fallback`. */
+static const char *field_of(const struct log_line *line, const char *const *names, struct buf *value,
+                            const char *fallback)
+{
+    for (; *names != NULL && line->fields.size > 0; names++)
+        if (log_line_field(line, *names, value)[0] != 0) return buf_string(value);
+    return fallback;
+}
+
+#define FIELD(fallback, ...)                                                                                 \
+    field_of(line, (const char *const[]){__VA_ARGS__, NULL}, &classifier->field, fallback)
+
+static uint64_t peer_of(struct classifier *classifier, const struct log_line *line)
+{
+    const char *text = FIELD(line->message, "remote-peer-id", "peer-id", "remote-member-id", "added-peer-id",
+                             "removed-remote-peer-id", "recovered-remote-peer-id", "updated-remote-peer-id",
+                             "remote-peer-server-name", "to");
+    return event_next_id(&text);
+}
+
+/* What follows a request that is quoted in the message. */
+static const char *after_request(const char *message)
+{
+    const char *result = strstr(message, "\" with res");
+    return result != NULL ? result : message;
+}
+
+/* The longest duration in the text, in seconds. */
+static double longest_duration(const char *text)
+{
+    int64_t longest = 0, duration;
+    char word[32];
+    for (const char *at = text; *at != 0; at += *at != 0) {
+        size_t size = strcspn(at, " ,()[]\"");
+        if (isdigit((uint8_t)*at) && size < sizeof(word) && at[size - 1] == 's') {
+            memcpy(word, at, size);
+            word[size] = 0;
+            if (text_parse_go_duration(word, &duration, NULL) && duration > longest) longest = duration;
+        }
+        at += size;
+    }
+    return (double)longest / 1e9;
+}
+
+static void take_delay(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    event->value = longest_duration(FIELD(after_request(line->message), "took", "time spent",
+                                          "exceeded-duration", "retry-timeout", "timeout"));
+    event->begin -= (int64_t)(fmin(event->value, DELAY_LONGEST) * 1e9);
+    event->is_mild = event->value < MILD_SECONDS;
+}
+
+static double number_after(const char *text, const char *label)
+{
+    const char *at = strstr(text, label);
+    return at == NULL ? 0 : (double)strtoull(at + strlen(label), NULL, 10);
+}
+
+/* ---- Kinds that depend on the error ---- */
+
+/* EVENT_NONE: the call has not failed, or not in a way that matters. */
+static enum event_kind kind_of_failure(struct classifier *classifier, const char *error, enum sign *sign)
+{
+    if (has(error, "etcdserver: no space|database space exceeded")) return EVENT_QUOTA;
+    if (has(error, "corrupt cluster")) return EVENT_CORRUPT;
+    if (has(error, "deadline exceeded|context canceled|request timed out|leader changed|no leader"))
+        return EVENT_FAILED_CALL;
+    *sign = find_sign(classifier, AT_CALL, error);
+    return *sign != SIGN_NONE ? EVENT_REFUSED_CALL : EVENT_NONE;
+}
+
+static void read_slow_call(struct classifier *classifier, const struct log_line *line, const char *error,
+                           struct event *event)
+{
+    take_delay(classifier, line, event);
+    const char *result = FIELD(after_request(line->message), "response", "response type");
+    bool has_failed = error != line->message || strstr(result, "error:") != NULL;
+    enum event_kind failure =
+        has_failed ? kind_of_failure(classifier, error != line->message ? error : result, &event->sign)
+                   : EVENT_NONE;
+
+    if (failure != EVENT_NONE)
+        event->kind = failure;
+    else if (has(result, "Lock/Lock|Election/Campaign|Maintenance/")) /* these are meant to take long */
+        event->kind = EVENT_NONE;
+    else if (number_after(result, "size:") >= LARGE_READ_BYTES ||
+             number_after(result, "response_count:") >= LARGE_READ_KEYS)
+        event->kind = EVENT_LARGE_READ;
+    else if (!event->is_mild && has(result, ".KV/") && strcmp(FIELD("", "response size"), "0") == 0)
+        event->kind = EVENT_FAILED_CALL; /* any response has a header */
+    event->is_mild &= event->kind != EVENT_QUOTA && event->kind != EVENT_CORRUPT;
+}
+
+static void read_peer_failure(struct classifier *classifier, const char *error, struct event *event)
+{
+    event->sign =
+        has(error, "closed by the other") ? SIGN_PEER_HANGS_UP : find_sign(classifier, AT_PEER, error);
+    bool has_timed_out =
+        has(error, "timeout|Timeout|timed out|deadline exceeded") || event->sign == SIGN_PEER_SILENT;
+    if (has_timed_out) event->begin -= has(error, "Client.Timeout") ? REQUEST_TIMEOUT : STREAM_TIMEOUT;
+
+    if (has(error, "too many open files")) {
+        event->kind = EVENT_ERROR;
+        event->sign = SIGN_NO_DESCRIPTORS;
+    } else if (has(error, "proxyconnect")) {
+        event->kind = EVENT_PROXY_FAILS;
+    } else if (has(error, "dial tcp|lookup |no route to host") && !has(error, "canceled")) {
+        event->kind = EVENT_DIAL_FAILS;
+    } else if (has_timed_out) {
+        event->kind = EVENT_PEER_SILENT;
+        event->sign = SIGN_NONE;
+    } else if (event->sign == SIGN_PEER_FOREIGN ||
+               sign_entry(event->sign)->resource == CETCDPB__RESOURCE__CERTIFICATES) {
+        event->kind = EVENT_PEER_REFUSES;
+    } else if (event->sign != SIGN_PEER_HANGS_UP || has(error, "failed to write|failed to heartbeat")) {
+        event->kind = EVENT_NONE; /* a write notices a closed connection only seconds later */
+    } else if (event->kind == EVENT_DIAL_FAILS) {
+        event->kind = EVENT_PEER_SILENT;
+    }
+}
+
+/* The error is more exact than the message, which only says what the member was doing. */
+static enum sign sign_of_end(struct classifier *classifier, const struct log_line *line, const char *error)
+{
+    enum sign sign = find_sign(classifier, AT_SYSTEM | AT_END, error);
+    if (sign == SIGN_NONE) sign = find_sign(classifier, AT_SYSTEM | AT_END, line->message);
+    return sign != SIGN_NONE ? sign : SIGN_FAILED;
+}
+
+static void read_leader(const struct log_line *line, struct event *event)
+{
+    const char *rest = line->message;
+    for (uint64_t id; (id = event_next_id(&rest)) != 0;) event->peer_id = id;
+    event->value = number_after(line->message, " at term ");
+}
+
+/* A release that logs when an alarm is raised also logs when it is disarmed. */
+static void read_alarm(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    bool is_corrupt = event->kind == EVENT_CORRUPT || has(FIELD(line->message, "alarm"), "CORRUPT");
+    if (has(line->message, "disarmed"))
+        event->kind = is_corrupt ? EVENT_CORRUPT_ENDS : EVENT_QUOTA_ENDS;
+    else
+        event->kind = is_corrupt ? EVENT_CORRUPT : EVENT_QUOTA;
+    event->is_state = has(line->message, " raised");
+}
+
+static void read_details(struct classifier *classifier, const struct log_line *line, const char *error,
+                         struct event *event)
+{
+    switch (event->kind) {
+    case EVENT_SLOW_CALL:
+        read_slow_call(classifier, line, error, event);
+        break;
+    case EVENT_REFUSED_CALL:
+        event->kind = kind_of_failure(classifier, after_request(error), &event->sign);
+        break;
+    case EVENT_LATE_HEARTBEAT:
+    case EVENT_COMPACTS:
+        take_delay(classifier, line, event);
+        break;
+    case EVENT_SLOW_SYNC:
+    case EVENT_FAILED_CALL:
+    case EVENT_DEFRAGMENTS:
+        take_delay(classifier, line, event);
+        event->is_mild = false;
+        break;
+    case EVENT_QUOTA:
+    case EVENT_CORRUPT:
+        read_alarm(classifier, line, event);
+        break;
+    case EVENT_FAILS:
+        if (has(line->message, sign_entry(SIGN_RUN_HEARS_END)->patterns))
+            event->peer_id = peer_of(classifier, line);
+        event->sign = sign_of_end(classifier, line, error);
+        break;
+    case EVENT_LEADER:
+    case EVENT_NO_LEADER:
+        read_leader(line, event);
+        if (event->kind == EVENT_NO_LEADER) event->peer_id = 0;
+        break;
+    case EVENT_DIAL_FAILS:
+    case EVENT_PEER_CLOSES:
+        event->is_state = event->kind == EVENT_PEER_CLOSES && !has(line->message, "lost TCP");
+        read_peer_failure(classifier, error, event);
+        if (event->kind != EVENT_ERROR) event->peer_id = peer_of(classifier, line);
+        break;
+    case EVENT_PEER_REFUSES:
+        event->sign = SIGN_PEER_FOREIGN;
+        if (!has(line->message, "got "))
+            event->peer_id = peer_of(classifier, line); /* those are IDs of clusters */
+        break;
+    case EVENT_REJECTS:
+    case EVENT_REJECTS_PEER:
+    case EVENT_REJECTS_CLIENT:
+        /* A caller that hangs up was not refused. One that shows no certificate may be a health check or a scanner. */
+        event->sign =
+            has(error, "does not match any") ? SIGN_PEER_NAME_MISSING : find_sign(classifier, AT_PEER, error);
+        event->is_mild = event->sign == SIGN_PEER_SCHEME || has(error, "didn't provide");
+        if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || has(error, "EOF"))
+            event->kind = EVENT_NONE;
+        break;
+    case EVENT_CLOCK_DRIFT:
+        event->value = longest_duration(FIELD(line->message, "clock-drift"));
+        event->peer_id = peer_of(classifier, line);
+        /* A probe that was held up looks like a clock that is off. */
+        if (event->value < 2 * longest_duration(FIELD("", "rtt"))) event->kind = EVENT_NONE;
+        break;
+    case EVENT_PEER_UP:
+    case EVENT_MEMBER_REMOVED:
+    case EVENT_DROPS:
+    case EVENT_SNAPSHOT_FAILS:
+        event->peer_id = peer_of(classifier, line);
+        break;
+    case EVENT_ERROR:
+        event->sign = find_sign(classifier, AT_SYSTEM | AT_END | AT_MESSAGE | AT_PAST, line->message);
+        if (event->sign == SIGN_NONE) event->kind = EVENT_NONE;
+        break;
+    default:
+        break;
+    }
+}
+
+/* ---- Voices ---- */
+
+/* A warning of any kind counts if its error shows that the host lacks something. */
+static void read_shortage(struct classifier *classifier, const char *error, struct event *event)
+{
+    enum sign sign = find_sign(classifier, AT_SYSTEM, error);
+    if (sign == SIGN_NONE || sign_entry(sign)->resource == CETCDPB__RESOURCE__SETTINGS) return;
+    event->kind = EVENT_ERROR;
+    event->sign = sign;
+}
+
+/* The level is missing in the journal and in lines that are cut off, and etcd 3.4 logs some fatal errors as information. So
+ * the words decide whether a line is an error. */
+static void read_unknown(struct classifier *classifier, const struct log_line *line, const char *error,
+                         struct event *event)
+{
+    static const char failure[] =
+        "rror|ailed|panic|unsupported|cannot|ould not|couldn't|nable to|invalid|denied|must "
+        "|conflicting|mismatch|no such|"
+        "already been|already in use|out of range|not found|not defined|too many|no space|read-only file";
+    if (error == line->message && line->level < LOG_ERROR && !has(error, failure)) return;
+    event->sign = sign_of_end(classifier, line, error);
+    if (event->sign != SIGN_FAILED || line->level >= LOG_WARN || line->is_bare)
+        event->kind = EVENT_OTHER_ERROR;
+    if (event->sign == SIGN_REMOVED) event->kind = EVENT_FAILS;
+    read_shortage(classifier, error, event);
+}
+
+static enum event_clue read_member(struct classifier *classifier, const struct log_line *line,
+                                   struct event *event)
+{
+    const struct message *message = find_message(classifier, line->message);
+    event->kind = line->level == LOG_FATAL ? EVENT_FAILS : message != NULL ? message->kind : EVENT_NONE;
+    if (message != NULL && message->clue == CLUE_PEER_URL) event->peer_id = peer_of(classifier, line);
+    if (event->kind == EVENT_NONE && message != NULL) return message->clue;
+    if (event->kind == EVENT_NONE && line->level == LOG_DEBUG) return CLUE_NONE;
+
+    const char *error =
+        field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
+    (event->kind == EVENT_NONE ? read_unknown : read_details)(classifier, line, error, event);
+    if (event->kind == EVENT_SNAPSHOT_FAILS) read_shortage(classifier, error, event);
+    /* A flight recorder leaves out repetitions, and counts them. */
+    if (line->number == 0) event->count += (uint32_t)strtoul(FIELD("0", "repeated"), NULL, 10);
+    return message != NULL ? message->clue : CLUE_NONE;
+}
+
+/* What an API server or another client has logged about its calls. */
+static void read_client(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    if (!has(line->message, "etcdserver: |unary invoker failed")) return;
+    const char *error =
+        field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
+    event->kind = kind_of_failure(classifier, error, &event->sign);
+    if (event->sign == SIGN_COMPACTED || has(error, "context canceled"))
+        event->kind = EVENT_NONE; /* both are routine */
+    if (!has(error, "authentication handshake failed") || !has(error, "x509|certificate")) return;
+    event->kind = EVENT_REJECTS_CLIENT;
+    event->sign = find_sign(classifier, AT_PEER, error);
+}
+
+static void read_host(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    const char *text = line->message;
+    if (line->voice == LOG_VOICE_SYSTEMD &&
+        has(text, "^etcd.service|^etcd@|^etcd-member.service|^k3s.service|^etcd3.service")) {
+        event->sign = find_sign(classifier, AT_UNIT, text);
+        if (event->sign == SIGN_NONE) event->sign = find_sign(classifier, AT_EXIT, text);
+        if (event->sign != SIGN_NONE)
+            event->kind = event->sign == SIGN_EXIT_SUCCESS ? EVENT_STOPS : EVENT_EXITS;
+    } else if (line->voice == LOG_VOICE_KERNEL && has(text, "Killed process") && has(text, "(etcd)|(k3s")) {
+        event->kind = EVENT_EXITS;
+        event->sign = SIGN_NO_MEMORY;
+    } else if (line->voice == LOG_VOICE_KERNEL && has(text, "task etcd:") &&
+               has(text, "blocked for more than")) {
+        event->kind = EVENT_SLOW_SYNC;
+        event->value = fmin(number_after(text, "more than "), DELAY_LONGEST);
+        event->begin -= (int64_t)event->value * SECOND;
+    }
+}
+
+enum event_clue classifier_read(struct classifier *classifier, const struct log_line *line,
+                                struct event *event)
+{
+    *event = (struct event){.begin = line->wall, .end = line->wall, .count = 1, .line = line->number};
+    if (line->voice == LOG_VOICE_MEMBER) return read_member(classifier, line, event);
+
+    if (line->voice == LOG_VOICE_SYSTEMD || line->voice == LOG_VOICE_KERNEL) {
+        read_host(classifier, line, event);
+    } else if (line->voice == LOG_VOICE_OTHER) {
+        read_client(classifier, line, event);
+    } else if (line->level == LOG_FATAL || has(line->message, "^out of memory: ")) {
+        event->kind = EVENT_PANICS;
+        event->sign = sign_of_end(classifier, line, line->message);
+    }
+    return CLUE_NONE;
+}
+
+char *event_quote(const struct log_line *line)
+{
+    static const char *const details[] = {
+        "error",  "response type", "took",        "time spent",           "exceeded-duration", "alarm",
+        "signal", "clock-drift",   "remote-addr", "environment-variable", "request",           "response"};
+    struct buf text = {0}, value = {0}, masked = {0};
+    buf_append_string(&text, line->message);
+    for (size_t i = 0, shown = 0; i < sizeof(details) / sizeof(details[0]) && text.size < QUOTE_MAX; i++)
+        if (log_line_field(line, details[i], &value)[0] != 0)
+            buf_printf(&text, "%s %s", shown++ == 0 ? ":" : ",", buf_string(&value));
+    secret_mask_text(&masked, buf_bytes(&text));
+
+    size_t size = masked.size < QUOTE_MAX ? masked.size : QUOTE_MAX;
+    while (size > 0 && size < masked.size && (masked.data[size] & 0xc0) == 0x80) size--;
+    char *quote = mem_printf("%.*s%s", (int)size, buf_string(&masked), size < masked.size ? "..." : "");
+    buf_deinit(&text);
+    buf_deinit(&value);
+    buf_deinit(&masked);
+    return quote;
+}

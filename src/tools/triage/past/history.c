@@ -1,0 +1,495 @@
+#include "tools/triage/past/history_internal.h"
+
+#include "base/memory.h"
+#include "base/search.h"
+
+#include <assert.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    EVENTS_MAX = 80000,
+    EVENTS_OF_KIND_MAX = 20000,
+    EVENTS_EXACT = 1000, /* with each such number of a kind, the gap that joins its lines doubles */
+    NOTES_MAX = 100,
+    LOOSE_LINES_MAX = 1000,
+};
+
+#define JOIN_GAP    (10 * SECOND) /* etcd repeats most complaints every five to seven seconds */
+#define THINNED_GAP (90 * SECOND) /* between the lines that a flight recorder keeps of a flood */
+#define SAME_MOMENT (300 * MILLISECOND)
+#define ZONE_STEP   (15 * MINUTE)
+#define ZONES_APART (26 * HOUR)
+#define WALL_LATEST (INT64_MAX / 2) /* keeps sums of times from overflowing */
+
+struct history *history_new(struct span wanted)
+{
+    struct history *history = mem_zalloc(1, sizeof(*history));
+    history->arena = history->writers.arena = arena_new();
+    history->classifier = classifier_new();
+    history->wanted = (struct span){wanted.begin > 0 ? time_min(wanted.begin, WALL_LATEST) : -WALL_LATEST / 2,
+                                    time_min(wanted.end, WALL_LATEST)};
+    return history;
+}
+
+void history_free(struct history *history)
+{
+    if (history == NULL) return;
+    for (size_t kind = 0; kind < EVENT_KINDS; kind++) {
+        EACH_ITEM (struct event, event, history->events[kind]) free(event->quote);
+        buf_deinit(&history->events[kind]);
+    }
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) buf_deinit(&history->absences[i]);
+    buf_deinit(&history->facts);
+    buf_deinit(&history->recorded);
+    buf_deinit(&history->notes);
+    buf_deinit(&history->writers.field);
+    classifier_free(history->classifier);
+    arena_free(history->arena);
+    free(history);
+}
+
+/* ---- Input ---- */
+
+void history_add_note(struct history *history, const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+
+    const char *note = arena_string(history->arena, buf_bytes(&text));
+    buf_append(&history->notes, (const void *)&note, sizeof(note));
+    buf_deinit(&text);
+}
+
+void history_add_summary(struct history *history, const struct log_summary *summary)
+{
+    history->reading.files += summary->lines > 0;
+    history->reading.lines += summary->lines;
+    history->reading.unknown += summary->unknown;
+    if (summary->problem != NULL && history->reading.problems++ < NOTES_MAX)
+        history_add_note(history, "%s: %s", summary->file, summary->problem);
+}
+
+void history_expect(struct history *history, uint64_t id, const char *name)
+{
+    history->expected_id = id;
+    history->expected_name = name == NULL ? NULL : arena_string(history->arena, bytes_from_string(name));
+}
+
+void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran)
+{
+    assert(!history->is_closed);
+    if (ran.begin < 0 || ran.end > WALL_LATEST) return;
+    writers_add(&history->writers, (struct writer){.file = name,
+                                                   .origin = "",
+                                                   .id = id,
+                                                   .name = name,
+                                                   .first = ran.begin,
+                                                   .last = ran.end,
+                                                   .has_lines = ran.end != 0,
+                                                   .is_continuous = true,
+                                                   .is_etcd = true,
+                                                   .has_information = ran.end != 0});
+}
+
+void history_add_end(struct history *history, int64_t time)
+{
+    if (time <= WALL_LATEST) history->collected = time_max(history->collected, time);
+}
+
+static bool are_alike(const struct event *a, const struct event *b)
+{
+    return a->sign == b->sign && a->peer_id == b->peer_id && a->is_mild == b->is_mild &&
+           a->is_state == b->is_state && a->is_loose == b->is_loose &&
+           (a->kind != EVENT_LEADER || a->value == b->value);
+}
+
+/* Whether the line only continues an earlier event. One lasts for thirty gaps at most, which keeps searches short. */
+static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
+{
+    size_t doublings = ITEM_COUNT(struct event, history->events[event->kind]) / EVENTS_EXACT;
+    int64_t gap = event->kind == EVENT_NO_LEADER ? JOIN_GAP / 4 : JOIN_GAP;
+    if (earlier->writer != event->writer || !are_alike(earlier, event)) return false;
+    if (event->kind < EVENT_FIRST_REPEATING) return llabs(event->end - earlier->begin) < SAME_MOMENT;
+
+    gap = (event->count > 1 ? THINNED_GAP : gap) << doublings;
+    return span_overlap(span_of(earlier), span_of(event)) >= -gap &&
+           llabs(event->end - earlier->begin) < 30 * gap + span_length(span_of(event));
+}
+
+static void extend(struct event *earlier, const struct event *event, const struct log_line *line)
+{
+    if (event->kind == EVENT_PEER_UP) earlier->end = time_max(earlier->end, event->end);
+    if (event->kind < EVENT_FIRST_REPEATING) return;
+    int64_t pause = -span_overlap(span_of(earlier), span_of(event));
+    if (pause > JOIN_GAP && event->count == 1) earlier->idle += pause;
+    earlier->begin = time_min(earlier->begin, event->begin);
+    earlier->end = time_max(earlier->end, event->end);
+    earlier->count += event->count;
+    if (event->value <= earlier->value || event->kind == EVENT_NO_LEADER) return;
+
+    free(earlier->quote);
+    earlier->quote = event_quote(line);
+    earlier->value = event->value;
+    earlier->line = event->line;
+}
+
+static void add_event(struct history *history, struct event *event, const struct log_line *line)
+{
+    struct buf *events = &history->events[event->kind];
+    size_t count = ITEM_COUNT(struct event, *events);
+    uint64_t key = event->peer_id +
+                   (((uint64_t)event->writer * SIGNS + event->sign) * EVENT_KINDS + event->kind) * 4 +
+                   (event->is_state ? 2 : 0) + event->is_mild;
+    uint32_t *open = &history->open[(key * UINT64_C(0x9e3779b97f4a7c15) >> 40) % HISTORY_OPEN_EVENTS];
+
+    if (*open < count && continues(history, &ITEMS(struct event, *events)[*open], event)) {
+        extend(&ITEMS(struct event, *events)[*open], event, line);
+    } else if (count == EVENTS_OF_KIND_MAX || (history->event_count >= EVENTS_MAX && count >= EVENTS_EXACT)) {
+        history->events_dropped++;
+    } else {
+        *open = (uint32_t)count;
+        event->quote = event_quote(line);
+        buf_append(events, event, sizeof(*event));
+        history->event_count++;
+    }
+}
+
+/* People paste messages without their time and level. Such lines count only if there are no proper ones. */
+static void read_loose(struct history *history, const struct log_line *line, struct event *event)
+{
+    struct log_line bare = *line;
+    if (line->voice != LOG_VOICE_PRINTED || history->loose_lines++ >= LOOSE_LINES_MAX) return;
+
+    bare.voice = LOG_VOICE_MEMBER;
+    bare.is_bare = false;
+    (void)classifier_read(history->classifier, &bare, event);
+    event->is_loose = true;
+}
+
+void history_add_line(struct history *history, const struct log_line *line)
+{
+    struct event event;
+    assert(!history->is_closed);
+    if (line->wall < 0 || line->wall > WALL_LATEST) return;
+    enum event_clue clue = classifier_read(history->classifier, line, &event);
+    history->has_member_lines |= line->voice == LOG_VOICE_MEMBER;
+    if (event.kind == EVENT_NONE && !history->has_member_lines) read_loose(history, line, &event);
+    if (event.kind == EVENT_NONE && line->voice != LOG_VOICE_MEMBER) return;
+
+    struct writer *writer = writers_read(&history->writers, line, clue, &event);
+    if (writer == NULL) return;
+    if (history->expected_name != NULL && writer->name[0] == 0) {
+        writer->name = history->expected_name;
+        if (writer->id == 0) writer->id = history->expected_id;
+    }
+
+    if (line->lacks_year && !history->lacks_year)
+        history_add_note(history, "%s names no year; the last one that fits was assumed", line->file);
+    history->lacks_year |= line->lacks_year;
+
+    int64_t margin = line->lacks_zone ? ZONES_APART : HISTORY_LEAD_IN;
+    /* A state may begin long before the wanted span, and end long after it. */
+    bool is_edge = (event.kind < EVENT_FIRST_REPEATING || event.is_state) &&
+                   ITEM_COUNT(struct event, history->events[event.kind]) < EVENTS_OF_KIND_MAX / 4;
+    bool is_wanted = is_edge || span_overlap(span_of(&event), history->wanted) >= -margin;
+    if (event.kind == EVENT_NONE || !is_wanted) return;
+    /* In etcd 3.4, raft's lines have whole seconds, and stand between lines that are exact. */
+    if (line->wall % SECOND == 0 && writer->last / SECOND == line->wall / SECOND) {
+        event.begin += writer->last - line->wall;
+        event.end = writer->last;
+    }
+    event.writer = (uint32_t)(writer - history->writers.all);
+    if (event.kind == EVENT_STARTS && writer->before_pause != 0)
+        event.value = (double)(line->wall - writer->before_pause) / 1e9;
+    if (event.kind == EVENT_REJECTS || event.kind == EVENT_REJECTS_PEER)
+        event.peer_id = writers_caller(&history->writers, line);
+    add_event(history, &event, line);
+}
+
+/* ---- Closing ---- */
+
+static int compare_terms(const void *first, const void *second)
+{
+    const struct event *a = first, *b = second;
+    if (a->value != b->value) return a->value < b->value ? -1 : 1;
+    return a->writer != b->writer ? (a->writer < b->writer ? -1 : 1)
+                                  : (a->begin > b->begin) - (a->begin < b->begin);
+}
+
+/* etcd 3.4 logs local times without a zone. But all members log an election within seconds, so one that they have in
+ * common shows how far their zones are apart. `events` are those of one term. */
+static void compare_zones(struct history *history, const struct event *events, size_t count, bool *is_placed)
+{
+    struct writer *writers = history->writers.all;
+    const struct event *reference = events;
+    for (size_t i = 1; i < count; i++)
+        if (!writers[events[i].writer].lacks_zone && writers[reference->writer].lacks_zone)
+            reference = &events[i];
+
+    for (const struct event *event = events; event < events + count; event++) {
+        struct writer *writer = &writers[event->writer];
+        int64_t apart = reference->begin + writers[reference->writer].shift - event->begin;
+        int64_t zones = llround((double)apart / (double)ZONE_STEP) * ZONE_STEP;
+        if (!writer->lacks_zone || is_placed[event->writer] || event->writer == reference->writer ||
+            event->peer_id != reference->peer_id || llabs(zones) > ZONES_APART ||
+            llabs(apart - zones) > 3 * SECOND)
+            continue;
+        is_placed[event->writer] = true;
+        writer->shift = zones;
+        writer->first += zones;
+        writer->last += zones;
+        if (zones != 0)
+            history_add_note(history,
+                             "%s names no time zone; it was moved by %+g hours to match the elections in %s",
+                             writer->file, (double)zones / (double)HOUR, writers[reference->writer].file);
+    }
+}
+
+static void align_zones(struct history *history)
+{
+    struct event *events = ITEMS(struct event, history->events[EVENT_LEADER]);
+    size_t count = ITEM_COUNT(struct event, history->events[EVENT_LEADER]);
+    bool is_placed[WRITERS_MAX] = {false};
+    if (count > 1) qsort(events, count, sizeof(*events), compare_terms);
+    for (size_t start = 0, end = 0; start < count; start = end) {
+        while (end < count && events[end].value == events[start].value) end++;
+        compare_zones(history, events + start, end - start, is_placed);
+    }
+}
+
+static int compare_events(const void *first, const void *second)
+{
+    const struct event *a = first, *b = second;
+    if (a->begin != b->begin) return a->begin < b->begin ? -1 : 1;
+    return a->writer != b->writer ? (a->writer < b->writer ? -1 : 1)
+                                  : (a->line > b->line) - (a->line < b->line);
+}
+
+/* A member's log and its recorder have the same lines, and so have two copies of a log. Returns the earlier copy. */
+static struct event *find_copy(struct event *kept, size_t count, const struct event *event)
+{
+    for (size_t i = count;
+         i-- > 0 && count - i <= MODEL_MEMBERS_MAX && event->begin - kept[i].begin < SAME_MOMENT;)
+        if (kept[i].writer != event->writer && kept[i].member == event->member && are_alike(&kept[i], event))
+            return &kept[i];
+    return NULL;
+}
+
+static void close_kind(struct history *history, enum event_kind kind)
+{
+    struct event *events = ITEMS(struct event, history->events[kind]);
+    size_t count = ITEM_COUNT(struct event, history->events[kind]), kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct writer *writer = &history->writers.all[events[i].writer];
+        /* A start replays the additions and removals of members that are long gone. */
+        bool may_be_gone = kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED ||
+                           (events[i].is_loose && history->has_member_lines);
+        int64_t shift = events[i].end == 0 ? writer->first : writer->shift;
+        events[i].begin += shift;
+        events[i].end += shift;
+        events[i].member =
+            (uint8_t)(writer->is_mixed && !events[i].names_writer ? FACTS_CLUSTER : writer->member);
+        events[i].peer = (uint8_t)writers_member(&history->writers, may_be_gone ? 0 : events[i].peer_id);
+        if (kind == EVENT_FAILS && events[i].peer_id != 0) events[i].member = events[i].peer;
+    }
+    if (count > 1) qsort(events, count, sizeof(*events), compare_events);
+
+    for (size_t i = 0; i < count; i++) {
+        /* Like its lines, the panic of another program is none of the members'. */
+        const struct writer *writer = &history->writers.all[events[i].writer];
+        if (writer->is_left_out || (events[i].is_loose && history->has_member_lines) ||
+            (kind == EVENT_PANICS && writer->member == FACTS_CLUSTER && !writer->is_mixed)) {
+            free(events[i].quote);
+            continue;
+        }
+
+        if ((kind == EVENT_PANICS || events[i].is_loose) && writer->member != FACTS_CLUSTER)
+            history->writers.members[writer->member].has_lines = true;
+        struct event *copy = find_copy(events, kept, &events[i]);
+        history->longest[kind] =
+            time_max(history->longest[kind], events[i].end - events[i].begin + SAME_MOMENT);
+        if (events[i].end > 0)
+            history->seen = span_join(history->seen, (struct span){events[i].end, events[i].end});
+        if (copy == NULL) {
+            events[kept++] = events[i];
+        } else if (events[i].count >= copy->count && events[i].line != 0) {
+            free(copy->quote);
+            events[i].begin = copy->begin;
+            *copy = events[i];
+        } else {
+            free(events[i].quote);
+        }
+    }
+    history->events[kind].size = kept * sizeof(*events);
+}
+
+/* A fatal line does not name its member, but the others name the one that they lose at that moment. */
+static void attribute_ends(struct history *history)
+{
+    for (enum event_kind kind = EVENT_FAILS; kind <= EVENT_PANICS; kind++)
+        EACH_ITEM (struct event, event, history->events[kind]) {
+            const struct event *lost = history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, ANY_MEMBER,
+                                                     event->end - SECOND, event->end + SECOND);
+            if (event->member == FACTS_CLUSTER && lost != NULL) event->member = lost->peer;
+        }
+}
+
+static void note_writers(struct history *history)
+{
+    const char *told = "";
+    size_t left_out = 0;
+    for (const struct writer *writer = history->writers.all;
+         writer < history->writers.all + history->writers.count; writer++) {
+        if (writer->is_left_out && left_out++ < NOTES_MAX)
+            history_add_note(history, "%s: nothing shows that etcd wrote it", writer->file);
+        if (!writer->is_mixed || strcmp(writer->file, told) == 0) continue;
+        history_add_note(
+            history,
+            "%s mixes members, and most lines do not say whose they are; export them with their pod or host",
+            writer->file);
+        told = writer->file;
+    }
+}
+
+void history_close(struct history *history)
+{
+    if (history->is_closed) return;
+    history->is_closed = true;
+    align_zones(history);
+    writers_match(&history->writers);
+
+    history->seen = (struct span){INT64_MAX, 0};
+    for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++) close_kind(history, kind);
+    attribute_ends(history);
+    note_writers(history);
+    for (size_t i = 0; i < history->writers.member_count; i++) {
+        const struct past_member *member = &history->writers.members[i];
+        if (member->last != 0)
+            history->seen = span_join(history->seen, (struct span){member->first, member->last});
+    }
+    history->seen.begin = time_min(history->seen.begin, history->seen.end);
+
+    if (history->events_dropped > 0)
+        history_add_note(history,
+                         "%zu events are beyond the limit; choose a shorter span with --since and --until",
+                         history->events_dropped);
+    if (history->writers.is_full)
+        history_add_note(history,
+                         "logs beyond the first %d, and members beyond the first %d; give fewer files",
+                         WRITERS_MAX, MODEL_MEMBERS_MAX);
+    if (history->reading.problems > NOTES_MAX)
+        history_add_note(history, "%zu more files that could not be read",
+                         history->reading.problems - NOTES_MAX);
+}
+
+/* ---- Questions ---- */
+
+static int compare_spans(const void *first, const void *second)
+{
+    const struct span *a = first, *b = second;
+    return a->begin != b->begin ? (a->begin < b->begin ? -1 : 1) : (a->end > b->end) - (a->end < b->end);
+}
+
+void history_sort(struct buf *items, size_t item_size)
+{
+    if (items->size > item_size) qsort(items->data, items->size / item_size, item_size, compare_spans);
+}
+
+static bool begins_before(const void *item, const void *key)
+{
+    return ((const struct event *)item)->begin < *(const int64_t *)key;
+}
+
+static size_t position(const struct buf *events, int64_t time)
+{
+    return search_lower_bound(&time, events->data, ITEM_COUNT(struct event, *events), sizeof(struct event),
+                              begins_before);
+}
+
+static const struct event *search(const struct history *history, enum event_kind kind, size_t member,
+                                  size_t peer, struct span span, bool wants_last)
+{
+    const struct buf *events = &history->events[kind];
+    size_t low = position(events, span.begin - history->longest[kind]), high = position(events, span.end + 1);
+    for (size_t i = low; i < high; i++) {
+        const struct event *event = &ITEMS(struct event, *events)[wants_last ? high - 1 - (i - low) : i];
+        if (event->end >= span.begin && (member == ANY_MEMBER || event->member == member) &&
+            (peer == ANY_MEMBER || event->peer == peer))
+            return event;
+    }
+    return NULL;
+}
+
+const struct event *history_first(const struct history *history, enum event_kind kind, size_t member,
+                                  size_t peer, int64_t begin, int64_t end)
+{
+    return search(history, kind, member, peer, (struct span){begin, end}, false);
+}
+
+const struct event *history_last(const struct history *history, enum event_kind kind, size_t member,
+                                 size_t peer, int64_t begin, int64_t end)
+{
+    return search(history, kind, member, peer, (struct span){begin, end}, true);
+}
+
+struct span history_outage(const struct history *history, const struct event *event)
+{
+    if (!event->is_state || !history_is_complete(history, event->member)) return span_of(event);
+    int64_t end = time_max(event->end, history->writers.members[event->member].last);
+    const struct event *start =
+        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, end);
+    if (start != NULL) end = start->end;
+    const struct event *up =
+        history_first(history, EVENT_PEER_UP, event->member, event->peer, event->end, end);
+    return (struct span){event->begin, up != NULL ? up->end : end};
+}
+
+bool history_is_complete(const struct history *history, size_t member)
+{
+    return member < history->writers.member_count && history->writers.members[member].is_complete;
+}
+
+int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span)
+{
+    int64_t first = INT64_MAX;
+    for (enum event_kind kind = EVENT_LEADER; kind < EVENT_KINDS; kind++) {
+        const struct event *event =
+            history_first(history, kind, member, ANY_MEMBER, span.begin, time_min(first, span.end));
+        if (event != NULL) first = time_min(first, time_max(span.begin, event->begin));
+    }
+    return first;
+}
+
+bool history_covers(const struct history *history, size_t member, struct span span)
+{
+    if (member >= history->writers.member_count) return false;
+    const struct past_member *known = &history->writers.members[member];
+    int64_t middle = span.begin + span_length(span) / 2;
+    int64_t reach = span_length(span) / 4;
+    if (!known->is_complete)
+        return reach > SECOND &&
+               history_next_sign_of_life(history, member, (struct span){middle - reach, middle + reach}) !=
+                   INT64_MAX;
+    return known->first != 0 && known->first <= middle && known->last > middle;
+}
+
+struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
+                                    struct span span)
+{
+    const struct timed_fact timed = {.span = {span.begin, time_max(span.begin, span.end)},
+                                     .event = event,
+                                     .fact = {.kind = kind,
+                                              .subject = event->member,
+                                              .value = event->value,
+                                              .text = event->quote,
+                                              .sign = event->sign,
+                                              .others = facts_bit(event->peer),
+                                              .degree = -(int)event->is_mild}};
+    buf_append(&history->facts, &timed, sizeof(timed));
+    return &ITEMS(struct timed_fact, history->facts)[ITEM_COUNT(struct timed_fact, history->facts) - 1];
+}

@@ -1,0 +1,44 @@
+/* history: what logs and flight recorders tell about a span of time. It is the input of a timeline (timeline.h).
+ *
+ *   1. event.c and writers.c turn lines into events, and find the member that wrote each.
+ *   2. runs.c, leaders.c, links.c and warnings.c compare the events of all members, and conclude facts with a beginning
+ *      and an end. recorded.c takes such facts from the models that a flight recorder plays back.
+ *   3. timeline.c reads those facts by the catalogue, and joins each cause with what it explains.
+ *
+ * Lines may come in any order of files. Memory is bounded: the more events there are, the coarser they get. Times are
+ * nanoseconds since 1970. No I/O; one thread at a time. */
+#ifndef TOOLS_TRIAGE_PAST_HISTORY_H
+#define TOOLS_TRIAGE_PAST_HISTORY_H
+
+#include "tools/logs/log_line.h"
+
+struct history;
+struct model;
+
+struct span {
+    int64_t begin, end;
+};
+
+/* Only what touches `wanted` will be told. 0 and INT64_MAX leave it open. */
+struct history *history_new(struct span wanted) __attribute__((returns_nonnull, warn_unused_result));
+/* NULL is allowed. */
+void history_free(struct history *history);
+/* How long before the wanted span the sources should begin, so that a cause is not cut off. */
+#define HISTORY_LEAD_IN (10 * MINUTE)
+
+void history_add_line(struct history *history, const struct log_line *line);
+void history_add_summary(struct history *history, const struct log_summary *summary);
+/* Says that the next lines are this member's, whether they name it or not. NULL ends that. `id` may be 0. */
+void history_expect(struct history *history, uint64_t id, const char *name);
+/* Adds a member, and a span in which it is known to have run, or all zeros. */
+void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran);
+/* Says that the sources were collected at this time, so a trouble whose lines end earlier was over. */
+void history_add_end(struct history *history, int64_t time);
+/* Says why something was not seen, or what was assumed. */
+void history_add_note(struct history *history, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Takes a judged model that stands for the `step` nanoseconds before its refresh. Call it with rising times, after the
+ * last line and member. */
+void history_add_model(struct history *history, const struct model *model, int64_t step);
+
+#endif

@@ -1,0 +1,143 @@
+/* Shared by the steps that history.h lists. */
+#ifndef TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
+#define TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
+
+#include "base/duration.h"
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/past/history.h"
+#include "tools/triage/past/timeline.h"
+#include "tools/triage/past/writers.h"
+
+enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
+
+/* A struct buf serves as a growing array. */
+#define ITEMS(type, buf)      ((type *)(void *)(buf).data)
+#define ITEM_COUNT(type, buf) ((buf).size / sizeof(type))
+#define EACH_ITEM(type, item, buf)                                                                           \
+    for (__typeof__(type) *(item) = ITEMS(type, buf);                                                        \
+         (item) != NULL && (item) < ITEMS(type, buf) + ITEM_COUNT(type, buf); (item)++)
+
+/* A fact with a time. Its subjects are those of writers.members. */
+struct timed_fact {
+    struct span span;
+    struct fact fact;
+    enum fact_kind context;    /* another fact of its subject, which chooses among the rows; or F_NONE */
+    const struct event *event; /* that shows it; NULL: it is from a recorder */
+    /* From a recorder: how it was judged and worded then. */
+    const struct row *row;
+    const char *title, *cause, *advice, *evidence;
+};
+
+/* A time in which a member's process did not run, or was starting. */
+struct absence {
+    struct span span;
+    size_t member;
+    enum absence_kind {
+        ABSENCE_STOPPED,
+        ABSENCE_FAILED,
+        ABSENCE_REMOVED,
+        ABSENCE_KILLED,
+        ABSENCE_VANISHED,
+        ABSENCE_UNSEEN
+    } kind;
+    int64_t silence; /* if it ended without a word: from its last line to its start */
+    bool has_ended;
+    bool is_shared; /* another member was stopped at the same time */
+    const struct event *event;
+};
+
+struct history {
+    struct arena *arena;
+    struct span wanted, seen;
+    int64_t collected; /* 0: not known */
+    struct classifier *classifier;
+    struct writers writers;
+    uint64_t expected_id;
+    const char *expected_name;
+    struct timeline_reading reading;
+    struct buf notes; /* const char * */
+
+    struct buf events[EVENT_KINDS]; /* struct event; by their beginning once the history is closed */
+    int64_t longest[EVENT_KINDS];
+    size_t event_count, events_dropped;
+    uint32_t
+        open[HISTORY_OPEN_EVENTS]; /* by a hash: the index of the event that the next such line may extend */
+    size_t loose_lines;
+    bool has_member_lines, lacks_year, is_closed;
+
+    struct buf absences[FACTS_SUBJECTS]; /* struct absence, in order and apart */
+    struct buf facts;                    /* struct timed_fact */
+    struct buf recorded;                 /* size_t: the indexes of those that the last model has had */
+};
+
+static inline int64_t time_min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline int64_t time_max(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static inline int64_t span_length(struct span span)
+{
+    return span.end - span.begin;
+}
+
+/* Negative if they are apart. */
+static inline int64_t span_overlap(struct span a, struct span b)
+{
+    return time_min(a.end, b.end) - time_max(a.begin, b.begin);
+}
+
+static inline struct span span_join(struct span a, struct span b)
+{
+    return (struct span){time_min(a.begin, b.begin), time_max(a.end, b.end)};
+}
+
+static inline struct span span_of(const struct event *event)
+{
+    return (struct span){event->begin, event->end};
+}
+
+/* Ends step 1. Further calls do nothing. */
+void history_close(struct history *history);
+/* Sorts an array whose items begin with a struct span. */
+void history_sort(struct buf *items, size_t item_size);
+
+/* The first or last event that touches the time from `begin` to `end`; NULL: there is none. ANY_MEMBER matches all. */
+const struct event *history_first(const struct history *history, enum event_kind kind, size_t member,
+                                  size_t peer, int64_t begin, int64_t end);
+const struct event *history_last(const struct history *history, enum event_kind kind, size_t member,
+                                 size_t peer, int64_t begin, int64_t end);
+/* For how long an event about a peer holds. */
+struct span history_outage(const struct history *history, const struct event *event);
+/* See past_member.is_complete. */
+bool history_is_complete(const struct history *history, size_t member);
+/* The first time in the span at which the member logs something while it runs; INT64_MAX: there is none. */
+int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span);
+/* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
+bool history_covers(const struct history *history, size_t member, struct span span);
+/* Adds a fact about the event's member, with its numbers and its quote. The caller may change it until the next one. */
+struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
+                                    struct span span) __attribute__((returns_nonnull));
+
+/* Step 2, in this order. */
+void runs_conclude(struct history *history);
+void leaders_conclude(struct history *history);
+void links_conclude(struct history *history);
+void warnings_conclude(struct history *history);
+
+/* Fills in all of the timeline but its episodes. */
+void coverage_describe(struct history *history, struct timeline *timeline);
+
+/* For how much of the span the member was absent, if each absence is taken to be longer by `margin` at both ends.
+ * Negative if none touches it. */
+int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin);
+/* Before 3.6, etcd does not log at which port it has rejected a connection. */
+bool links_is_of_peer(const struct history *history, const struct event *rejection);
+/* The last member that was elected by then; FACTS_CLUSTER: not known. */
+size_t leaders_at(const struct history *history, int64_t time);
+
+#endif

@@ -1,0 +1,83 @@
+/* leaders: the changes of leader, and the times in which a member had none. */
+#include "tools/triage/past/history_internal.h"
+
+#define TRANSFER_TAKES (2 * SECOND)
+#define CAMPAIGN_PAUSE (15 * SECOND) /* at most, between two lines of a member without a leader */
+#define START_TAKES    MINUTE        /* for all members of a cluster that is started by hand */
+
+size_t leaders_at(const struct history *history, int64_t time)
+{
+    const struct event *event = history_last(history, EVENT_LEADER, ANY_MEMBER, ANY_MEMBER, 0, time);
+    return event != NULL ? event->peer : FACTS_CLUSTER;
+}
+
+static bool is_transfer(const struct history *history, int64_t time)
+{
+    return history_first(history, EVENT_TRANSFER, ANY_MEMBER, ANY_MEMBER, time - TRANSFER_TAKES,
+                         time + TRANSFER_TAKES / 10) != NULL;
+}
+
+/* Whether the member has not had a leader since a recent start. */
+static bool is_starting(const struct history *history, size_t member, int64_t time)
+{
+    const struct event *start =
+        history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
+                     ANY_MEMBER, time - START_TAKES, time);
+    return start != NULL &&
+           history_first(history, EVENT_LEADER, member, ANY_MEMBER, start->end, time - 1) == NULL;
+}
+
+static void conclude_elections(struct history *history)
+{
+    const struct event *former = NULL;
+    EACH_ITEM (const struct event, event, history->events[EVENT_LEADER]) {
+        bool is_first = is_starting(history, event->member, event->end);
+        if (event->peer == FACTS_CLUSTER || (former != NULL && event->value <= former->value && !is_first))
+            continue;
+
+        /* Without an earlier leader, only a rising term shows that this is an election, and not a reconnection. */
+        const struct event *lost = history_last(history, EVENT_NO_LEADER, event->member, ANY_MEMBER,
+                                                event->end - CAMPAIGN_PAUSE, event->end);
+        bool is_election = former != NULL ? event->value > former->value : lost != NULL;
+        if (is_election && !(is_first && (former == NULL || former->peer == event->peer))) {
+            struct timed_fact *timed =
+                history_conclude(history, is_transfer(history, event->end) ? F_HANDED_OVER : F_WAS_ELECTION,
+                                 event, span_of(event));
+            timed->fact.subject = former != NULL ? former->peer : FACTS_CLUSTER;
+            /* Only the winner, and a member that has just missed a leader, log an election when it happens. */
+            timed->fact.text = event->member == event->peer || (lost != NULL && !is_first) ? "" : "by then,";
+        }
+        former = event;
+    }
+}
+
+static void conclude_leaderless(struct history *history, const struct event *event)
+{
+    const struct event *found = history_first(history, EVENT_LEADER, event->member, ANY_MEMBER, event->end,
+                                              event->end + CAMPAIGN_PAUSE);
+    struct span span = {event->begin, found != NULL ? found->end : event->end};
+    bool is_brief = found != NULL && span_length(span) < SECOND;
+    if (is_brief &&
+        (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
+        return;
+    if (found != NULL && is_starting(history, event->member, span.end)) return;
+    if (found == NULL && runs_absent(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
+        return;
+
+    struct timed_fact *timed = history_conclude(history, F_HAD_NO_LEADER, event, span);
+    timed->fact.value = (double)span_length(span) / 1e9;
+    timed->fact.degree = -(int)is_brief;
+}
+
+void leaders_conclude(struct history *history)
+{
+    conclude_elections(history);
+    EACH_ITEM (const struct event, event, history->events[EVENT_NO_LEADER])
+        conclude_leaderless(history, event);
+    EACH_ITEM (const struct event, event, history->events[EVENT_CANNOT_JOIN]) {
+        const struct event *serves = history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
+                                                   event->end, event->end + CAMPAIGN_PAUSE);
+        if (serves == NULL || span_length(span_of(event)) > START_TAKES)
+            history_conclude(history, F_COULD_NOT_JOIN, event, span_of(event));
+    }
+}

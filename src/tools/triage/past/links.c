@@ -1,0 +1,228 @@
+/* links: faults between members that both ran. Each side complains about the other, so the complaints of one time are
+ * taken together, and the member that most of them have in common gets the blame. */
+#include "tools/triage/past/history_internal.h"
+
+#define ECHO       (8 * SECOND) /* for so long after a member is back, the others may still log their old errors */
+#define SAME_FAULT (35 * SECOND) /* at most, between two complaints */
+#define LASTING    (3 * SECOND)
+
+struct complaint {
+    struct span span;
+    enum fact_kind kind;
+    size_t accused, other; /* either may be FACTS_CLUSTER */
+    const struct event *event;
+};
+
+/* Whether the complaint says no more than that the member was down. */
+static bool is_of_absence(const struct history *history, size_t member, struct span span)
+{
+    return runs_absent(history, member, span, ECHO) >= 0 &&
+           span_length(span) - time_max(0, runs_absent(history, member, span, 2 * SECOND)) <
+               ECHO - 2 * SECOND;
+}
+
+static enum fact_kind kind_of(const struct event *event)
+{
+    if (event->kind == EVENT_CLOCK_DRIFT) return F_CLOCKS_DIFFERED;
+    if (event->kind == EVENT_PROXY_FAILS) return F_PROXY_FAILED;
+    if (event->kind == EVENT_PEER_CLOSES) return F_LINK_BROKE;
+    if (event->sign == SIGN_PEER_FOREIGN) return F_WAS_FOREIGN;
+    if (event->sign == SIGN_NAME_UNKNOWN) return F_NAME_FAILED;
+    if (event->sign == SIGN_PEER_REFUSES) return F_PORT_REFUSED;
+    return sign_entry(event->sign)->resource == CETCDPB__RESOURCE__CERTIFICATES ? F_PEER_TLS_FAILED
+                                                                                : F_LINK_FAILED;
+}
+
+static void hear(const struct history *history, const struct event *event, struct buf *complaints)
+{
+    struct complaint complaint = {event->kind == EVENT_PEER_CLOSES ? span_of(event)
+                                                                   : history_outage(history, event),
+                                  kind_of(event), event->peer, event->member, event};
+    if (event->kind == EVENT_PROXY_FAILS || event->sign == SIGN_PEER_ALERT ||
+        event->sign == SIGN_PEER_FILE_MISSING) {
+        complaint.accused = event->member;
+        complaint.other = event->peer;
+    }
+    if (event->is_mild && event->peer == FACTS_CLUSTER) return;
+
+    /* Only a process that runs can refuse a certificate or a cluster ID, or tell its time. */
+    bool needs_both = complaint.kind != F_WAS_FOREIGN && complaint.kind != F_PEER_TLS_FAILED &&
+                      complaint.kind != F_CLOCKS_DIFFERED;
+    if (needs_both && (is_of_absence(history, event->peer, complaint.span) ||
+                       is_of_absence(history, event->member, complaint.span)))
+        return;
+    if ((complaint.kind == F_PORT_REFUSED || complaint.kind == F_LINK_BROKE) &&
+        !history_covers(history, event->peer, complaint.span))
+        return;
+
+    const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer,
+                                           event->end - SECOND, event->end + SAME_FAULT / 2);
+    if (up != NULL) complaint.span.end = time_max(up->end, complaint.span.end);
+
+    /* While a cluster starts, some names and ports are not there yet. */
+    bool is_first_contact =
+        needs_both && up != NULL && event->peer != FACTS_CLUSTER && event->member != FACTS_CLUSTER &&
+        history_first(history, EVENT_PEER_UP, event->member, event->peer, event->begin - MINUTE,
+                      event->end - SECOND) == NULL &&
+        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - SAME_FAULT, event->end) !=
+            NULL;
+    if (!is_first_contact) buf_append(complaints, &complaint, sizeof(complaint));
+}
+
+/* A member that campaigns while the leader stays in office does not hear that leader. etcd 3.6 logs little else. */
+static void hear_campaign(const struct history *history, const struct event *event, struct buf *complaints)
+{
+    struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
+    size_t leader = leaders_at(history, late.begin);
+    bool recurs = history_first(history, EVENT_NO_LEADER, event->member, ANY_MEMBER, event->end + 1,
+                                event->end + ECHO) != NULL &&
+                  leaders_at(history, event->begin - SECOND) == leader &&
+                  leaders_at(history, event->end + ECHO) == leader;
+    if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
+        !history_covers(history, leader, late) || runs_absent(history, leader, late, 0) >= 0 ||
+        runs_absent(history, event->member, late, 0) > 0 ||
+        history_first(history, EVENT_NO_LEADER, leader, ANY_MEMBER, late.begin, late.end - SECOND) != NULL)
+        return;
+
+    const struct complaint complaint = {span_of(event), F_LINK_FAILED, event->member, leader, event};
+    buf_append(complaints, &complaint, sizeof(complaint));
+}
+
+/* The complaints of one kind and time. */
+struct group {
+    struct span span;
+    uint64_t accusers[FACTS_SUBJECTS], partners[FACTS_SUBJECTS];
+    uint64_t writers;          /* of any of them */
+    uint64_t awake;            /* those that kept complaining, and so did not stand still */
+    bool has_dial;             /* not even the kernel of the other host has answered */
+    const struct event *event; /* the most telling; NULL: the group is empty */
+};
+
+/* An alert or a timeout only says that something is wrong, and the other side knows what. */
+static int weight_of(const struct event *event)
+{
+    return event->sign == SIGN_NONE                                              ? 0
+           : event->sign == SIGN_PEER_ALERT || event->sign == SIGN_PEER_HANGS_UP ? 1
+           : event->sign == SIGN_PEER_INVALID || event->is_mild                  ? 2
+                                                                                 : 3;
+}
+
+static void join(struct group *group, const struct complaint *complaint)
+{
+    const struct event *event = complaint->event;
+    group->span = group->event == NULL ? complaint->span : span_join(group->span, complaint->span);
+    if (group->event == NULL || weight_of(event) > weight_of(group->event)) group->event = event;
+    group->accusers[complaint->accused] |=
+        facts_bit(complaint->other != FACTS_CLUSTER ? complaint->other : complaint->accused);
+    group->partners[complaint->accused] |= facts_bit(complaint->other);
+    group->partners[complaint->other] |= facts_bit(complaint->accused);
+    group->writers |= facts_bit(event->member);
+    if (event->kind == EVENT_NO_LEADER || complaint->span.end - event->end > LASTING ||
+        span_length(span_of(event)) > ECHO)
+        group->awake |= facts_bit(event->member);
+    group->has_dial |= event->kind == EVENT_DIAL_FAILS;
+}
+
+static int blame_of(const struct group *group, size_t member)
+{
+    return 4 * __builtin_popcountll(group->partners[member]) +
+           2 * __builtin_popcountll(group->accusers[member]) + ((group->writers & facts_bit(member)) != 0);
+}
+
+/* Of the two ends of one link, that one is cut off which has lost its leader. */
+static size_t cut_off_end(const struct history *history, struct span span, size_t blamed, size_t other)
+{
+    bool is_other =
+        history_covers(history, blamed, span) &&
+        history_first(history, EVENT_NO_LEADER, blamed, ANY_MEMBER, span.begin, span.end) == NULL &&
+        history_first(history, EVENT_NO_LEADER, other, ANY_MEMBER, span.begin, span.end) != NULL;
+    return is_other ? other : blamed;
+}
+
+static void conclude(struct history *history, enum fact_kind kind, struct group *group)
+{
+    if (group->event == NULL) return;
+    size_t blamed = group->event->member;
+    for (size_t i = 0; i < history->writers.member_count; i++)
+        if (blame_of(group, i) > (blamed == FACTS_CLUSTER ? 0 : blame_of(group, blamed))) blamed = i;
+
+    /* If all ports refuse one caller, and nobody else, the fault is on its way to them. */
+    if (kind == F_PORT_REFUSED && group->accusers[blamed] == 0) kind = F_LINK_FAILED;
+
+    /* The network is at fault only if both ends are known to have run. */
+    bool is_heard = group->accusers[blamed] == 0 || (group->awake & facts_bit(blamed)) != 0 ||
+                    (group->has_dial && history_covers(history, blamed, group->span));
+    bool is_sure = is_heard && (group->writers & group->partners[blamed]) != 0;
+    if (kind == F_LINK_FAILED && !is_heard) kind = F_WAS_SILENT;
+
+    if (kind == F_LINK_FAILED && is_sure && __builtin_popcountll(group->partners[blamed]) == 1)
+        blamed = cut_off_end(history, group->span, blamed, (size_t)__builtin_ctzll(group->partners[blamed]));
+
+    struct timed_fact *timed = history_conclude(history, kind, group->event, group->span);
+    timed->fact.subject = blamed;
+    timed->fact.others = group->partners[blamed] & ~facts_bit(blamed);
+    timed->fact.degree = 0;
+    if (kind == F_LINK_FAILED || kind == F_WAS_SILENT || kind == F_PROXY_FAILED) timed->fact.sign = SIGN_NONE;
+    if (kind == F_LINK_FAILED && !is_sure) timed->context = F_UNCONFIRMED;
+    if (kind == F_WAS_SILENT && (group->has_dial || !history_covers(history, blamed, group->span)))
+        timed->context = F_UNCONFIRMED;
+    *group = (struct group){0};
+}
+
+/* For a second or two, a model cannot tell a member that restarts from one that is cut off. */
+static void drop_recorded_absences(struct history *history)
+{
+    size_t kept = 0;
+    EACH_ITEM (const struct timed_fact, timed, history->facts) {
+        const struct fact *fact = &timed->fact;
+        bool is_of_reach =
+            timed->event == NULL &&
+            ((LAYER(LINK) | LAYER(PATH) | LAYER(SILENCE)) >> fact_type(fact->kind)->layer & 1) != 0;
+        size_t other =
+            __builtin_popcountll(fact->others) == 1 ? (size_t)__builtin_ctzll(fact->others) : fact->subject;
+        if (!is_of_reach || !(is_of_absence(history, fact->subject, timed->span) ||
+                              is_of_absence(history, other, timed->span)))
+            ITEMS(struct timed_fact, history->facts)[kept++] = *timed;
+    }
+    history->facts.size = kept * sizeof(struct timed_fact);
+}
+
+void links_conclude(struct history *history)
+{
+    static const enum event_kind heard[] = {EVENT_PEER_CLOSES, EVENT_DIAL_FAILS,   EVENT_PROXY_FAILS,
+                                            EVENT_PEER_SILENT, EVENT_PEER_REFUSES, EVENT_REJECTS_PEER,
+                                            EVENT_CLOCK_DRIFT};
+    static const enum fact_kind kinds[] = {F_PROXY_FAILED, F_LINK_BROKE,     F_WAS_FOREIGN,
+                                           F_NAME_FAILED,  F_PORT_REFUSED,   F_PEER_TLS_FAILED,
+                                           F_LINK_FAILED,  F_CLOCKS_DIFFERED};
+    struct buf complaints = {0};
+    drop_recorded_absences(history);
+    for (size_t i = 0; i < sizeof(heard) / sizeof(heard[0]); i++)
+        EACH_ITEM (const struct event, event, history->events[heard[i]]) hear(history, event, &complaints);
+    EACH_ITEM (const struct event, event, history->events[EVENT_REJECTS])
+        if (links_is_of_peer(history, event)) hear(history, event, &complaints);
+    EACH_ITEM (const struct event, event, history->events[EVENT_NO_LEADER])
+        hear_campaign(history, event, &complaints);
+    history_sort(&complaints, sizeof(struct complaint));
+
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        struct group group = {0};
+        EACH_ITEM (const struct complaint, complaint, complaints) {
+            if (complaint->kind != kinds[i]) continue;
+            if (complaint->span.begin > group.span.end + ECHO) conclude(history, kinds[i], &group);
+            join(&group, complaint);
+        }
+        conclude(history, kinds[i], &group);
+    }
+    buf_deinit(&complaints);
+}
+
+bool links_is_of_peer(const struct history *history, const struct event *rejection)
+{
+    int64_t begin = rejection->begin - SAME_FAULT, end = rejection->end + SAME_FAULT;
+    bool is_from_peer = rejection->peer != FACTS_CLUSTER && rejection->peer != rejection->member;
+    return rejection->sign == SIGN_PEER_NAME_MISSING ||
+           history_first(history, EVENT_PEER_REFUSES, ANY_MEMBER, ANY_MEMBER, begin, end) != NULL ||
+           (is_from_peer &&
+            history_first(history, EVENT_NO_LEADER, ANY_MEMBER, ANY_MEMBER, begin, end) != NULL);
+}

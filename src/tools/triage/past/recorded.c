@@ -1,0 +1,123 @@
+/* recorded: facts from the models that a flight recorder plays back. A finding that stands in one model after the
+ * other becomes one fact with a span, and so does what clients felt. */
+#include "tools/triage/past/history_internal.h"
+
+#include "tools/triage/collect/model.h"
+#include "tools/triage/judge/phrase.h"
+
+#include <string.h>
+
+enum { RECORDED_MAX = 20000 };
+
+/* The members' events tell these to the millisecond, while a model remembers them for minutes. */
+#define TOLD_BY_EVENTS                                                                                       \
+    (LAYER(RUNS) | LAYER(JOINING) | LAYER(QUORUM) | LAYER(DOWN) | LAYER(ELECTIONS) | LAYER(PAST) |           \
+     LAYER(PROBE))
+#define FLICKER (5 * SECOND)
+
+struct step {
+    struct history *history;
+    const struct model *model;
+    struct span span;
+};
+
+static size_t subject_of(const struct step *step, size_t index)
+{
+    return index < step->model->member_count
+               ? writers_member(&step->history->writers, step->model->members[index]->id)
+               : FACTS_CLUSTER;
+}
+
+static const char *keep(const struct step *step, const char *text)
+{
+    return arena_string(step->history->arena, bytes_from_string(text));
+}
+
+/* `finding` is NULL for a symptom. */
+static void describe(const struct step *step, const struct fact *fact, const struct model_finding *finding,
+                     struct timed_fact *timed)
+{
+    char sentence[MODEL_TEXT * 2];
+    phrase_write_fact(sentence, sizeof(sentence), step->model->facts, fact);
+    bool tells_age = fact_type(fact->kind)->unit == UNIT_AGE; /* "5s ago" would mislead in a timeline */
+    timed->evidence =
+        keep(step, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
+    timed->fact.text = keep(step, fact->text);
+    timed->fact.value = fact->value;
+    timed->fact.others = 0;
+    for (uint64_t left = fact->others; left != 0; left &= left - 1)
+        timed->fact.others |= facts_bit(subject_of(step, (size_t)__builtin_ctzll(left)));
+    if (finding == NULL) return;
+
+    timed->row = catalogue_find(finding->code);
+    timed->fact.sign = finding->sign;
+    timed->title = keep(step, finding->text);
+    timed->cause = keep(step, finding->cause);
+    timed->advice = keep(step, finding->advice);
+}
+
+static bool is_much_worse(const struct fact *fact, double before)
+{
+    if ((fact_type(fact->kind)->traits & FALLS) != 0) return 1.5 * fact->value < before;
+    return fact->value > 0 && fact->value > 1.5 * before;
+}
+
+static void record(const struct step *step, const struct fact *fact, const struct model_finding *finding)
+{
+    struct history *history = step->history;
+    size_t subject = subject_of(step, fact->subject), count = ITEM_COUNT(struct timed_fact, history->facts);
+    EACH_ITEM (const size_t, index, history->recorded) {
+        struct timed_fact *timed = &ITEMS(struct timed_fact, history->facts)[*index];
+        if (timed->fact.kind != fact->kind || timed->fact.subject != subject) continue;
+        timed->span.end = step->span.end;
+        bool is_surer = finding != NULL &&
+                        (timed->row == NULL || ((timed->row->traits & GUESS) != 0 && !finding->is_guess));
+        if (is_surer || is_much_worse(fact, timed->fact.value)) describe(step, fact, finding, timed);
+        return;
+    }
+    if (count >= RECORDED_MAX) return;
+
+    struct timed_fact timed = {.span = step->span, .fact = {.kind = fact->kind, .subject = subject}};
+    timed.span.begin =
+        time_min(timed.span.begin, step->span.end - time_min((int64_t)(fact->age * 1e9), 10 * SECOND));
+    describe(step, fact, finding, &timed);
+    buf_append(&history->facts, &timed, sizeof(timed));
+    buf_append(&history->recorded, &count, sizeof(count));
+    if (count + 1 == RECORDED_MAX)
+        history_add_note(history,
+                         "the recorders' later findings; choose a shorter span with --since and --until");
+}
+
+static void record_all(const struct step *step, enum fact_kind kind, const struct model_finding *finding)
+{
+    const struct model *model = step->model;
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) {
+        const struct fact *fact = facts_own(model->facts, i, kind);
+        bool is_meant = finding == NULL || finding->member == 0 ||
+                        (i < model->member_count && model->members[i]->serial == finding->member);
+        if (fact != NULL && is_meant) record(step, fact, finding);
+    }
+}
+
+void history_add_model(struct history *history, const struct model *model, int64_t step_length)
+{
+    const struct step step = {history, model, {model->wall - step_length, model->wall}};
+    history_close(history);
+    if (model->facts == NULL || model->wall < 0 || model->wall > history->wanted.end + HISTORY_LEAD_IN)
+        return;
+
+    size_t kept = 0;
+    EACH_ITEM (const size_t, index, history->recorded)
+        if (ITEMS(struct timed_fact, history->facts)[*index].span.end >= step.span.begin - FLICKER)
+            ITEMS(size_t, history->recorded)[kept++] = *index;
+    history->recorded.size = kept * sizeof(size_t);
+
+    for (const struct model_finding *finding = model->findings;
+         finding < model->findings + model->finding_count; finding++) {
+        enum fact_kind lead = catalogue_find(finding->code)->needs[0];
+        if (finding->severity > MODEL_NOTE && (TOLD_BY_EVENTS >> fact_type(lead)->layer & 1) == 0)
+            record_all(&step, lead, finding);
+    }
+    record_all(&step, F_FAILING, NULL);
+    record_all(&step, F_SLOW, NULL);
+}

@@ -1,0 +1,391 @@
+/* runs: when each member was down, and how its run had ended. Its own log tells the reason. A process that is killed
+ * logs nothing, so then the time comes from the other members, whose connections to it close at once. */
+#include "tools/triage/past/history_internal.h"
+
+#include "base/search.h"
+
+#include <stdlib.h>
+
+#define START_BURST  (3 * SECOND)  /* a start logs several lines that look like its first */
+#define START_USUAL  MINUTE        /* a member that takes longer to serve is waiting for something */
+#define RESTART_GAP  (15 * MINUTE) /* at most, between two members of a rolling restart, and for each */
+#define PROBE_PERIOD (35 * SECOND) /* at most, between two complaints about a member that is down */
+
+/* ---- From the member's own log ---- */
+
+struct run {
+    struct history *history;
+    size_t member;
+    const struct event *start; /* NULL: the log begins in the middle of it */
+    const struct event *end;   /* the most telling line about its end; NULL: there is none yet */
+    int64_t alive, ended;      /* its last event; the first line about its end */
+    bool has_served;
+};
+
+/* The first complaint of another member after which the member did not come back; NULL: there is none. */
+static const struct event *first_missed(const struct run *run, int64_t begin, int64_t end)
+{
+    const struct history *history = run->history;
+    size_t member = run->member;
+    static const enum event_kind kinds[] = {EVENT_PEER_CLOSES, EVENT_DIAL_FAILS, EVENT_PEER_SILENT};
+    const struct event *up = history_last(history, EVENT_PEER_UP, ANY_MEMBER, member, begin, end);
+    if (up != NULL) begin = up->end;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        const struct event *event = history_first(history, kinds[i], ANY_MEMBER, member, begin, end);
+        if (event == NULL || event->begin < begin - START_BURST) continue;
+        /* A member that could never be reached since its start may well have run. */
+        if (event->kind == EVENT_PEER_CLOSES || run->start == NULL ||
+            event->begin > run->start->end + START_BURST)
+            return event;
+    }
+    return NULL;
+}
+
+/* 0 if nothing shows that the member had run before this start. */
+static int64_t last_alive(const struct run *run, const struct event *start)
+{
+    const struct writers *writers = &run->history->writers;
+    int64_t alive = time_max(run->alive, start->value > 0 ? start->end - (int64_t)(start->value * 1e9) : 0);
+    for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++)
+        if (writer->member == run->member && writer->last < start->end) alive = time_max(alive, writer->last);
+    return run->alive != 0 || writers->members[run->member].first < start->end - 3 * START_BURST ? alive : 0;
+}
+
+/* A recorder has a sample every second, so its last one dates the end of the run. */
+static bool has_sample_at(const struct run *run, int64_t time)
+{
+    const struct writers *writers = &run->history->writers;
+    for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++)
+        if (writer->member == run->member && writer->is_continuous &&
+            llabs(writer->last - time) < START_BURST)
+            return true;
+    return false;
+}
+
+/* When the member serves again after this start, unless something keeps it from that. */
+static int64_t time_back(const struct history *history, const struct event *start)
+{
+    const struct event *serves =
+        history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end, start->end + START_USUAL);
+    bool is_direct = serves != NULL &&
+                     history_first(history, EVENT_CANNOT_JOIN, start->member, ANY_MEMBER, start->end,
+                                   serves->end) == NULL &&
+                     history_first(history, EVENT_STARTS, start->member, ANY_MEMBER, start->end + START_BURST,
+                                   serves->end) == NULL;
+    return is_direct ? serves->end : start->end;
+}
+
+static void add_absence(struct history *history, struct absence absence)
+{
+    struct buf *absences = &history->absences[absence.member];
+    absence.span.end = time_max(absence.span.begin, absence.span.end);
+    buf_append(absences, &absence, sizeof(absence));
+}
+
+/* The error that the member has logged just before this time, if it has a sign or `takes_any`; otherwise NULL. */
+static const struct event *last_words(const struct run *run, int64_t time, bool takes_any)
+{
+    int64_t since = time_max(time - START_BURST, run->start != NULL ? run->start->end : 0);
+    const struct event *candidates[] = {
+        history_last(run->history, EVENT_ERROR, run->member, ANY_MEMBER, since, time),
+        history_last(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time),
+        history_first(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time)};
+    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
+        if (candidates[i] != NULL && (sign_entry(candidates[i]->sign)->places & (AT_SYSTEM | AT_END)) != 0 &&
+            candidates[i]->sign != SIGN_FAILED)
+            return candidates[i];
+    return takes_any ? candidates[1] : NULL;
+}
+
+static bool is_removed_at(const struct history *history, uint64_t id, int64_t time)
+{
+    const struct event *removal = history_first(history, EVENT_MEMBER_REMOVED, ANY_MEMBER, ANY_MEMBER,
+                                                time - START_BURST, time + START_BURST);
+    return removal != NULL && removal->peer_id == id;
+}
+
+/* `next` is the start that follows; NULL at the end of the log. */
+static void end_run(const struct run *run, const struct event *next)
+{
+    struct history *history = run->history;
+    const struct event *end = run->end;
+    int64_t until = next != NULL ? next->end : history->seen.end;
+    struct absence absence = {
+        {run->ended, until}, run->member, ABSENCE_FAILED, .has_ended = next != NULL, .event = end};
+
+    /* The kernel and systemd may speak of another etcd on the host. */
+    int64_t last_line =
+        next != NULL ? next->end - (int64_t)(next->value * 1e9) : history->writers.members[run->member].last;
+    if (end != NULL && end->kind == EVENT_EXITS && history_is_complete(history, run->member) &&
+        last_line > run->ended + START_BURST && (next == NULL || last_line < next->end - START_BURST))
+        end = NULL;
+
+    /* An exit status or a panic may leave the reason to the line before it. So may a start that gets no further. */
+    bool is_vague = end != NULL &&
+                    (end->sign == SIGN_EXIT_FAILURE || end->sign == SIGN_FAILED || end->sign == SIGN_CRASHED);
+    bool is_stillborn = end == NULL && next != NULL && run->start != NULL && !run->has_served;
+    if (is_stillborn) absence.span.begin = last_alive(run, next);
+    const struct event *words = is_vague || is_stillborn
+                                    ? last_words(run, absence.span.begin + (is_stillborn ? 0 : SECOND / 2),
+                                                 is_vague && end->kind == EVENT_EXITS)
+                                    : NULL;
+
+    if (words != NULL) {
+        absence.event = words;
+    } else if (end == NULL) {
+        int64_t alive = next != NULL ? last_alive(run, next) : 0;
+        if (alive == 0) return;
+        bool is_recorded = has_sample_at(run, alive);
+        const struct event *missed = first_missed(run, alive, until);
+        absence.span.begin = missed != NULL                               ? missed->begin
+                             : until - alive < START_BURST || is_recorded ? alive
+                                                                          : until;
+        absence.kind = missed != NULL || is_recorded ? ABSENCE_KILLED : ABSENCE_VANISHED;
+        absence.event = missed != NULL ? missed : next;
+        absence.silence = until - alive;
+    } else if (end->sign == SIGN_REMOVED &&
+               (run->has_served ||
+                is_removed_at(history, history->writers.members[run->member].id, run->ended))) {
+        absence.kind = ABSENCE_REMOVED;
+    } else if (end->kind == EVENT_STOPS) {
+        absence.kind = ABSENCE_STOPPED;
+    } else if (end->kind == EVENT_PANICS && (run->has_served || run->start == NULL)) {
+        const struct event *missed = first_missed(run, run->ended, until);
+        if (missed != NULL) absence.span.begin = missed->begin;
+    }
+
+    const struct event *up = next != NULL ? NULL
+                                          : history_first(history, EVENT_PEER_UP, ANY_MEMBER, run->member,
+                                                          absence.span.begin + START_BURST, until);
+    absence.span.end = next != NULL ? time_back(history, next) : up != NULL ? up->end : until;
+    absence.has_ended |= up != NULL;
+    if (!history_is_complete(history, run->member))
+        absence.span.end =
+            time_min(absence.span.end,
+                     history_next_sign_of_life(history, run->member,
+                                               (struct span){run->ended + START_BURST, until}));
+    add_absence(history, absence);
+}
+
+/* Of several lines about one end, the one that says the most. */
+static int weight_of(const struct event *end)
+{
+    if (end == NULL) return 0;
+    if (end->kind == EVENT_EXITS) return (sign_entry(end->sign)->places & AT_UNIT) != 0 ? 6 : 1;
+    if (end->kind == EVENT_STOPS) return 2;
+    return end->sign == SIGN_FAILED ? 3 : end->sign == SIGN_CRASHED ? 4 : 5;
+}
+
+static void take(struct run *run, const struct event *event)
+{
+    bool is_again = event->kind == EVENT_SERVES && run->end != NULL && event->end > run->ended + START_BURST;
+    if (event->kind == EVENT_STARTS || is_again) {
+        if (run->start != NULL && run->end == NULL && !run->has_served &&
+            event->end - run->start->end < START_BURST)
+            return;
+        end_run(run, event);
+        *run = (struct run){.history = run->history,
+                            .member = run->member,
+                            .start = event,
+                            .has_served = is_again};
+    } else if (event->kind == EVENT_SERVES) {
+        run->has_served = true;
+    } else {
+        if (run->end != NULL && event->end > run->ended + START_USUAL && run->end->kind != EVENT_STOPS) {
+            if (run->end->kind != EVENT_EXITS || event->kind == EVENT_EXITS)
+                end_run(run, event); /* the start in between is not in the log */
+            run->end = NULL;
+        }
+        if (run->end == NULL) run->ended = event->end;
+        if (weight_of(event) > weight_of(run->end)) run->end = event;
+    }
+    run->alive = event->end;
+}
+
+static bool is_earlier(const struct event *a, const struct event *b)
+{
+    return a->end != b->end ? a->end < b->end : a->line < b->line;
+}
+
+static void follow_runs(struct history *history)
+{
+    struct run runs[MODEL_MEMBERS_MAX];
+    size_t taken[EVENT_KINDS] = {0};
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) runs[i] = (struct run){.history = history, .member = i};
+    for (;;) {
+        const struct event *next = NULL;
+        for (enum event_kind kind = EVENT_STARTS; kind <= EVENT_EXITS; kind++) {
+            if (taken[kind] == ITEM_COUNT(struct event, history->events[kind])) continue;
+            const struct event *event = &ITEMS(struct event, history->events[kind])[taken[kind]];
+            if (next == NULL || is_earlier(event, next)) next = event;
+        }
+        if (next == NULL) break;
+        taken[next->kind]++;
+        if (next->member != FACTS_CLUSTER) take(&runs[next->member], next);
+    }
+    for (size_t i = 0; i < history->writers.member_count; i++) end_run(&runs[i], NULL);
+}
+
+/* ---- From the others' logs ---- */
+
+static bool ends_before(const void *item, const void *key)
+{
+    return ((const struct absence *)item)->span.end < *(const int64_t *)key;
+}
+
+int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin)
+{
+    const struct absence *absences = ITEMS(struct absence, history->absences[member]);
+    size_t count = ITEM_COUNT(struct absence, history->absences[member]);
+    int64_t from = span.begin - margin, sum = -1;
+    for (size_t i = search_lower_bound(&from, absences, count, sizeof(*absences), ends_before);
+         i < count && absences[i].span.begin - margin <= span.end; i++) {
+        struct span wider = {absences[i].span.begin - margin, absences[i].span.end + margin};
+        sum = time_max(sum, 0) + time_max(0, span_overlap(wider, span));
+        span.begin = time_min(span.end, wider.end);
+    }
+    return sum;
+}
+
+/* A connection that closes, or a port that refuses, at a time of which the peer's own log is missing. */
+static void note_missing(const struct history *history, const struct event *event, struct buf *found)
+{
+    struct span span = span_of(event);
+    if (event->peer == FACTS_CLUSTER || runs_absent(history, event->peer, span, START_BURST) >= 0 ||
+        history_covers(history, event->peer, (struct span){span.begin + SECOND, span.end + SECOND}))
+        return;
+    if (event->kind == EVENT_PEER_CLOSES && runs_absent(history, event->member, span, SECOND) >= 0) return;
+    if (is_removed_at(history, event->peer_id, span.begin)) return;
+
+    span = history_outage(history, event);
+    /* The members of a cluster do not start at the same instant. */
+    const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
+                                           span.end + PROBE_PERIOD);
+    if (up != NULL && event->kind != EVENT_PEER_CLOSES && up->end > span.end - PROBE_PERIOD &&
+        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - START_USUAL, span.begin) !=
+            NULL)
+        return;
+
+    if (up != NULL && up->end > span.end - START_BURST) span.end = up->end;
+    const struct absence absence = {span, event->peer, ABSENCE_UNSEEN, .has_ended = up != NULL,
+                                    .event = event};
+    buf_append(found, &absence, sizeof(absence));
+}
+
+static void find_unseen(struct history *history)
+{
+    struct buf found = {0};
+    EACH_ITEM (const struct event, event, history->events[EVENT_PEER_CLOSES])
+        note_missing(history, event, &found);
+    EACH_ITEM (const struct event, event, history->events[EVENT_DIAL_FAILS])
+        if (event->sign == SIGN_PEER_REFUSES) note_missing(history, event, &found);
+    history_sort(&found, sizeof(struct absence));
+
+    struct absence *open[MODEL_MEMBERS_MAX] = {NULL};
+    EACH_ITEM (struct absence, absence, found) {
+        struct absence *earlier = open[absence->member];
+        if (earlier != NULL &&
+            absence->span.begin <= earlier->span.end + (earlier->has_ended ? START_BURST : PROBE_PERIOD)) {
+            earlier->span = span_join(earlier->span, absence->span);
+            earlier->has_ended |= absence->has_ended;
+            if (earlier->event->kind == EVENT_PEER_CLOSES) earlier->event = absence->event;
+            continue;
+        }
+        if (earlier != NULL) add_absence(history, *earlier);
+        open[absence->member] = absence;
+    }
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) {
+        if (open[i] != NULL) add_absence(history, *open[i]);
+        history_sort(&history->absences[i], sizeof(struct absence));
+    }
+    buf_deinit(&found);
+}
+
+/* ---- Facts ---- */
+
+/* A member that failed its health check was probably restarted for that. */
+static bool may_be_planned(const struct history *history, const struct absence *absence)
+{
+    int64_t stopped = absence->span.begin;
+    return (absence->kind == ABSENCE_STOPPED || absence->kind == ABSENCE_UNSEEN) && absence->has_ended &&
+           !absence->is_shared && span_length(absence->span) < RESTART_GAP &&
+           history_first(history, EVENT_UNHEALTHY, absence->member, ANY_MEMBER, stopped - MINUTE,
+                         stopped - SECOND) == NULL;
+}
+
+static void mark_shared(struct buf *absences)
+{
+    struct absence *longest = NULL;
+    EACH_ITEM (struct absence, absence, *absences) {
+        if (absence->kind != ABSENCE_STOPPED || span_length(absence->span) > RESTART_GAP) continue;
+        if (longest != NULL && longest->member != absence->member &&
+            2 * span_overlap(longest->span, absence->span) > span_length(absence->span))
+            longest->is_shared = absence->is_shared = true;
+        if (longest == NULL || absence->span.end > longest->span.end) longest = absence;
+    }
+}
+
+/* How many absences, up to the last one, are a rolling restart: of different members, and one after the other. */
+static size_t count_rolling(const struct history *history, const struct absence *absences, size_t count)
+{
+    uint64_t members = 0;
+    size_t taken = 0;
+    bool has_stop = false;
+    for (; taken < count; taken++) {
+        const struct absence *absence = &absences[count - 1 - taken];
+        int64_t pause = taken == 0 ? 0 : absence[1].span.begin - absence->span.end;
+        if (!may_be_planned(history, absence) || (members & facts_bit(absence->member)) != 0 ||
+            pause < -SECOND / 2 || pause > RESTART_GAP)
+            break;
+        members |= facts_bit(absence->member);
+        has_stop |= absence->kind == ABSENCE_STOPPED;
+    }
+    return taken >= 2 && has_stop ? taken : 0;
+}
+
+static void conclude(struct history *history, const struct absence *absence, enum fact_kind kind)
+{
+    struct timed_fact *timed = history_conclude(history, kind, absence->event, absence->span);
+    int64_t begin = absence->span.begin;
+    timed->fact.subject = absence->member;
+    timed->fact.others = absence->kind == ABSENCE_UNSEEN ? facts_bit(absence->event->member) : 0;
+    timed->fact.value = (double)time_max(absence->silence, span_length(absence->span)) / 1e9;
+    if (absence->kind == ABSENCE_REMOVED) timed->span.end = begin;
+    if (absence->kind != ABSENCE_FAILED) timed->fact.sign = SIGN_NONE;
+
+    const struct event *added =
+        history_last(history, EVENT_MEMBER_ADDED, ANY_MEMBER, ANY_MEMBER, begin - PROBE_PERIOD, begin);
+    if (absence->kind == ABSENCE_VANISHED ||
+        (absence->kind == ABSENCE_UNSEEN && absence->event->kind == EVENT_PEER_CLOSES))
+        timed->context = F_UNCONFIRMED;
+    else if (absence->kind == ABSENCE_UNSEEN && added != NULL && added->peer_id == absence->event->peer_id &&
+             history_first(history, EVENT_STARTS, added->member, ANY_MEMBER, added->begin - START_BURST,
+                           added->begin) == NULL)
+        timed->context = F_JUST_ADDED;
+    else if (absence->kind == ABSENCE_STOPPED && may_be_planned(history, absence) &&
+             span_length(absence->span) < 10 * SECOND)
+        timed->context = F_SOON_BACK;
+}
+
+void runs_conclude(struct history *history)
+{
+    static const enum fact_kind kinds[] = {
+        [ABSENCE_STOPPED] = F_WAS_STOPPED, [ABSENCE_FAILED] = F_HAS_FAILED,
+        [ABSENCE_REMOVED] = F_MEMBER_WENT, [ABSENCE_KILLED] = F_WAS_KILLED,
+        [ABSENCE_VANISHED] = F_WAS_KILLED, [ABSENCE_UNSEEN] = F_WAS_MISSED};
+    struct buf all = {0};
+    follow_runs(history);
+    find_unseen(history);
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) buf_append_bytes(&all, buf_bytes(&history->absences[i]));
+    history_sort(&all, sizeof(struct absence));
+
+    mark_shared(&all);
+    const struct absence *absences = ITEMS(struct absence, all);
+    for (size_t left = ITEM_COUNT(struct absence, all), rolling = 0; left > 0; left--) {
+        if (rolling == 0) rolling = count_rolling(history, absences, left);
+        conclude(history, &absences[left - 1],
+                 rolling > 0 ? F_ROLLING_RESTART : kinds[absences[left - 1].kind]);
+        rolling -= rolling > 0;
+    }
+    buf_deinit(&all);
+}

@@ -1,0 +1,488 @@
+#include "tools/triage/past/history_internal.h"
+
+#include "base/memory.h"
+#include "tools/triage/judge/judge.h"
+#include "tools/triage/judge/phrase.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NOTICED_LATE (10 * SECOND) /* a cause may show this long after its effect */
+#define AFTERMATH    (6 * SECOND)  /* and an effect may begin this long after its cause has ended */
+#define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
+#define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
+#define ROLLS_ON     (15 * MINUTE)
+
+enum { CANDIDATES_MAX = 256 };
+
+/* A fact in the forest of causes. */
+struct node {
+    const struct timed_fact *timed;
+    const struct row *row;
+    struct node *cause; /* NULL: nothing explains it */
+    struct node *first; /* of the causes of its episode */
+    struct node *next,
+        *last;         /* the episode's nodes in order: the one after this, and in `first` the last so far */
+    struct node *head; /* in `first`: the earliest node */
+    struct span causes_span; /* in `first` */
+    uint64_t subjects;       /* in `first` */
+};
+
+struct builder {
+    struct history *history;
+    struct arena *scratch;
+    struct node *nodes;
+    size_t count;
+    struct buf failures; /* struct span */
+};
+
+static const struct fact *fact_of(const struct node *node)
+{
+    return &node->timed->fact;
+}
+
+static enum layer layer_of(const struct node *node)
+{
+    return fact_type(fact_of(node)->kind)->layer;
+}
+
+static bool is_mild(const struct node *node)
+{
+    return fact_of(node)->degree < 0;
+}
+
+static bool is_guess(const struct node *node)
+{
+    return (node->row->traits & GUESS) != 0;
+}
+
+static bool is_of_link(const struct node *node)
+{
+    return (fact_type(fact_of(node)->kind)->traits & IN_TRANSIT) != 0;
+}
+
+/* The facts that a row needs for this one, and for its words. Valid until the next call. */
+static struct phrase phrase_of(struct builder *builder, const struct timed_fact *timed, uint64_t subjects)
+{
+    arena_reset(builder->scratch);
+    struct facts *facts = facts_new(builder->scratch);
+    size_t subject = timed->fact.subject;
+    for (uint64_t left = subjects | timed->fact.others | facts_bit(subject); left != 0; left &= left - 1) {
+        size_t member = (size_t)__builtin_ctzll(left);
+        facts_add(facts, (struct fact){.kind = F_NAME,
+                                       .subject = member,
+                                       .text = builder->history->writers.members[member].name});
+    }
+    if (timed->context != F_NONE) facts_add(facts, (struct fact){.kind = timed->context, .subject = subject});
+    return (struct phrase){.facts = facts,
+                           .subject = subject,
+                           .subjects = subjects,
+                           .key = facts_add(facts, timed->fact)};
+}
+
+static const char *say(struct builder *builder, const struct phrase *phrase, const char *sentence)
+{
+    char text[MODEL_TEXT * 4];
+    phrase_write(text, sizeof(text), phrase, sentence);
+    return arena_string(builder->history->arena, bytes_from_string(text));
+}
+
+/* ---- Which fact explains which ---- */
+
+static bool fits_in_time(const struct node *cause, const struct node *effect)
+{
+    struct span a = cause->timed->span, b = effect->timed->span;
+    if (b.begin > a.end + AFTERMATH || b.end < a.begin - NOTICED_LATE / 2) return false;
+    if (2 * span_overlap(a, b) > span_length(b)) return true;
+
+    /* A member stays down when the cause is gone. Anything else that lasts much longer has a cause of its own. */
+    bool outlasts = layer_of(effect) != LAYER_DOWN && b.end > a.end + ONSET + 2 * span_length(a);
+    return b.begin >= a.begin - NOTICED_LATE && !outlasts;
+}
+
+static bool explains(const struct builder *builder, const struct node *cause, const struct node *effect)
+{
+    int64_t began = effect->timed->span.begin;
+    if ((is_mild(cause) && !is_mild(effect)) || (cause->row->explains >> layer_of(effect) & 1) == 0 ||
+        !fits_in_time(cause, effect))
+        return false;
+    /* A suspicion does not take the place of a fact. */
+    if (is_guess(cause) && !is_guess(effect) && layer_of(effect) < LAYER_ELECTIONS) return false;
+
+    const struct judge_roles roles = {.leaders =
+                                          facts_bit(leaders_at(builder->history, began)) |
+                                          facts_bit(leaders_at(builder->history, began - NOTICED_LATE)),
+                                      .is_shaky =
+                                          began < cause->timed->span.begin + ONSET ||
+                                          (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
+                                          (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS)};
+    return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
+}
+
+/* Whether `a` is the better explanation. */
+static bool is_closer(const struct node *a, const struct node *b, const struct node *effect)
+{
+    size_t subject = fact_of(effect)->subject;
+    if (b == NULL || is_mild(a) != is_mild(b)) return b == NULL || is_mild(b);
+    bool a_is_old = effect->timed->span.begin - a->timed->span.begin > 10 * MINUTE,
+         b_is_old = effect->timed->span.begin - b->timed->span.begin > 10 * MINUTE;
+    if (a_is_old != b_is_old) return b_is_old;
+    if (is_guess(a) != is_guess(b)) return is_guess(b);
+    if ((fact_of(a)->subject == subject) != (fact_of(b)->subject == subject))
+        return fact_of(a)->subject == subject;
+    return span_overlap(a->timed->span, effect->timed->span) >
+           span_overlap(b->timed->span, effect->timed->span);
+}
+
+/* Goes through the facts by their beginning, and compares each with those that have not ended long before. */
+static void find_causes(struct builder *builder)
+{
+    struct node *open[CANDIDATES_MAX];
+    size_t open_count = 0;
+    for (struct node *node = builder->nodes; node < builder->nodes + builder->count; node++) {
+        size_t kept = 0;
+        for (size_t i = 0; i < open_count; i++) {
+            struct node *other = open[i];
+            if (other->timed->span.end + NOTICED_LATE < node->timed->span.begin) continue;
+            open[kept++] = other;
+            if (is_closer(other, node->cause, node) && explains(builder, other, node)) node->cause = other;
+            if (is_closer(node, other->cause, other) && explains(builder, node, other)) other->cause = node;
+        }
+        open_count = kept < CANDIDATES_MAX ? kept : CANDIDATES_MAX - 1;
+        open[open_count++] = node;
+    }
+}
+
+/* ---- Which causes are one episode ---- */
+
+static Cetcdpb__Resource resource_of(const struct node *node)
+{
+    Cetcdpb__Resource told = sign_entry(fact_of(node)->sign)->resource;
+    return told != CETCDPB__RESOURCE__UNSPECIFIED ? told : node->row->resource;
+}
+
+static bool is_same_episode(const struct node *first, const struct node *node)
+{
+    const struct fact *a = fact_of(first), *b = fact_of(node);
+    int64_t pause = node->timed->span.begin - first->causes_span.end;
+    bool is_known_member = (first->subjects & facts_bit(b->subject)) != 0 || a->subject == FACTS_CLUSTER ||
+                           b->subject == FACTS_CLUSTER;
+    if (is_mild(first) != is_mild(node)) return false;
+    if (a->kind == F_ROLLING_RESTART || b->kind == F_ROLLING_RESTART)
+        return a->kind == b->kind && !is_known_member && pause < ROLLS_ON;
+    if (first->row == node->row && a->sign == b->sign)
+        return is_known_member || is_guess(node) ? pause < RECURS : pause < AFTERMATH;
+
+    /* A log and a recorder see one fault in different ways. */
+    bool is_same_link = (a->others & facts_bit(b->subject)) != 0 && (b->others & facts_bit(a->subject)) != 0;
+    return (is_known_member || is_same_link) && pause < AFTERMATH && layer_of(first) == layer_of(node) &&
+           resource_of(first) == resource_of(node);
+}
+
+static void find_episodes(struct builder *builder)
+{
+    struct node *open[CANDIDATES_MAX], *end = builder->nodes + builder->count;
+    size_t open_count = 0;
+    for (struct node *node = builder->nodes; node < end; node++) {
+        if (node->cause != NULL) continue;
+        size_t kept = 0;
+        node->first = node;
+        node->causes_span = node->timed->span;
+        for (size_t i = 0; i < open_count; i++) {
+            if (open[i]->causes_span.end + ROLLS_ON < node->timed->span.begin) continue;
+            open[kept++] = open[i];
+            if (is_same_episode(open[i], node)) node->first = open[i];
+        }
+        open_count = kept;
+        if (node->first == node && open_count < CANDIDATES_MAX) open[open_count++] = node;
+        node->first->causes_span = span_join(node->first->causes_span, node->timed->span);
+        node->first->subjects |= facts_bit(fact_of(node)->subject);
+    }
+
+    for (struct node *node = builder->nodes; node < end; node++) {
+        struct node *root = node;
+        while (root->cause != NULL) root = root->cause; /* ends, because a cause is of an earlier layer */
+        struct node *first = node->first = root->first;
+        *(first->last == NULL ? &first->head : &first->last->next) = node;
+        first->last = node;
+    }
+}
+
+/* ---- An episode's numbers ---- */
+
+/* An episode before it has words. */
+struct draft {
+    struct episode episode;
+    const struct node *first, *lead; /* the cause that speaks for it */
+    uint64_t lines;
+    int64_t lasted; /* the sum of its causes' times */
+};
+
+static int64_t length_of_union(const struct buf *spans)
+{
+    int64_t sum = 0, reached = INT64_MIN;
+    EACH_ITEM (const struct span, span, *spans) {
+        sum += time_max(0, span->end - time_max(span->begin, reached));
+        reached = time_max(reached, span->end);
+    }
+    return sum;
+}
+
+/* A line of a log is worded for the past, and can be looked up. */
+static bool speaks_better(const struct node *a, const struct node *b)
+{
+    if (is_guess(a) != is_guess(b)) return is_guess(b);
+    if ((a->timed->event == NULL) != (b->timed->event == NULL)) return b->timed->event == NULL;
+    return a->row == b->row && !is_of_link(a) ? fact_of(a)->value > fact_of(b)->value
+                                              : span_length(a->timed->span) > span_length(b->timed->span);
+}
+
+static void add_harm(struct episode *episode, const struct node *node, struct buf *failures)
+{
+    const struct fact *fact = fact_of(node);
+    unsigned traits = fact_type(fact->kind)->traits;
+    if (fact->kind == F_CALLS_WAITED || fact->kind == F_CALLS_FAILED)
+        episode->longest_wait = fmax(episode->longest_wait, fact->value);
+    if (is_mild(node)) return;
+
+    episode->has_waits |= layer_of(node) == LAYER_WAITS;
+    episode->has_election |= fact->kind == F_WAS_ELECTION;
+    if ((traits & MEMBER_DOWN) != 0) episode->absent |= facts_bit(fact->subject);
+    if ((traits & CALLS_FAIL) == 0 && fact->kind != F_FAILING) return;
+    episode->has_failures = true;
+    episode->failing |= facts_bit(fact->subject);
+    struct span failing = node->timed->span;
+    if (node->timed->event != NULL && fact->kind != F_QUOTA_RAN_OUT) failing.end -= node->timed->event->idle;
+    buf_append(failures, &failing, sizeof(failing));
+}
+
+/* Delays without a cause or a failure are an incident if one is long, or if many add up. */
+static enum model_severity severity_of_delays(const struct draft *draft)
+{
+    enum { LONG_SECONDS = 2, MANY = 10, VERY_MANY = 100 };
+    double longest = fact_of(draft->lead)->value, seconds = (double)span_length(draft->episode.span) / 1e9;
+    bool add_up = is_mild(draft->lead) && longest < 0.5
+                      ? draft->lines >= VERY_MANY && (double)draft->lines * longest > seconds / 2
+                      : draft->lines >= MANY;
+    return longest >= LONG_SECONDS || add_up ? MODEL_WARNING : MODEL_NOTE;
+}
+
+static struct draft draft_of(struct builder *builder, const struct node *first)
+{
+    struct draft draft = {.first = first,
+                          .lead = first,
+                          .episode = {.span = first->causes_span, .cause_span = first->causes_span}};
+    struct episode *episode = &draft.episode;
+    struct buf failures = {0};
+    int severity = MODEL_NOTE;
+    size_t repeats = 0;
+    for (const struct node *node = first->head; node != NULL; node = node->next) {
+        int own = node->timed->title != NULL && node->row->severity == MODEL_NOTE
+                      ? MODEL_WARNING
+                      : (int)node->row->severity + fact_of(node)->degree;
+        if (node->cause == NULL && speaks_better(node, draft.lead)) draft.lead = node;
+        if (node->cause == NULL)
+            draft.lasted +=
+                time_min(span_length(node->timed->span), span_length(first->causes_span) - draft.lasted);
+        if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
+        if (own > severity) severity = own;
+        repeats += fact_of(node)->kind == F_WAS_STOPPED && fact_of(node)->subject == fact_of(first)->subject;
+        if (is_mild(node) == is_mild(first))
+            draft.lines += node->timed->event != NULL ? node->timed->event->count : 1;
+        add_harm(episode, node, &failures);
+    }
+
+    /* Any restart cuts off the calls of its member, and may cost an election. */
+    episode->failed_for = length_of_union(&failures);
+    bool is_routine = first->row->severity == MODEL_NOTE && episode->absent != 0 &&
+                      episode->failed_for < NOTICED_LATE && repeats < 3;
+    bool are_all_down = builder->history->writers.member_count == 1 && episode->absent != 0;
+    episode->severity = is_routine                              ? MODEL_NOTE
+                        : episode->has_failures || are_all_down ? MODEL_ALERT
+                        : repeats >= 3                          ? MODEL_WARNING
+                                                                : (enum model_severity)severity;
+    episode->members = is_of_link(draft.lead) ? facts_bit(fact_of(draft.lead)->subject) : first->subjects;
+    episode->others = is_of_link(draft.lead) ? fact_of(draft.lead)->others : 0;
+    episode->code = draft.lead->row->code;
+    episode->resource = resource_of(draft.lead);
+    episode->is_guess = is_guess(draft.lead) || fact_of(draft.lead)->sign == SIGN_FAILED ||
+                        fact_of(draft.lead)->sign == SIGN_EXIT_FAILURE ||
+                        (draft.lead->timed->event != NULL && draft.lead->timed->event->is_loose);
+    episode->is_symptom = is_guess(draft.lead) && layer_of(draft.lead) >= LAYER_BUSY;
+    if (episode->is_symptom && !episode->has_failures && !episode->has_election &&
+        draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER)
+        episode->severity = severity_of_delays(&draft);
+    episode->goes_on =
+        !is_routine && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
+        (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
+    if (!is_routine && span_overlap(episode->span, builder->history->wanted) >= 0)
+        buf_append_bytes(&builder->failures, buf_bytes(&failures));
+    buf_deinit(&failures);
+    return draft;
+}
+
+/* A cause says more than a symptom, and a proved one more than a guess. */
+static int compare_drafts(const void *first, const void *second)
+{
+    double keys[2][8];
+    for (size_t i = 0; i < 2; i++) {
+        const struct draft *draft = i == 0 ? first : second;
+        const struct episode *episode = &draft->episode;
+        bool is_fatal = fact_of(draft->lead)->kind == F_HAS_FAILED;
+        const double own[] = {episode->severity > MODEL_NOTE,
+                              !episode->is_symptom && episode->severity > MODEL_NOTE,
+                              episode->severity == MODEL_ALERT || is_fatal,
+                              !is_guess(draft->lead) && episode->severity > MODEL_NOTE,
+                              (double)(is_fatal ? span_length(episode->span) + ONSET : episode->failed_for),
+                              episode->severity > MODEL_NOTE && !is_mild(draft->lead) ? (double)draft->lasted
+                                                                                      : 0,
+                              (double)draft->lines,
+                              -(double)episode->span.begin};
+        memcpy(keys[i], own, sizeof(own));
+    }
+    for (size_t i = 0; i < sizeof(keys[0]) / sizeof(keys[0][0]); i++)
+        if (keys[0][i] != keys[1][i]) return keys[0][i] > keys[1][i] ? -1 : 1;
+    return 0;
+}
+
+/* ---- Its words ---- */
+
+/* Causes and downtimes get a step for each member. What followed from them is told once for all. */
+static bool is_same_step(const struct node *a, const struct node *b)
+{
+    return fact_of(a)->kind == fact_of(b)->kind &&
+           (fact_of(a)->subject == fact_of(b)->subject || layer_of(a) >= LAYER_BUSY);
+}
+
+static void write_step(struct builder *builder, const struct node *worst, uint64_t subjects,
+                       struct episode_step *step)
+{
+    const struct timed_fact *timed = worst->timed;
+    const struct event *event = timed->event;
+    const struct phrase phrase =
+        phrase_of(builder, timed,
+                  fact_of(worst)->kind == F_WAS_ELECTION || fact_of(worst)->kind == F_HANDED_OVER ? 0
+                                                                                                  : subjects);
+    step->text =
+        event != NULL ? say(builder, &phrase, fact_type(timed->fact.kind)->sentence) : timed->evidence;
+    step->file = event != NULL ? builder->history->writers.all[event->writer].file : "";
+    step->quote = event != NULL ? event->quote : "";
+    step->line = event != NULL ? event->line : 0;
+}
+
+/* Within one second, causes come first. */
+static int compare_steps(const void *first, const void *second)
+{
+    const struct episode_step *a = first, *b = second;
+    if (a->span.begin / SECOND == b->span.begin / SECOND && a->is_cause != b->is_cause)
+        return a->is_cause ? -1 : 1;
+    return (a->span.begin > b->span.begin) - (a->span.begin < b->span.begin);
+}
+
+static void write_steps(struct builder *builder, const struct draft *draft, struct episode *episode)
+{
+    struct episode_step steps[TIMELINE_STEPS_MAX];
+    const struct node *worst[TIMELINE_STEPS_MAX];
+    uint64_t subjects[TIMELINE_STEPS_MAX] = {0};
+    size_t count = 0;
+    for (const struct node *node = draft->first->head; node != NULL; node = node->next) {
+        const struct event *event = node->timed->event;
+        size_t at = 0;
+        if (is_mild(node) && !is_mild(draft->lead) && episode->severity > MODEL_NOTE) continue;
+        while (at < count && !is_same_step(worst[at], node)) at++;
+        if (at == TIMELINE_STEPS_MAX) continue;
+        if (at == count) {
+            worst[count] = node;
+            steps[count++] = (struct episode_step){.span = node->timed->span};
+        }
+
+        if (fact_of(node)->value > fact_of(worst[at])->value) worst[at] = node;
+        subjects[at] |= facts_bit(fact_of(node)->subject);
+        steps[at].span = span_join(steps[at].span, node->timed->span);
+        steps[at].count +=
+            event != NULL && (fact_type(fact_of(node)->kind)->traits & BY_LINES) != 0 ? event->count : 1;
+        steps[at].is_cause |= node->cause == NULL;
+    }
+    for (size_t i = 0; i < count; i++) write_step(builder, worst[i], subjects[i], &steps[i]);
+    if (count > 1) qsort(steps, count, sizeof(steps[0]), compare_steps);
+    episode->steps = memcpy(arena_alloc(builder->history->arena, count * sizeof(steps[0]) + 1), steps,
+                            count * sizeof(steps[0]));
+    episode->step_count = count;
+}
+
+static struct episode episode_of(struct builder *builder, const struct draft *draft)
+{
+    struct episode episode = draft->episode;
+    const struct timed_fact *timed = draft->lead->timed;
+    const struct row *row = draft->lead->row;
+    const struct phrase phrase =
+        phrase_of(builder, timed, timed->fact.subject == FACTS_CLUSTER ? 0 : episode.members);
+    episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
+    episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
+    episode.advice = timed->title != NULL ? timed->advice : say(builder, &phrase, row->advice);
+    if (!episode.goes_on && (timed->event == NULL || strstr(row->advice, "{remedy") != NULL))
+        episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
+    write_steps(builder, draft, &episode);
+    return episode;
+}
+
+static void write_episodes(struct builder *builder, struct timeline *timeline)
+{
+    struct history *history = builder->history;
+    struct buf drafts = {0};
+    for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++) {
+        if (node->first != node) continue;
+        const struct draft draft = draft_of(builder, node);
+        if (span_overlap(draft.episode.span, history->wanted) < 0) continue;
+        buf_append(&drafts, &draft, sizeof(draft));
+        timeline->incident_count += draft.episode.severity > MODEL_NOTE;
+    }
+
+    size_t count = ITEM_COUNT(struct draft, drafts);
+    if (count > 1) qsort(drafts.data, count, sizeof(struct draft), compare_drafts);
+    if (count > TIMELINE_EPISODES_MAX) {
+        history_add_note(history, "%zu lesser episodes; choose a shorter span with --since and --until",
+                         count - TIMELINE_EPISODES_MAX);
+        count = TIMELINE_EPISODES_MAX;
+    }
+    struct episode *episodes = arena_alloc(history->arena, (count + 1) * sizeof(*episodes));
+    for (size_t i = 0; i < count; i++) episodes[i] = episode_of(builder, &ITEMS(struct draft, drafts)[i]);
+    timeline->episodes = episodes;
+    timeline->episode_count = count;
+    buf_deinit(&drafts);
+
+    history_sort(&builder->failures, sizeof(struct span));
+    timeline->failed_for = length_of_union(&builder->failures);
+}
+
+const struct timeline *timeline_of(struct history *history)
+{
+    history_close(history);
+    runs_conclude(history);
+    leaders_conclude(history);
+    links_conclude(history);
+    warnings_conclude(history);
+    history_sort(&history->facts, sizeof(struct timed_fact));
+
+    struct builder builder = {.history = history,
+                              .scratch = arena_new_sized(1 << 16),
+                              .count = ITEM_COUNT(struct timed_fact, history->facts)};
+    builder.nodes = mem_zalloc(builder.count + 1, sizeof(struct node));
+    for (size_t i = 0; i < builder.count; i++) {
+        const struct timed_fact *timed = builder.nodes[i].timed =
+            &ITEMS(struct timed_fact, history->facts)[i];
+        const struct phrase phrase = phrase_of(&builder, timed, 0);
+        builder.nodes[i].row = timed->row != NULL ? timed->row : judge_read(phrase.facts, phrase.key);
+    }
+    find_causes(&builder);
+    find_episodes(&builder);
+
+    struct timeline *timeline = arena_zalloc(history->arena, sizeof(*timeline));
+    write_episodes(&builder, timeline);
+    coverage_describe(history, timeline);
+    free(builder.nodes);
+    buf_deinit(&builder.failures);
+    arena_free(builder.scratch);
+    return timeline;
+}

@@ -1,0 +1,136 @@
+/* warnings: the events that are a fact by themselves, without the other members' logs. */
+#include "tools/triage/past/history_internal.h"
+
+enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
+
+#define PASSING (10 * SECOND)
+
+/* Whether the member is also seen without it. A few lines from a ticket never show that. */
+static bool has_passed(const struct history *history, const struct event *event)
+{
+    struct span seen = history->seen;
+    if (event->member != FACTS_CLUSTER)
+        seen = (struct span){history->writers.members[event->member].first,
+                             history->writers.members[event->member].last};
+    bool may_be_last_words = event->kind == EVENT_OTHER_ERROR && event->sign != SIGN_FAILED;
+    return seen.end > event->end + PASSING || (!may_be_last_words && seen.begin < event->begin - PASSING) ||
+           history_first(history, EVENT_SERVES, event->member, ANY_MEMBER, event->end + 1,
+                         event->end + PASSING) != NULL;
+}
+
+/* An alarm lasts until it is disarmed. If that is not logged, it lasts while refused writes are. */
+static void conclude_alarms(struct history *history, enum event_kind raised, enum event_kind ends,
+                            enum fact_kind kind)
+{
+    int64_t lasts_until = INT64_MIN;
+    EACH_ITEM (const struct event, event, history->events[raised]) {
+        if (event->begin <= lasts_until) continue;
+        const struct event *disarmed =
+            history_first(history, ends, ANY_MEMBER, ANY_MEMBER, event->end - SECOND, history->seen.end);
+        lasts_until = disarmed != NULL ? disarmed->end : event->end;
+        const struct event *end =
+            ITEMS(struct event, history->events[raised]) + ITEM_COUNT(struct event, history->events[raised]);
+        for (const struct event *next = event;
+             disarmed == NULL && next < end && next->begin < lasts_until + 10 * MINUTE; next++)
+            lasts_until = time_max(lasts_until, next->is_state ? history->seen.end : next->end);
+
+        /* A start replays alarms that were disarmed long ago. */
+        if (disarmed != NULL && lasts_until - event->begin < SECOND) continue;
+        history_conclude(history, kind, event, (struct span){event->begin, lasts_until})->fact.subject =
+            FACTS_CLUSTER;
+    }
+}
+
+static void conclude_rejection(struct history *history, const struct event *event)
+{
+    struct timed_fact *timed = history_conclude(history, F_REFUSED_TLS, event, span_of(event));
+    timed->context = event->is_mild                       ? F_UNCONFIRMED
+                     : event->sign == SIGN_PEER_ALERT     ? F_CALLER_REFUSES
+                     : event->sign == SIGN_PEER_UNTRUSTED ? F_ISSUER_UNKNOWN
+                     : event->sign == SIGN_PEER_EXPIRED || event->sign == SIGN_PEER_NOT_YET_VALID
+                         ? F_DATES_WRONG
+                         : F_NONE;
+    timed->fact.others = 0;
+    timed->fact.degree =
+        -(int)(event->is_mild ||
+               (event->count < REPEATED && timed->context != F_DATES_WRONG && has_passed(history, event)));
+}
+
+/* A member that has joined, or has just started, logs the changes of the past once more. */
+static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
+{
+    const struct event *start = history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end);
+    bool is_replayed = start != NULL ? history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
+                                                     start->end, event->end - 1) == NULL
+                                     : history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
+                                                     event->end, event->end + MINUTE) != NULL;
+    if (is_replayed || event->peer_id == 0) return;
+    size_t member = writers_member(&history->writers, event->peer_id);
+    history_conclude(history, kind, event, span_of(event))->fact.subject = member;
+}
+
+/* Errors are the rule while a member stops. One with a sign matters if the log ends on it, or if it keeps coming. */
+static void conclude_error(struct history *history, const struct event *event)
+{
+    struct span span = span_of(event);
+    bool is_shortage = event->kind == EVENT_ERROR && event->sign != SIGN_PEER_UNLISTED &&
+                       event->sign != SIGN_OWN_NAME_UNKNOWN;
+    if (!is_shortage && runs_absent(history, event->member, (struct span){span.end, span.end}, SECOND) >= 0)
+        return;
+
+    bool persists = !has_passed(history, event) || span_length(span) >= PASSING;
+    bool matters = event->sign != SIGN_FAILED && (is_shortage || persists);
+    struct timed_fact *timed =
+        history_conclude(history, matters ? F_LOGGED_ERROR : F_LOGGED_OTHER, event, span);
+    if (!matters) {
+        timed->fact.sign = SIGN_NONE;
+        timed->fact.degree = -(int)has_passed(history, event);
+    }
+}
+
+static void conclude_plain(struct history *history, const struct event *event, enum fact_kind kind)
+{
+    struct span span = span_of(event);
+    bool is_about_peer = kind == F_DROPPED_MESSAGES || kind == F_SNAPSHOT_FAILED;
+    if (kind == F_COMPACTED && event->is_mild) return;
+    if (is_about_peer && runs_absent(history, event->peer, span, PASSING) >= span_length(span)) return;
+
+    struct timed_fact *timed = history_conclude(history, kind, event, span);
+    if (kind == F_DEFRAGMENTED) timed->fact.value = (double)span_length(span) / 1e9;
+    if ((kind == F_REFUSED_CALLS && event->count < REPEATED && has_passed(history, event)) ||
+        (kind == F_DEFRAGMENTED && span_length(span) < SECOND / 2))
+        timed->fact.degree = -1;
+    if (is_about_peer && event->peer != FACTS_CLUSTER) {
+        timed->fact.subject = event->peer;
+        timed->fact.others = facts_bit(event->member);
+    }
+}
+
+void warnings_conclude(struct history *history)
+{
+    static const enum fact_kind plain[EVENT_KINDS] = {
+        [EVENT_DROPS] = F_DROPPED_MESSAGES,   [EVENT_SNAPSHOT_FAILS] = F_SNAPSHOT_FAILED,
+        [EVENT_SLOW_SYNC] = F_DISK_STALLED,   [EVENT_LATE_HEARTBEAT] = F_LEADER_WAS_LATE,
+        [EVENT_DEFRAGMENTS] = F_DEFRAGMENTED, [EVENT_COMPACTS] = F_COMPACTED,
+        [EVENT_LARGE_READ] = F_READ_MUCH,     [EVENT_SLOW_CALL] = F_CALLS_WAITED,
+        [EVENT_FAILED_CALL] = F_CALLS_FAILED, [EVENT_REFUSED_CALL] = F_REFUSED_CALLS,
+        [EVENT_UNHEALTHY] = F_WAS_UNHEALTHY,
+    };
+    for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++)
+        EACH_ITEM (const struct event, event, history->events[kind]) {
+            if (plain[kind] != F_NONE)
+                conclude_plain(history, event, plain[kind]);
+            else if (kind == EVENT_ERROR || kind == EVENT_OTHER_ERROR)
+                conclude_error(history, event);
+            else if ((kind == EVENT_FAILS || kind == EVENT_PANICS) && event->member == FACTS_CLUSTER)
+                history_conclude(history, F_HAS_FAILED, event, span_of(event));
+            else if (kind == EVENT_REJECTS_CLIENT ||
+                     (kind == EVENT_REJECTS && !links_is_of_peer(history, event)))
+                conclude_rejection(history, event);
+            else if (kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED)
+                conclude_membership(history, event,
+                                    kind == EVENT_MEMBER_ADDED ? F_MEMBER_CAME : F_MEMBER_WENT);
+        }
+    conclude_alarms(history, EVENT_QUOTA, EVENT_QUOTA_ENDS, F_QUOTA_RAN_OUT);
+    conclude_alarms(history, EVENT_CORRUPT, EVENT_CORRUPT_ENDS, F_DATA_DIFFERED);
+}

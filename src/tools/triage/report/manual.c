@@ -1,0 +1,88 @@
+#include "tools/triage/report/manual.h"
+
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/judge/phrase.h"
+
+#include <string.h>
+
+static void say(struct buf *out, const char *sentence)
+{
+    char line[MODEL_TEXT * 4];
+    phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, sentence);
+    buf_append_string(out, line);
+}
+
+static void say_part(struct buf *out, const char *label, const char *sentence)
+{
+    buf_printf(out, "    %-10s", label);
+    say(out, sentence);
+    buf_append_byte(out, '\n');
+}
+
+static void say_facts(struct buf *out, const char *label, const enum fact_kind *kinds, size_t count)
+{
+    for (size_t i = 0; i < count && kinds[i] != F_NONE; i++) {
+        const struct fact_type *type = fact_type(kinds[i]);
+        buf_printf(out, "    %-10s%s (%s)%s", i == 0 ? label : "", type->name, type->source,
+                   type->sentence[0] != 0 ? ": " : "");
+        say(out, type->sentence);
+        buf_append_byte(out, '\n');
+    }
+}
+
+static void say_row(struct buf *out, const struct row *row)
+{
+    static const char *const effects[] = {"stops a member, so it waits until the quorum can spare one",
+                                          "needs a quorum", "gives up a member's copy of the data"};
+    const char *resource = finding_resource_name(row->resource);
+    buf_printf(out, "%s  (%s%s%s)\n", row->code, finding_severity_name(row->severity),
+               resource[0] != 0 ? ", " : "", resource);
+    say_part(out, "says", row->text);
+    say_facts(out, "needs", row->needs, ROW_NEEDS_MAX);
+    say_facts(out, "unless", row->unless, ROW_UNLESS_MAX);
+    say_part(out, (row->traits & GUESS) != 0 ? "one of" : "likely", row->cause);
+    say_part(out, "do", row->advice);
+    for (size_t i = 0; i < sizeof(effects) / sizeof(effects[0]); i++)
+        if ((row->effects >> i & 1) != 0) say_part(out, "which", effects[i]);
+    if (row->next != NEXT_NONE) say_part(out, "next", catalogue_next(row->next)->words);
+    if (row->check != NULL) say_part(out, "then", row->check);
+}
+
+static bool has_id(const struct row *row, const char *id, int size)
+{
+    return catalogue_id_size(row->code) == size && strncmp(row->code, id, (size_t)size) == 0;
+}
+
+bool manual_explain(const char *code, struct buf *out)
+{
+    size_t start = out->size;
+    for (size_t i = 0; i < catalogue_size(); i++) {
+        const struct row *row = catalogue_row(i);
+        if (strcmp(row->code, code) != 0 && !has_id(row, code, (int)strlen(code))) continue;
+        if (out->size > start) buf_append_byte(out, '\n');
+        say_row(out, row);
+    }
+    return out->size > start;
+}
+
+/* The row that stands for an id: the one without a variant, or else the first by its code. */
+static bool is_foremost(const struct row *row)
+{
+    for (size_t i = 0; i < catalogue_size(); i++)
+        if (has_id(catalogue_row(i), row->code, catalogue_id_size(row->code)) &&
+            strcmp(catalogue_row(i)->code, row->code) < 0)
+            return false;
+    return true;
+}
+
+void manual_table(struct buf *out)
+{
+    buf_append_string(out, "| finding | first line |\n|---|---|\n");
+    for (size_t i = 0; i < catalogue_size(); i++) {
+        const struct row *row = catalogue_row(i);
+        if (!is_foremost(row)) continue;
+        buf_printf(out, "| %.*s | ", catalogue_id_size(row->code), row->code);
+        say(out, row->text);
+        buf_append_string(out, " |\n");
+    }
+}

@@ -1,0 +1,12 @@
+/* manual: the catalogue for people to read. */
+#ifndef TOOLS_TRIAGE_REPORT_MANUAL_H
+#define TOOLS_TRIAGE_REPORT_MANUAL_H
+
+#include "base/buf.h"
+
+/* Appends the row with this code, or all rows with this id. Returns false if there is none. */
+bool manual_explain(const char *code, struct buf *out);
+/* Appends a table in Markdown, with a line for each id. doc/triage.md has it. */
+void manual_table(struct buf *out);
+
+#endif

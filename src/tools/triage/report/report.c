@@ -1,0 +1,380 @@
+#include "tools/triage/report/report.h"
+
+#include "base/duration.h"
+#include "base/visible.h"
+#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/facts/facts.h"
+#include "tools/triage/units.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum { REPORT_EVENTS = 30 };
+
+/* Names and errors come from others. */
+static void say_text(struct buf *out, const char *text)
+{
+    visible_line(out, bytes_from_string(text));
+}
+
+static void say_part(struct buf *out, const char *label, const char *text)
+{
+    if (text[0] == 0) return;
+    buf_printf(out, "    %-10s", label);
+    say_text(out, text);
+    buf_append_byte(out, '\n');
+}
+
+void report_say_time(struct buf *out, int64_t wall)
+{
+    char text[40];
+    struct tm time;
+    time_t seconds = (time_t)(wall / SECOND);
+    if (gmtime_r(&seconds, &time) == NULL || strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &time) == 0)
+        return;
+    buf_append_string(out, text);
+}
+
+static void unset_variables(struct buf *out, const char *line)
+{
+    size_t start = out->size;
+    for (const char *flag = line; (flag = strstr(flag, " --")) != NULL; flag++) {
+        char name[64] = "ETCDCTL_";
+        size_t used = strlen(name);
+        for (const char *at = flag + 3; (islower((uint8_t)*at) || *at == '-') && used + 1 < sizeof(name);
+             at++)
+            name[used++] = *at == '-' ? '_' : (char)toupper((uint8_t)*at);
+        if (getenv(name) != NULL) buf_printf(out, "%s-u %s ", out->size == start ? "env " : "", name);
+    }
+}
+
+/* Of two users the last one counts, and the first would only puzzle the reader. A quoted name stays. */
+static void drop_first_user(struct buf *line)
+{
+    char *first = strstr((char *)(uintptr_t)buf_string(line), " --user=");
+    if (first == NULL || strstr(first + 1, " --user=") == NULL) return;
+    size_t size = 1 + strcspn(first + 1, " '\"\\");
+    if (first[size] != ' ') return;
+    memmove(first, first + size, strlen(first + size));
+    line->size -= size;
+}
+
+void report_command(const struct model_finding *finding, const struct report_program *program,
+                    struct buf *out)
+{
+    static const char endpoints[] = "--endpoints=";
+    struct buf line = {0};
+    static const struct report_program plain = {.name = "etcdctl"};
+    if (program == NULL) program = &plain;
+    bool has_endpoints = strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
+    bool says_where = program->endpoints == NULL || getenv("ETCDCTL_ENDPOINTS") != NULL || has_endpoints;
+    if (program->option != NULL && (!has_endpoints || strcmp(program->option, "--local") != 0))
+        buf_printf(&line, "etcdctl %s %s", program->option, finding->command);
+    else
+        buf_printf(&line, "%s%s%s %s", program->name,
+                   says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints, finding->command);
+    drop_first_user(&line);
+    unset_variables(out, buf_string(&line));
+    say_text(out, buf_string(&line));
+    buf_deinit(&line);
+}
+
+/* The text of such a fact about any member; NULL: there is none. */
+static const char *text_of_any(const struct model *model, enum fact_kind kind)
+{
+    for (size_t i = 0; model->facts != NULL && i < model->member_count; i++) {
+        const struct fact *fact = facts_own(model->facts, i, kind);
+        if (fact != NULL) return fact->text;
+    }
+    return NULL;
+}
+
+const char *report_limit(const struct model *model, size_t index)
+{
+    bool has_original = false, has_hidden = false,
+         is_idle = model->members_up > 0 && model->proposal_rate == 0 && !(model->put_rate > 0);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        is_idle &= !member->disk_hangs && !member->experience.is_bad;
+        has_original |= model_member_is_original(member);
+        has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
+    }
+    const char *const limits[] = {
+        model->own_delay > 0 ? "short waits at the members, since this program was itself kept from running"
+                             : NULL,
+        has_original ? "etcd itself does not tell why a link fails, how a run has ended, its free disk "
+                       "space, its timers, whether it gets the CPU, or whether it refuses watches"
+                     : NULL,
+        is_idle ? "nothing was written just now, so a slow or hanging disk would not show" : NULL,
+        has_hidden ? "what clients experience at members that do not answer here" : NULL,
+        text_of_any(model, F_HOST_UNVERIFIED),
+        text_of_any(model, F_HOST_LOG_CUT),
+        model->past_limit,
+    };
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (limits[i] != NULL && index-- == 0) return limits[i];
+    return NULL;
+}
+
+static void say_command(const struct model_finding *finding, const struct report_program *program,
+                        struct buf *out)
+{
+    if (finding->command[0] == 0) return;
+    buf_printf(out, "    %-10s", "next");
+    report_command(finding, program, out);
+    buf_append_byte(out, '\n');
+}
+
+static void say_finding(const struct model_finding *finding, const struct report_program *program,
+                        struct buf *out)
+{
+    buf_printf(out, "%s  ", finding_severity_name(finding->severity));
+    say_text(out, finding->text);
+    buf_printf(out, "  [%s, since ", finding->id);
+    report_say_time(out, finding->since);
+    buf_append_string(out, "]\n");
+    for (size_t i = 0; i < finding->evidence_count; i++)
+        say_part(out, i == 0 ? "evidence" : "", finding->evidence[i]);
+    say_part(out, "likely", finding->cause);
+    say_part(out, "do", finding->advice);
+    say_command(finding, program, out);
+    say_part(out, "then", finding->check);
+    buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "more", finding->code);
+}
+
+static const char *say_answer(enum model_answer answer)
+{
+    static const char *const names[] = {"unknown", "yes", "no"};
+    return names[answer];
+}
+
+void report_own_delay(const struct model *model, struct buf *out)
+{
+    if (model->own_delay > 0)
+        buf_printf(out, "this program was itself held up for %s; no member is blamed for that time",
+                   units_seconds((double)model->own_delay / 1e9).text);
+}
+
+static void say_verdict(const struct model *model, struct buf *out)
+{
+    const struct model_verdict *verdict = &model->verdict;
+    buf_printf(out, "%s", model_health_name(verdict->health));
+    if (verdict->health == MODEL_UNKNOWN)
+        buf_printf(out, ": %s", verdict->why);
+    else
+        buf_printf(out, "  can write: %s  can read: %s", say_answer(verdict->writes),
+                   say_answer(verdict->reads));
+    if (verdict->spare >= 0) buf_printf(out, "  more members that may fail: %d", verdict->spare);
+    buf_append_byte(out, '\n');
+}
+
+static void say_occasion(const struct model *model, struct buf *out)
+{
+    buf_append_string(out, "at ");
+    report_say_time(out, model->wall);
+    if (model->has_cluster_id) buf_printf(out, ", cluster %016" PRIx64, model->cluster_id);
+    if (model->now > model->watched_since)
+        buf_printf(out, ", watched for %s",
+                   units_seconds((double)(model->now - model->watched_since) / 1e9).text);
+    buf_append_byte(out, '\n');
+}
+
+/* Returns how often the message was logged, if this is its newest condition; otherwise 0. */
+static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
+{
+    const Cetcdpb__Condition *condition = report->conditions[at];
+    uint64_t count = 0;
+    for (size_t i = 0; i < report->n_conditions && condition->n_recent > 0; i++) {
+        const Cetcdpb__Condition *other = report->conditions[i];
+        if (other->n_recent == 0 || strcmp(other->message, condition->message) != 0) continue;
+        uint32_t age = other->recent[0]->age, own = condition->recent[0]->age;
+        if (age < own || (age == own && i < at)) return 0;
+        count += other->count;
+    }
+    return count;
+}
+
+/* All that members have logged lately, whether a finding has it or not. */
+static void say_logged(const struct model *model, struct buf *out)
+{
+    const char *heading = "\nlogged in the last ten minutes\n";
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        for (size_t k = 0; member->last_report != NULL && k < member->last_report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = member->last_report->conditions[k];
+            uint64_t count = count_message(member->last_report, k);
+            if (count == 0) continue;
+            buf_append_string(out, heading);
+            heading = "";
+            say_text(out, model_member_label(member).text);
+            buf_printf(
+                out, "  %" PRIu64 "x, last %s ago  ", count,
+                units_age(model->now - member->reported + condition->recent[0]->age * MILLISECOND).text);
+            say_text(out, condition->message);
+            buf_append_string(out, condition->detail[0] != 0 ? ": " : "");
+            say_text(out, condition->detail);
+            buf_append_byte(out, '\n');
+        }
+    }
+}
+
+static void say_member(const struct model *model, const struct model_member *member, struct buf *out)
+{
+    say_text(out, member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?");
+    buf_append_string(out, "  ");
+    say_text(out, member->endpoint[0] == 0 ? "no client URL" : member->endpoint);
+    if (member->is_foreign)
+        buf_printf(out, "  member of cluster %" PRIx64, member->cluster_id);
+    else if (!member->is_up)
+        buf_printf(out, "  %s", model_member_state(model, member));
+    else
+        buf_printf(out, "  %s  %s  term %" PRIu64 "  index %" PRIu64 "  lag %s  fsync %s  db %s  quota %s",
+                   model_member_state(model, member), member->version, member->term, member->index,
+                   units_count(member->lag).text, units_seconds(member->fsync_typical).text,
+                   units_bytes((double)member->db_size).text, units_percent(member->quota_used).text);
+    if (member->is_up && member->experience.reads > 0)
+        buf_printf(out, "  read %s",
+                   member->experience.cannot_read ? "fails"
+                                                  : units_seconds(member->experience.read_typical).text);
+    /* One or two may be our own logins. */
+    if (member->is_up && member->experience.failed_share * member->experience.calls > 2.5)
+        buf_printf(out, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
+                   grpc_code_name(member->experience.failed_code));
+    for (size_t i = 0; i < model->member_count; i++) {
+        enum link_state state = link_of(model, member, model->members[i]).state;
+        /* Of a member that is silent to all, "cut" would wrongly point to the network. */
+        if (!model->members[i]->is_up && !model->members[i]->is_connected &&
+            !model_member_waits(model->members[i]))
+            continue;
+        if (state <= LINK_WHOLE) continue;
+        buf_append_string(out, "  link to ");
+        say_text(out, model_member_label(model->members[i]).text);
+        buf_printf(out, " %s", link_state_name(state));
+    }
+    buf_append_byte(out, '\n');
+}
+
+size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
+{
+    char end[16] = "?";
+    struct tm parts;
+    time_t seconds = (time_t)certificate->ends;
+    if (seconds != 0 && gmtime_r(&seconds, &parts) != NULL)
+        (void)strftime(end, sizeof(end), "%Y-%m-%d", &parts);
+
+    buf_printf(out, "%-10s %-13s %-10s ", end, certificate_state_name(certificate->state),
+               certificate_role_name(certificate->role));
+    size_t path = out->size;
+    say_text(out, certificate->path);
+    if (certificate->position > 1) buf_printf(out, " #%u", certificate->position);
+    if (!certificate->is_needed) buf_append_string(out, " (unused here)");
+    return path;
+}
+
+static void say_certificates(const struct model *model, struct buf *out)
+{
+    for (size_t i = 0; model->host != NULL && i < model->host->certificate_count; i++) {
+        if (i == 0) buf_append_string(out, "\n" REPORT_CERTIFICATES "\n");
+        report_certificate(&model->host->certificates[i], out);
+        buf_append_byte(out, '\n');
+    }
+}
+
+static void say_all(const struct model *model, const struct report_program *program, struct buf *out)
+{
+    say_verdict(model, out);
+    say_occasion(model, out);
+    buf_printf(out, "\nfindings (%zu)\n", model->finding_count);
+    for (size_t i = 0; i < model->finding_count; i++) {
+        if (i > 0) buf_append_byte(out, '\n');
+        say_finding(&model->findings[i], program, out);
+    }
+    buf_append_string(out, "\nmembers\n");
+    for (size_t i = 0; i < model->member_count; i++) say_member(model, model->members[i], out);
+    say_certificates(model, out);
+    say_logged(model, out);
+    for (size_t i = 0; report_limit(model, i) != NULL; i++)
+        buf_printf(out, "%s%s\n", i == 0 ? "\nnot known\n" : "", report_limit(model, i));
+    if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");
+    for (size_t i = 0; i < model->event_count && i < REPORT_EVENTS; i++) {
+        const struct model_event *event = model_event_at(model, i);
+        report_say_time(out, event->wall);
+        buf_append_string(out, "  ");
+        say_text(out, event->text);
+        buf_append_byte(out, '\n');
+    }
+}
+
+/* Whatever else a member has told, such as its version, is in there, too. */
+void report_text(const struct model *model, const struct report_program *program, struct buf *out)
+{
+    struct buf text = {0};
+    say_all(model, program, &text);
+    visible_text(out, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+/* The others by their ids, so that nothing is hidden, and what searches the report for one still finds it. */
+static void say_rest(const struct model *model, struct buf *out)
+{
+    buf_append_string(out, model->finding_count > 1 ? "\nalso " : "\n");
+    for (size_t i = 1; i < model->finding_count; i++) {
+        const struct model_member *member = model_member_by_serial(model, model->findings[i].member);
+        buf_printf(out, "%s%s%s%s", model->findings[i].id, member != NULL ? " at " : "",
+                   member != NULL ? model_member_label(member).text : "",
+                   i + 1 < model->finding_count ? ", " : "; ");
+    }
+    buf_append_string(out, "--verbose shows all evidence\n");
+}
+
+void report_brief(const struct model *model, const struct report_program *program, struct buf *out)
+{
+    const struct model_finding *finding = &model->findings[0];
+    struct buf text = {0};
+    say_verdict(model, &text);
+    if (model->finding_count > 0) {
+        buf_printf(&text, "\n%s  ", finding_severity_name(finding->severity));
+        say_text(&text, finding->text);
+        buf_printf(&text, "  [%s]\n", finding->code);
+        if (strstr(finding->text, finding->cause) == NULL)
+            say_part(&text, finding->is_guess ? "maybe" : "likely", finding->cause);
+        for (size_t i = 0, shown = 0; i < finding->evidence_count && shown < REPORT_BRIEF_FACTS; i++)
+            if (strstr(finding->evidence[i], finding->cause) == NULL)
+                say_part(&text, shown++ == 0 ? "evidence" : "", finding->evidence[i]);
+        say_part(&text, "do", finding->advice);
+        say_command(finding, program, &text);
+        if (finding->resource == CETCDPB__RESOURCE__CERTIFICATES) say_certificates(model, &text);
+        say_rest(model, &text);
+    } else {
+        buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
+                   model->voters_up, model->voters);
+    }
+    const char *unasked = text_of_any(model, F_HOST_UNVERIFIED);
+    if (unasked != NULL) buf_printf(&text, "%s\n", unasked);
+    report_own_delay(model, &text);
+    if (model->own_delay > 0) buf_append_byte(&text, '\n');
+    visible_text(out, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+void report_facts(const struct model *model, struct buf *out)
+{
+    struct buf text = {0};
+    const struct model_member *member =
+        model->finding_count > 0 ? model_member_by_serial(model, model->findings[0].member) : NULL;
+    buf_printf(&text, "# %s %s %s\n", model_health_name(model->verdict.health),
+               model->finding_count > 0 ? model->findings[0].code : "-",
+               member != NULL ? model_member_label(member).text : "-");
+    if (model->facts != NULL) facts_write(model->facts, &text);
+    visible_text(out, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+int report_status(const struct model *model)
+{
+    return model->verdict.health == MODEL_HEALTHY ? 0 : 1;
+}

@@ -1,0 +1,45 @@
+/* report: the model as a whole, as text for people and tickets, or as JSON for scripts. */
+#ifndef TOOLS_TRIAGE_REPORT_REPORT_H
+#define TOOLS_TRIAGE_REPORT_REPORT_H
+
+#include "tools/triage/collect/model.h"
+
+enum { REPORT_BRIEF_FACTS = 2 };
+
+/* How to run a finding's command by hand. */
+struct report_program {
+    const char *name;      /* including its options: "etcdctl --user=root" */
+    const char *endpoints; /* added to commands that name no endpoints themselves; NULL: none */
+    const char *option;    /* stands for all of these options in such a command: "--local"; NULL: none does */
+};
+
+/* Appends the finding's command as a line for a shell. etcdctl refuses a flag whose variable is set, so the line
+ * unsets those of this process's environment. `program` may be NULL. */
+void report_command(const struct model_finding *finding, const struct report_program *program,
+                    struct buf *out);
+/* What cannot be known about this cluster, one sentence for each index; NULL past the end. */
+const char *report_limit(const struct model *model, size_t index);
+/* The heading of the table of certificates, and one of its lines, without a newline. Returns where the path begins. */
+#define REPORT_CERTIFICATES "certificates on this host, and when they end"
+struct model_certificate;
+size_t report_certificate(const struct model_certificate *certificate, struct buf *out);
+/* Appends a sentence if this program got too little time to run. */
+void report_own_delay(const struct model *model, struct buf *out);
+/* Appends what takes ten seconds to read: the verdict, and the first finding with two facts and its next step. */
+void report_brief(const struct model *model, const struct report_program *program, struct buf *out);
+/* Appends the verdict, and all findings, members and events. */
+void report_text(const struct model *model, const struct report_program *program, struct buf *out);
+/* Appends one object; unknown values are null. */
+void report_json(const struct model *model, struct buf *out);
+/* The same in two steps, so that a caller can add to the object. The second releases it. */
+struct json_t *report_json_object(const struct model *model)
+    __attribute__((returns_nonnull, warn_unused_result));
+void report_json_write(struct json_t *root, struct buf *out);
+/* Appends "# HEALTH CODE MEMBER" for the first finding, and the facts, as facts_read takes them. */
+void report_facts(const struct model *model, struct buf *out);
+/* Exit status: 0 if the cluster is healthy, else 1. */
+int report_status(const struct model *model);
+/* Appends the time in RFC 3339 format, in UTC. */
+void report_say_time(struct buf *out, int64_t wall);
+
+#endif

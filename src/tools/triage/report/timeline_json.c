@@ -1,0 +1,111 @@
+#include "tools/triage/report/timeline_report.h"
+
+#include "base/visible.h"
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/report/report.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+
+/* Logs may hold bytes that are not UTF-8, which JSON cannot. An empty text is null. */
+static json_t *text_of(const char *text)
+{
+    struct buf valid = {0};
+    visible_text(&valid, bytes_from_string(text));
+    json_t *value = valid.size > 0 ? json_string(buf_string(&valid)) : json_null();
+    buf_deinit(&valid);
+    return value;
+}
+
+/* Releases the buffer. */
+static json_t *take(struct buf *text)
+{
+    json_t *value = text_of(buf_string(text));
+    buf_deinit(text);
+    *text = (struct buf){0};
+    return value;
+}
+
+static json_t *object_for(struct span span)
+{
+    struct buf begin = {0}, end = {0};
+    if (span.begin > 0 && span.end >= span.begin) {
+        report_say_time(&begin, span.begin);
+        report_say_time(&end, span.end);
+    }
+    return json_pack("{soso}", "begin", take(&begin), "end", take(&end));
+}
+
+static json_t *names_of(const struct timeline *timeline, uint64_t members)
+{
+    json_t *names = json_array();
+    for (; members != 0; members &= members - 1)
+        json_array_append_new(names, text_of(timeline->members[__builtin_ctzll(members)].name));
+    return names;
+}
+
+static json_t *step_json(const struct episode_step *step)
+{
+    json_t *out = object_for(step->span);
+    json_object_set_new(out, "text", text_of(step->text));
+    json_object_set_new(out, "is_cause", json_boolean(step->is_cause));
+    json_object_set_new(out, "count", json_integer((json_int_t)step->count));
+    json_object_set_new(out, "file", text_of(step->file));
+    json_object_set_new(out, "line", step->line != 0 ? json_integer((json_int_t)step->line) : json_null());
+    json_object_set_new(out, "quote", text_of(step->quote));
+    return out;
+}
+
+static json_t *episode_json(const struct timeline *timeline, const struct episode *episode)
+{
+    json_t *out = object_for(episode->span), *steps = json_array();
+    struct buf harm = {0};
+    timeline_say_harm(timeline, episode, &harm);
+    for (size_t i = 0; i < episode->step_count; i++)
+        json_array_append_new(steps, step_json(&episode->steps[i]));
+
+    json_object_set_new(out, "goes_on", json_boolean(episode->goes_on));
+    json_object_set_new(out, "id", json_stringn(episode->code, (size_t)catalogue_id_size(episode->code)));
+    json_object_set_new(out, "code", json_string(episode->code));
+    json_object_set_new(out, "severity", json_string(finding_severity_name(episode->severity)));
+    json_object_set_new(out, "resource", text_of(finding_resource_name(episode->resource)));
+    json_object_set_new(out, "members", names_of(timeline, episode->members));
+    json_object_set_new(out, "other_ends", names_of(timeline, episode->others));
+    json_object_set_new(out, "is_guess", json_boolean(episode->is_guess));
+    json_object_set_new(out, "text", text_of(episode->title));
+    json_object_set_new(out, "cause", text_of(episode->cause));
+    json_object_set_new(out, "advice", text_of(episode->advice));
+    json_object_set_new(out, "clients", take(&harm));
+    json_object_set_new(out, "failed_seconds", json_real((double)episode->failed_for / 1e9));
+    json_object_set_new(out, "steps", steps);
+    return out;
+}
+
+json_t *timeline_report_json(const struct timeline *timeline)
+{
+    json_t *out = object_for(timeline->span), *episodes = json_array(), *members = json_array(),
+           *limits = json_array();
+    struct buf text = {0};
+    for (size_t i = 0; i < timeline->episode_count; i++)
+        json_array_append_new(episodes, episode_json(timeline, &timeline->episodes[i]));
+    for (const struct timeline_member *member = timeline->members;
+         member < timeline->members + timeline->member_count; member++) {
+        json_t *item = object_for(member->seen);
+        if (member->id != 0) buf_printf(&text, "%" PRIx64, member->id);
+        json_object_set_new(item, "name", text_of(member->name));
+        json_object_set_new(item, "id", take(&text));
+        json_array_append_new(members, item);
+    }
+    for (size_t i = 0; timeline_say_limit(timeline, i, &text); i++)
+        json_array_append_new(limits, take(&text));
+
+    json_object_set_new(out, "incidents",
+                        timeline->has_seen ? json_integer((json_int_t)timeline->incident_count)
+                                           : json_null());
+    json_object_set_new(out, "episodes", episodes);
+    json_object_set_new(out, "members", members);
+    json_object_set_new(out, "not_seen", limits);
+    json_object_set_new(out, "lines", json_integer((json_int_t)timeline->reading.lines));
+    json_object_set_new(out, "lines_not_understood", json_integer((json_int_t)timeline->reading.unknown));
+    return out;
+}

@@ -1,0 +1,193 @@
+#include "tools/value/keyring.h"
+
+#include "base/text.h"
+#include "tools/value/kubernetes.h"
+#include "tools/value/secretbox.h"
+
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+
+/* ---- ciphers ---- */
+
+enum { AES_BLOCK = 16, GCM_NONCE = 12, GCM_TAG = 16 };
+
+/* `tag` is empty for CBC. */
+static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, struct bytes text,
+                    struct bytes tag, struct bytes authenticated, struct buf *plain)
+{
+    char name[32];
+    snprintf(name, sizeof(name), "AES-%zu-%s", secret.size * 8, mode);
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    uint8_t *at = buf_reserve(plain, text.size + AES_BLOCK);
+    int size = 0, last = 0;
+    bool is_open =
+        cipher != NULL && EVP_DecryptInit(cipher, EVP_get_cipherbyname(name), secret.data, iv) == 1;
+    if (is_open && tag.size > 0)
+        is_open = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, (int)tag.size,
+                                      (void *)(uintptr_t)tag.data) == 1 &&
+                  EVP_DecryptUpdate(cipher, NULL, &size, authenticated.data, (int)authenticated.size) == 1;
+    is_open = is_open && EVP_DecryptUpdate(cipher, at, &size, text.data, (int)text.size) == 1 &&
+              EVP_DecryptFinal_ex(cipher, at + size, &last) == 1;
+    if (is_open) plain->size += (size_t)size + (size_t)last;
+    EVP_CIPHER_CTX_free(cipher);
+    ERR_clear_error();
+    return is_open;
+}
+
+/* One wrong key in 256 gives a valid padding, so the result must also begin like an object. */
+static bool open_cbc(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain)
+{
+    (void)key;
+    size_t start = plain->size;
+    if (data.size <= AES_BLOCK ||
+        !decrypt("CBC", secret, data.data, bytes_of(data.data + AES_BLOCK, data.size - AES_BLOCK),
+                 BYTES_EMPTY, BYTES_EMPTY, plain))
+        return false;
+    struct bytes text = bytes_of(plain->data + start, plain->size - start);
+    if (bytes_starts_with(text, KUBERNETES_MAGIC) || bytes_starts_with(text, TREE_CBOR_MAGIC) ||
+        tree_is_printable(text))
+        return true;
+    plain->size = start;
+    return false;
+}
+
+static bool open_gcm(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain)
+{
+    if (data.size < GCM_NONCE + GCM_TAG) return false;
+    struct bytes text = bytes_of(data.data + GCM_NONCE, data.size - GCM_NONCE - GCM_TAG);
+    return decrypt("GCM", secret, data.data, text, bytes_of(text.data + text.size, GCM_TAG), key, plain);
+}
+
+static bool open_box(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain)
+{
+    (void)key;
+    return secretbox_open(secret.data, data, plain);
+}
+
+static const struct provider {
+    const char *name;
+    bool (*open)(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain);
+    size_t least; /* bytes in a key; it may have 8 or 16 more, up to 32 */
+} providers[] = {{"aescbc", open_cbc, 16}, {"aesgcm", open_gcm, 16}, {"secretbox", open_box, SECRETBOX_KEY}};
+
+/* ---- the configuration ---- */
+
+struct keyring {
+    const struct provider *provider; /* NULL: the end of the list */
+    struct bytes name, secret;
+    const struct keyring *next;
+};
+
+static struct error *add_key(const struct provider *provider, const json_t *key, struct arena *arena,
+                             const struct keyring **keyring)
+{
+    const json_t *named = json_object_get(key, "name");
+    struct buf name = {0}, encoded = {0}, secret = {0};
+    if (json_is_number(named)) tree_write_literal(&name, named);
+    buf_append_bytes(&name, tree_text(named));
+    struct bytes text = tree_text(json_object_get(key, "secret"));
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] != '\n' && text.data[i] != '\r') buf_append_byte(&encoded, text.data[i]);
+    struct error *error = NULL;
+    if (!text_parse_base64(buf_bytes(&encoded), &secret))
+        error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" is not base64", provider->name,
+                          buf_string(&name));
+    else if (secret.size < provider->least || secret.size > SECRETBOX_KEY || secret.size % 8 != 0)
+        error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" has %zu bytes instead of %s",
+                          provider->name, buf_string(&name), secret.size,
+                          provider->least == SECRETBOX_KEY ? "32" : "16, 24 or 32");
+    struct keyring *added = arena_alloc(arena, sizeof(*added));
+    *added = (struct keyring){provider, arena_copy(arena, buf_bytes(&name)),
+                              arena_copy(arena, buf_bytes(&secret)), *keyring};
+    *keyring = added;
+    buf_deinit(&name);
+    buf_deinit(&encoded);
+    buf_deinit(&secret);
+    return error;
+}
+
+static struct error *add_providers(const json_t *list, struct arena *arena, const struct keyring **keyring)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        for (size_t p = 0; p < sizeof(providers) / sizeof(providers[0]); p++) {
+            const json_t *keys =
+                json_object_get(json_object_get(json_array_get(list, i), providers[p].name), "keys");
+            for (size_t k = 0; k < json_array_size(keys); k++)
+                TRY(add_key(&providers[p], json_array_get(keys, k), arena, keyring));
+        }
+    return NULL;
+}
+
+struct error *keyring_parse(struct bytes text, struct arena *arena, const struct keyring **keyring)
+{
+    json_t *tree = NULL;
+    bool is_whole;
+    TRY(tree_from_yaml(text, &tree, &is_whole));
+    const json_t *resources = json_object_get(tree, "resources");
+    struct error *error = NULL;
+    const struct keyring *keys = arena_zalloc(arena, sizeof(*keys));
+    if (!json_is_array(resources))
+        error = error_new(ERROR_INVALID, "it has no list \"resources\": give the EncryptionConfiguration "
+                                         "that kube-apiserver uses as --encryption-provider-config");
+    for (size_t i = 0; error == NULL && i < json_array_size(resources); i++)
+        error = add_providers(json_object_get(json_array_get(resources, i), "providers"), arena, &keys);
+    json_decref(tree);
+    if (error == NULL) *keyring = keys;
+    return error;
+}
+
+struct error *keyring_load(const char *path, struct arena *arena, const struct keyring **keyring)
+{
+    enum { FILE_MAX = 1024 * 1024 };
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return error_system(errno, "encryption configuration %s", path);
+    struct buf text = {0};
+    text.size = fread(buf_reserve(&text, FILE_MAX + 1), 1, FILE_MAX + 1, file);
+    struct error *error = ferror(file)           ? error_system(errno, "read")
+                          : text.size > FILE_MAX ? error_new(ERROR_LIMIT, "it is larger than 1 MiB")
+                                                 : keyring_parse(buf_bytes(&text), arena, keyring);
+    fclose(file);
+    buf_deinit(&text);
+    return error == NULL ? NULL : error_wrap(error, "encryption configuration %s", path);
+}
+
+/* ---- values ---- */
+
+/* Takes the text up to the next colon. */
+static bool take_part(struct bytes *rest, struct bytes *part)
+{
+    const uint8_t *colon = bytes_find_byte(*rest, ':');
+    if (colon == NULL) return false;
+    *part = bytes_of(rest->data, (size_t)(colon - rest->data));
+    *rest = bytes_of(colon + 1, rest->size - part->size - 1);
+    return tree_is_printable(*part);
+}
+
+bool sealed_parse(struct bytes value, struct sealed *sealed)
+{
+    const struct bytes magic = BYTES_LITERAL("k8s:enc:");
+    if (!bytes_starts_with(value, magic)) return false;
+    sealed->data = bytes_of(value.data + magic.size, value.size - magic.size);
+    return take_part(&sealed->data, &sealed->provider) && take_part(&sealed->data, &sealed->version) &&
+           take_part(&sealed->data, &sealed->name);
+}
+
+enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key, const struct sealed *sealed,
+                                 struct buf *plain)
+{
+    enum keyring_result result = KEYRING_NO_KEY;
+    /* A name may have colons, and several resources may have different keys with the same name. */
+    struct bytes rest = bytes_of(sealed->name.data, sealed->name.size + 1 + sealed->data.size);
+    for (; keyring->provider != NULL; keyring = keyring->next) {
+        size_t size = keyring->name.size;
+        if (!bytes_equal(sealed->provider, bytes_from_string(keyring->provider->name))) continue;
+        if (rest.size <= size || !bytes_starts_with(rest, keyring->name) || rest.data[size] != ':') continue;
+        if (keyring->provider->open(keyring->secret, key,
+                                    bytes_of(rest.data + size + 1, rest.size - size - 1), plain))
+            return KEYRING_OPENED;
+        result = KEYRING_WRONG_KEY;
+    }
+    return result;
+}

@@ -1,0 +1,45 @@
+/* keyring: the keys of a Kubernetes API server's EncryptionConfiguration, and the values that they open.
+ *
+ *     "k8s:enc:" provider ":v1:" name ":" data
+ *
+ *     aescbc      16 bytes of IV, then AES-CBC with PKCS#7 padding. Nothing authenticates it.
+ *     aesgcm      12 bytes of nonce, then AES-GCM and its tag. The etcd key is authenticated, too.
+ *     secretbox   24 bytes of nonce, then NaCl's secretbox: a Poly1305 tag and XSalsa20
+ *     kms         cannot be opened here: its keys are with a service
+ *
+ * A keyring never changes, so threads may share it. */
+#ifndef TOOLS_VALUE_KEYRING_H
+#define TOOLS_VALUE_KEYRING_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "base/error.h"
+
+struct keyring;
+
+/* Parses the file of --encryption-provider-config, in YAML or JSON, into `arena`. Errors never quote a key. */
+struct error *keyring_parse(struct bytes text, struct arena *arena, const struct keyring **keyring)
+    __attribute__((warn_unused_result));
+/* The same for a file, which may be a pipe. */
+struct error *keyring_load(const char *path, struct arena *arena, const struct keyring **keyring)
+    __attribute__((warn_unused_result));
+
+/* The parts of an encrypted value, which point into it. */
+struct sealed {
+    struct bytes provider, version, name, data;
+};
+
+/* Returns false if the value is not encrypted. */
+bool sealed_parse(struct bytes value, struct sealed *sealed);
+
+enum keyring_result {
+    KEYRING_OPENED,
+    KEYRING_NO_KEY,    /* none has this provider and name */
+    KEYRING_WRONG_KEY, /* or the value is damaged */
+};
+
+/* Appends the plain text of the value of `key`, if it can be opened. */
+enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key, const struct sealed *sealed,
+                                 struct buf *plain);
+
+#endif

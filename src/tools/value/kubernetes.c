@@ -1,0 +1,257 @@
+/* What is known about objects, however they were encoded. */
+#include "tools/value/kubernetes.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+static bool contains(struct bytes text, const char *part)
+{
+    return bytes_find(text, bytes_from_string(part)) != NULL;
+}
+
+/* PowerShell writes manifests in UTF-16. This fits both orders of its bytes. */
+static bool names_a_version_in_utf16(struct bytes text)
+{
+    const struct bytes name = BYTES_LITERAL("a\0p\0i\0V\0e\0r\0s\0i\0o\0n");
+    return bytes_find(text, name) != NULL;
+}
+
+bool kubernetes_names_a_version(struct bytes text)
+{
+    return contains(text, "apiVersion") || names_a_version_in_utf16(text);
+}
+
+bool kubernetes_is_object(const json_t *tree)
+{
+    return json_is_string(json_object_get(tree, "apiVersion")) &&
+           json_is_string(json_object_get(tree, "kind"));
+}
+
+static bool is_of(const json_t *object, const char *api_version, const char *kind)
+{
+    return tree_is(json_object_get(object, "apiVersion"), api_version) &&
+           tree_is(json_object_get(object, "kind"), kind);
+}
+
+void kubernetes_describe(struct buf *out, const json_t *object)
+{
+    const json_t *metadata = json_object_get(object, "metadata");
+    struct bytes name = tree_text(json_object_get(metadata, "name"));
+    struct bytes space = tree_text(json_object_get(metadata, "namespace"));
+    buf_append_bytes(out, tree_text(json_object_get(object, "kind")));
+    buf_append_byte(out, ' ');
+    buf_append_bytes(out, tree_text(json_object_get(object, "apiVersion")));
+    if (name.size == 0) return;
+    buf_append_byte(out, ' ');
+    buf_append_bytes(out, space);
+    if (space.size > 0) buf_append_byte(out, '/');
+    buf_append_bytes(out, name);
+}
+
+/* Removes a member and returns it; NULL if there is none. */
+static json_t *take(json_t *object, const char *name)
+{
+    json_t *member = json_incref(json_object_get(object, name));
+    json_object_del(object, name);
+    return member;
+}
+
+json_t *kubernetes_take_managed_fields(json_t *object)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    return json_is_array(json_object_get(metadata, "managedFields")) ? take(metadata, "managedFields") : NULL;
+}
+
+/* ---- definitions of custom resources ---- */
+
+static void rename_paths(json_t *columns)
+{
+    for (size_t i = 0; i < json_array_size(columns); i++)
+        json_object_set_new(json_array_get(columns, i), "jsonPath",
+                            take(json_array_get(columns, i), "JSONPath"));
+}
+
+/* Version v1beta1 has once what is equal in all versions of the resource. */
+static void convert_definition(json_t *definition)
+{
+    enum { VERSIONS_MAX = 32 }; /* each gets a copy */
+    static const char *const shared[][2] = {{"validation", "schema"},
+                                            {"subresources", "subresources"},
+                                            {"additionalPrinterColumns", "additionalPrinterColumns"},
+                                            {"selectableFields", "selectableFields"}};
+    json_t *spec = json_object_get(definition, "spec"), *versions = json_object_get(spec, "versions");
+    if (json_array_size(versions) == 0 || json_array_size(versions) > VERSIONS_MAX) return;
+    for (size_t i = 0; i < sizeof(shared) / sizeof(shared[0]); i++) {
+        json_t *member = take(spec, shared[i][0]);
+        for (size_t k = 0; member != NULL && k < json_array_size(versions); k++)
+            json_object_set(json_array_get(versions, k), shared[i][1], member);
+        json_decref(member);
+    }
+    for (size_t k = 0; k < json_array_size(versions); k++)
+        rename_paths(json_object_get(json_array_get(versions, k), "additionalPrinterColumns"));
+    json_object_del(spec, "version");
+    if (json_is_false(json_object_get(spec, "preserveUnknownFields")))
+        json_object_del(spec, "preserveUnknownFields");
+    json_t *conversion = json_object_get(spec, "conversion"), *webhook = json_object();
+    json_object_set_new(webhook, "clientConfig", take(conversion, "webhookClientConfig"));
+    json_object_set_new(webhook, "conversionReviewVersions", take(conversion, "conversionReviewVersions"));
+    if (json_object_size(webhook) > 0) json_object_set(conversion, "webhook", webhook);
+    json_decref(webhook);
+    json_object_set_new(definition, "apiVersion", json_string("apiextensions.k8s.io/v1"));
+}
+
+void kubernetes_complete(json_t *object, int64_t revision)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    /* Without a uid, it is a manifest that somebody else has put here. */
+    if (json_object_get(metadata, "uid") == NULL) return;
+    if (revision > 0 && json_object_get(metadata, "resourceVersion") == NULL)
+        json_object_set_new(metadata, "resourceVersion", json_sprintf("%" PRId64, revision));
+    if (is_of(object, "apiextensions.k8s.io/v1beta1", "CustomResourceDefinition")) convert_definition(object);
+}
+
+/* ---- Secrets ---- */
+
+bool kubernetes_is_secret(const json_t *object)
+{
+    return is_of(object, "v1", "Secret");
+}
+
+static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
+
+/* kubectl keeps a copy of each object in an annotation. Its words do not tell a reference to a Secret from a
+ * Secret, but its tree does. JSON within that JSON is not read, which bounds the work: there is no
+ * unpacker then. */
+static bool text_has_secret(struct bytes text, const struct kubernetes_unpacker *unpacker)
+{
+    if (unpacker != NULL && unpacker->finds(unpacker->context, text)) return true;
+    if (!kubernetes_may_be_secret(text)) return false;
+    json_t *tree = unpacker != NULL ? tree_from_json(text, &(struct tree_budget){0}) : NULL;
+    bool has = tree == NULL || has_secret(tree, NULL);
+    json_decref(tree);
+    return has;
+}
+
+static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
+{
+    const json_t *kind = json_object_get(tree, "kind");
+    if (json_is_string(tree)) return text_has_secret(tree_text(tree), unpacker);
+    if (tree_is(kind, "CustomResourceDefinition")) return false; /* its descriptions have examples */
+    if (tree_is(kind, "SecretList")) return true;                /* its items do not say their kind */
+    /* A reference to a Secret has no data. They are field 2 if the version is not known. */
+    if (tree_is(kind, "Secret") &&
+        (json_object_get(tree, "data") != NULL || json_object_get(tree, "stringData") != NULL ||
+         json_object_get(tree, "2") != NULL))
+        return true;
+    for (size_t i = 0; i < json_array_size(tree); i++)
+        if (has_secret(json_array_get(tree, i), unpacker)) return true;
+    for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
+        if (has_secret(json_object_iter_value(at), unpacker)) return true;
+    return false;
+}
+
+bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
+{
+    return has_secret(tree, unpacker);
+}
+
+bool kubernetes_is_key_of_secret(struct bytes key)
+{
+    return contains(key, "/registry/secrets/") || contains(key, "/kubernetes.io/secrets/");
+}
+
+static const uint8_t *skip_quotes_and_blanks(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && (isspace(*at) || *at == '"' || *at == '\'' || *at == '\\')) at++;
+    return at;
+}
+
+/* Whether text that looks like JSON or YAML has this field, with this word as its value unless that is "". */
+static bool has_field(struct bytes text, const char *name, const char *word)
+{
+    const uint8_t *end = text.data + text.size;
+    size_t size = strlen(word);
+    for (const uint8_t *at = text.data; (at = memmem(at, (size_t)(end - at), name, strlen(name))) != NULL;) {
+        bool begins_name = at == text.data || !isalnum(at[-1]) || (at > text.data + 1 && at[-2] == '\\');
+        at = skip_quotes_and_blanks(at + strlen(name), end);
+        if (!begins_name || at == end || *at != ':') continue;
+        if (size == 0) return true;
+        at = skip_quotes_and_blanks(at + 1, end);
+        bool matches = bytes_starts_with(bytes_of(at, (size_t)(end - at)), bytes_from_string(word));
+        if (matches && (at + size == end || !isalnum(at[size]))) return true;
+    }
+    return false;
+}
+
+static bool has_fields_of_secret(struct bytes text)
+{
+    return kubernetes_names_a_version(text) &&
+           (has_field(text, "kind", "Secret") || has_field(text, "kind", "SecretList")) &&
+           (has_field(text, "data", "") || has_field(text, "stringData", ""));
+}
+
+bool kubernetes_may_be_secret(struct bytes value)
+{
+    enum { TYPE_END = 64 }; /* protobuf has the kind at its beginning */
+    if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
+    if (bytes_starts_with(value, KUBERNETES_MAGIC))
+        return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
+    if (!names_a_version_in_utf16(value)) return has_fields_of_secret(value);
+    struct buf ascii = {0};
+    for (size_t i = 0; i < value.size; i++)
+        if (value.data[i] != 0) buf_append_byte(&ascii, value.data[i]);
+    bool may_be = has_fields_of_secret(buf_bytes(&ascii));
+    buf_deinit(&ascii);
+    return may_be;
+}
+
+static json_t *mask_of(const json_t *content, bool is_base64)
+{
+    struct bytes text = tree_text(content);
+    if (!json_is_string(content)) return json_string("(masked)");
+    while (is_base64 && text.size > 0 && text.data[text.size - 1] == '=') text.size--;
+    size_t size = is_base64 ? text.size * 3 / 4 : text.size;
+    return json_sprintf("(masked, %zu byte%s)", size, size == 1 ? "" : "s");
+}
+
+/* Tools keep a copy of what they have applied in an annotation, some of them compressed. */
+static bool is_copy(struct bytes name, const json_t *content)
+{
+    return contains(name, "applied") || contains(name, "/original") || contains(name, "token-secret.value") ||
+           contains(tree_text(content), "\"data\"") || contains(tree_text(content), "\"stringData\"") ||
+           kubernetes_may_be_secret(tree_text(content));
+}
+
+enum part { DATA, STRING_DATA, ANNOTATIONS };
+
+static void mask_members(json_t *parent, const char *name, enum part part)
+{
+    json_t *members = json_object_get(parent, name), *content;
+    const char *key;
+    size_t size;
+    if (members == NULL || json_is_null(members)) return;
+    json_t *masked = json_is_object(members) ? json_object() : mask_of(members, false);
+    json_object_keylen_foreach(members, key, size, content)
+    {
+        bool hides = part != ANNOTATIONS || is_copy(bytes_of(key, size), content);
+        tree_set(masked, bytes_of(key, size), hides ? mask_of(content, part == DATA) : json_incref(content));
+    }
+    json_object_set_new(parent, name, masked);
+}
+
+json_t *kubernetes_mask(json_t *secret)
+{
+    json_t *copy = json_object(), *content;
+    const char *name;
+    size_t size;
+    /* Nobody knows what a field with a number holds. */
+    json_object_keylen_foreach(secret, name, size, content)
+    {
+        tree_set(copy, bytes_of(name, size),
+                 isdigit((unsigned char)name[0]) ? mask_of(content, false) : json_copy(content));
+    }
+    mask_members(copy, "data", DATA);
+    mask_members(copy, "stringData", STRING_DATA);
+    mask_members(json_object_get(copy, "metadata"), "annotations", ANNOTATIONS);
+    return copy;
+}

@@ -1,0 +1,42 @@
+/* kubernetes: the objects that an API server stores, as it would serve them.
+ *
+ * Built-in kinds are protobuf after "k8s\0": a runtime.Unknown { 1 typeMeta { 1 apiVersion, 2 kind }, 2 raw }.
+ * Custom resources and their definitions are JSON or CBOR. Private to src/tools/value. */
+#ifndef TOOLS_VALUE_KUBERNETES_H
+#define TOOLS_VALUE_KUBERNETES_H
+
+#include "tools/value/tree.h"
+
+#define KUBERNETES_MAGIC BYTES_LITERAL("k8s\0")
+
+/* Fields that the table lacks are named by their numbers. Returns NULL if the value is malformed. */
+json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget);
+
+/* A quick look at JSON or YAML. If it returns false, the text has no object in it. */
+bool kubernetes_names_a_version(struct bytes text);
+/* Whether the tree has an apiVersion and a kind. Accepts NULL. */
+bool kubernetes_is_object(const json_t *tree);
+/* Adds and moves what the API server does when it reads: the resourceVersion, unless `revision` is 0, and the
+ * layout of version v1 for the definition of a custom resource, which is stored as v1beta1. */
+void kubernetes_complete(json_t *object, int64_t revision);
+/* Appends "Pod v1 default/web-0". */
+void kubernetes_describe(struct buf *out, const json_t *object);
+/* Removes metadata.managedFields and returns it; NULL if there is none. */
+json_t *kubernetes_take_managed_fields(json_t *object);
+
+bool kubernetes_is_secret(const json_t *object);
+/* Says whether a text has a Secret in some other encoding within it. */
+struct kubernetes_unpacker {
+    bool (*finds)(void *context, struct bytes text);
+    void *context;
+};
+/* Whether there is a Secret at any depth, as in a list, a template or the text of a ConfigMap. */
+bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
+/* Whether an API server keeps a Secret under this key. */
+bool kubernetes_is_key_of_secret(struct bytes key);
+/* Whether a value that is not decoded into one object must be taken to contain a Secret. */
+bool kubernetes_may_be_secret(struct bytes value);
+/* A copy of a Secret with "(masked, 12 bytes)" in place of all that may be secret. */
+json_t *kubernetes_mask(json_t *secret);
+
+#endif

@@ -1,0 +1,245 @@
+/* Turns the protobuf of a built-in kind into what Go's encoding/json makes of the same object. */
+#include "tools/value/kubernetes.h"
+
+#include "base/text.h"
+#include "base/wire.h"
+#include "tools/value/kubernetes_schema.h"
+
+#include <time.h>
+
+/* Each function returns NULL or false if its bytes are malformed or exceed the budget. */
+static json_t *read_message(const struct schema_message *message, struct bytes bytes,
+                            struct tree_budget *budget);
+
+/* The last field with this number; zero if there is none. */
+static struct wire_field field_of(struct bytes message, uint32_t number)
+{
+    struct wire_reader reader = wire_reader_of(message);
+    struct wire_field field, found = {0};
+    while (wire_next(&reader, &field))
+        if (field.number == number) found = field;
+    if (found.type != WIRE_LENGTH) found.bytes = BYTES_EMPTY;
+    return found;
+}
+
+static bool is_well_formed(struct bytes message)
+{
+    struct wire_reader reader = wire_reader_of(message);
+    struct wire_field field;
+    while (wire_next(&reader, &field)) continue;
+    return !reader.failed;
+}
+
+/* ---- messages that are no objects ---- */
+
+static json_t *time_of(struct bytes bytes, bool with_microseconds)
+{
+    time_t seconds = (time_t)field_of(bytes, 1).value;
+    struct tm at;
+    if (bytes.size == 0) return json_null();
+    if (gmtime_r(&seconds, &at) == NULL) return json_integer(seconds);
+    struct buf text = {0};
+    buf_printf(&text, "%04ld-%02d-%02dT%02d:%02d:%02d", at.tm_year + 1900L, at.tm_mon + 1, at.tm_mday,
+               at.tm_hour, at.tm_min, at.tm_sec);
+    if (with_microseconds) buf_printf(&text, ".%06u", (unsigned)(field_of(bytes, 2).value / 1000));
+    buf_append_byte(&text, 'Z');
+    json_t *string = tree_string(buf_bytes(&text));
+    buf_deinit(&text);
+    return string;
+}
+
+static json_t *duration_of(struct bytes bytes)
+{
+    struct buf text = {0};
+    text_go_duration(&text, (int64_t)field_of(bytes, 1).value);
+    json_t *string = tree_string(buf_bytes(&text));
+    buf_deinit(&text);
+    return string;
+}
+
+static json_t *embedded_of(struct bytes raw, struct tree_budget *budget)
+{
+    if (raw.size == 0) return json_null();
+    json_t *tree = bytes_starts_with(raw, KUBERNETES_MAGIC)  ? kubernetes_from_protobuf(raw, budget)
+                   : bytes_starts_with(raw, TREE_CBOR_MAGIC) ? tree_from_cbor(raw, budget)
+                                                             : tree_from_json(raw, budget);
+    return tree != NULL || budget->is_exceeded ? tree : tree_base64(raw);
+}
+
+/* Takes the object. */
+static json_t *union_of(const struct schema_message *message, json_t *object)
+{
+    json_t *chosen = json_null();
+    for (const struct schema_field *field = message->fields; field->number != 0; field++) {
+        json_t *member = json_object_get(object, field->name);
+        if (member != NULL && !json_is_null(member)) chosen = member;
+    }
+    json_incref(chosen);
+    json_decref(object);
+    return chosen;
+}
+
+/* ---- fields ---- */
+
+static enum wire_type wire_type_of(const struct schema_field *field)
+{
+    if (field->type == SCHEMA_BOOL || field->type == SCHEMA_INTEGER) return WIRE_VARINT;
+    return field->type == SCHEMA_DOUBLE ? WIRE_FIXED64 : WIRE_LENGTH;
+}
+
+static json_t *content_of(const struct schema_field *field, const struct wire_field *wire,
+                          struct tree_budget *budget)
+{
+    double number;
+    switch (field->type) {
+    case SCHEMA_BOOL:
+        return json_boolean(wire->value != 0);
+    case SCHEMA_INTEGER:
+        return json_integer((json_int_t)wire->value);
+    case SCHEMA_DOUBLE:
+        memcpy(&number, &wire->value, sizeof(number));
+        return tree_real(number);
+    case SCHEMA_STRING:
+        return tree_string(wire->bytes);
+    case SCHEMA_BYTES:
+        return tree_base64(wire->bytes);
+    default:
+        return read_message(schema_of_field(field), wire->bytes, budget);
+    }
+}
+
+/* The list or map of a field, which is added when its first element comes. */
+static json_t *collection_of(json_t *object, const struct schema_field *field)
+{
+    bool is_map = (field->flags & SCHEMA_MAP) != 0;
+    json_t *collection = json_object_get(object, field->name);
+    if (is_map ? json_is_object(collection) : json_is_array(collection)) return collection;
+    collection = is_map ? json_object() : json_array();
+    json_object_set_new_nocheck(object, field->name, collection);
+    return collection;
+}
+
+static bool read_entry(json_t *map, const struct schema_field *field, struct bytes entry,
+                       struct tree_budget *budget)
+{
+    struct wire_field wire = field_of(entry, 2);
+    if (!is_well_formed(entry)) return false;
+    bool is_nil = wire.number == 0 && field->type == SCHEMA_BYTES;
+    json_t *content = is_nil ? json_null() : content_of(field, &wire, budget);
+    if (content != NULL) tree_set(map, field_of(entry, 1).bytes, content);
+    return content != NULL;
+}
+
+static bool read_packed(json_t *list, const struct schema_field *field, struct bytes bytes,
+                        struct tree_budget *budget)
+{
+    struct wire_reader reader = wire_reader_of(bytes);
+    struct wire_field element = {0};
+    while (reader.rest.size > 0) {
+        if (!wire_next_varint(&reader, &element.value) || !tree_enter(budget)) return false;
+        json_array_append_new(list, content_of(field, &element, budget));
+        tree_leave(budget);
+    }
+    return true;
+}
+
+static bool read_fields(json_t *object, const struct schema_message *message, struct bytes bytes,
+                        struct tree_budget *budget);
+
+static bool read_field(json_t *object, const struct schema_field *field, const struct wire_field *wire,
+                       struct tree_budget *budget)
+{
+    if ((field->flags & SCHEMA_INLINE) != 0)
+        return read_fields(object, schema_of_field(field), wire->bytes, budget);
+    if ((field->flags & SCHEMA_MAP) != 0)
+        return read_entry(collection_of(object, field), field, wire->bytes, budget);
+    if (wire->type != wire_type_of(field))
+        return read_packed(collection_of(object, field), field, wire->bytes, budget);
+    bool is_empty = wire->type == WIRE_LENGTH ? wire->bytes.size == 0 : wire->value == 0;
+    if (is_empty && (field->flags & SCHEMA_OMIT_EMPTY) != 0) return true;
+    json_t *content = content_of(field, wire, budget);
+    if ((field->flags & SCHEMA_LIST) != 0)
+        return json_array_append_new(collection_of(object, field), content) == 0;
+    return json_object_set_new_nocheck(object, field->name, content) == 0;
+}
+
+/* NULL if the table lacks it, or has another type for it. */
+static const struct schema_field *find_field(const struct schema_message *message,
+                                             const struct wire_field *wire)
+{
+    const struct schema_field *field = message->fields;
+    while (field->number != 0 && field->number != wire->number) field++;
+    if (field->number == 0) return NULL;
+    if ((field->flags & SCHEMA_MAP) != 0) return wire->type == WIRE_LENGTH ? field : NULL;
+    bool may_be_packed = (field->flags & SCHEMA_LIST) != 0 && wire_type_of(field) == WIRE_VARINT;
+    return wire->type == wire_type_of(field) || (may_be_packed && wire->type == WIRE_LENGTH) ? field : NULL;
+}
+
+static bool read_fields(json_t *object, const struct schema_message *message, struct bytes bytes,
+                        struct tree_budget *budget)
+{
+    struct wire_reader reader = wire_reader_of(bytes);
+    struct wire_field wire;
+    if (!is_well_formed(bytes)) return false;
+    while (wire_next(&reader, &wire)) {
+        const struct schema_field *field = find_field(message, &wire);
+        if (!tree_enter(budget)) return false;
+        /* Content that does not fit the table may be of another release. */
+        if (field == NULL || !read_field(object, field, &wire, budget))
+            tree_add_numbered(object, &wire, budget);
+        tree_leave(budget);
+    }
+    for (const struct schema_field *field = message->fields; field->number != 0; field++)
+        if ((field->flags & SCHEMA_OR_NULL) != 0 && json_object_get(object, field->name) == NULL)
+            json_object_set_new_nocheck(object, field->name, json_null());
+    return !budget->is_exceeded;
+}
+
+static json_t *read_object(const struct schema_message *message, struct bytes bytes,
+                           struct tree_budget *budget)
+{
+    json_t *object = json_object();
+    if (read_fields(object, message, bytes, budget))
+        return message->form == SCHEMA_UNION ? union_of(message, object) : object;
+    json_decref(object);
+    return NULL;
+}
+
+static json_t *read_message(const struct schema_message *message, struct bytes bytes,
+                            struct tree_budget *budget)
+{
+    if (message->form == SCHEMA_OBJECT || message->form == SCHEMA_UNION)
+        return read_object(message, bytes, budget);
+    if (!is_well_formed(bytes)) return NULL;
+    struct wire_field first = field_of(bytes, 1);
+    switch (message->form) {
+    case SCHEMA_TIME:
+    case SCHEMA_MICRO_TIME:
+        return time_of(bytes, message->form == SCHEMA_MICRO_TIME);
+    case SCHEMA_DURATION:
+        return duration_of(bytes);
+    case SCHEMA_QUANTITY:
+        return tree_string(first.bytes.size == 0 ? BYTES_LITERAL("0") : first.bytes);
+    case SCHEMA_INT_OR_STRING:
+        return first.value == 0 ? json_integer((json_int_t)field_of(bytes, 2).value)
+                                : tree_string(field_of(bytes, 3).bytes);
+    default:
+        return embedded_of(first.bytes, budget);
+    }
+}
+
+json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget)
+{
+    struct bytes envelope = bytes_of(value.data + KUBERNETES_MAGIC.size, value.size - KUBERNETES_MAGIC.size);
+    struct bytes type = field_of(envelope, 1).bytes, raw = field_of(envelope, 2).bytes;
+    struct bytes api_version = field_of(type, 1).bytes, kind = field_of(type, 2).bytes;
+    if (!is_well_formed(envelope) || kind.size == 0) return NULL;
+    /* The envelope may also hold JSON. No message begins with "{". */
+    json_t *object = bytes_starts_with(raw, BYTES_LITERAL("{"))
+                         ? tree_from_json(raw, budget)
+                         : read_object(schema_of_kind(api_version, kind), raw, budget);
+    if (object == NULL) return NULL;
+    json_object_set_new(object, "apiVersion", tree_string(api_version));
+    json_object_set_new(object, "kind", tree_string(kind));
+    return object;
+}

@@ -1,0 +1,61 @@
+#include "tools/value/kubernetes_schema.h"
+
+enum {
+    TYPE_BOOL = SCHEMA_BOOL,
+    TYPE_INTEGER = SCHEMA_INTEGER,
+    TYPE_DOUBLE = SCHEMA_DOUBLE,
+    TYPE_STRING = SCHEMA_STRING,
+    TYPE_BYTES = SCHEMA_BYTES,
+#define MESSAGE(name, form, fields) TYPE_##name,
+#define API_VERSION(api_version, kinds)
+#include "tools/value/kubernetes.def"
+#undef MESSAGE
+};
+
+enum {
+    LIST = SCHEMA_LIST,
+    MAP = SCHEMA_MAP,
+    INLINE = SCHEMA_INLINE,
+    OMIT_EMPTY = SCHEMA_OMIT_EMPTY,
+    OR_NULL = SCHEMA_OR_NULL,
+};
+
+static const struct schema_message messages[] = {
+#define F(number, name, type, flags) {name, number, TYPE_##type, flags},
+#define MESSAGE(name, form, fields)  [TYPE_##name] = {SCHEMA_##form, (const struct schema_field[]){fields{0}}},
+#include "tools/value/kubernetes.def"
+#undef MESSAGE
+#undef API_VERSION
+};
+
+struct kind {
+    const char *name;
+    uint16_t type;
+};
+
+static const struct {
+    const char *name;
+    const struct kind *kinds;
+} versions[] = {
+#define MESSAGE(name, form, fields)
+#define K(kind, type)                   {#kind, TYPE_##type},
+#define API_VERSION(api_version, kinds) {api_version, (const struct kind[]){kinds{0}}},
+#include "tools/value/kubernetes.def"
+};
+
+const struct schema_message *schema_of_field(const struct schema_field *field)
+{
+    return field->type < SCHEMA_SCALARS ? NULL : &messages[field->type];
+}
+
+const struct schema_message *schema_of_kind(struct bytes api_version, struct bytes kind)
+{
+    static const struct schema_field metadata[] = {F(1, "metadata", ObjectMeta, 0){0}};
+    static const struct schema_message unknown = {SCHEMA_OBJECT, metadata};
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+        if (!bytes_equal(api_version, bytes_from_string(versions[i].name))) continue;
+        for (const struct kind *each = versions[i].kinds; each->name != NULL; each++)
+            if (bytes_equal(kind, bytes_from_string(each->name))) return &messages[each->type];
+    }
+    return &unknown;
+}

@@ -1,0 +1,90 @@
+/* tree: what every structured value is decoded into. It is a jansson value, whose strings and names may be any
+ * bytes. Decoders return a new reference, or NULL if the input is malformed or beyond the limits.
+ *
+ * Private to src/tools/value. */
+#ifndef TOOLS_VALUE_TREE_H
+#define TOOLS_VALUE_TREE_H
+
+#include "base/buf.h"
+#include "base/error.h"
+
+#include <jansson.h>
+#include <string.h>
+
+/* Before jansson 2.14, names are C strings. A zero byte in a name then becomes the symbol U+2400. */
+#ifndef json_object_keylen_foreach
+#define TREE_NAMES_ARE_STRINGS
+#define json_object_keylen_foreach(object, name, size, value)                                                \
+    json_object_foreach(object, name, value) if ((size) = strlen(name), true)
+#endif
+
+/* Ten times the nodes and twice the depth of large custom resource definitions. */
+enum { TREE_NODES_MAX = 500 * 1000, TREE_DEPTH_MAX = 128 };
+
+/* What a decoder has used up. Zero-initialised: nothing. */
+struct tree_budget {
+    size_t nodes, depth;
+    bool is_exceeded;
+};
+
+/* Counts a node. Returns false at a limit, and from then on; otherwise call tree_leave after its children. */
+bool tree_enter(struct tree_budget *budget);
+static inline void tree_leave(struct tree_budget *budget)
+{
+    budget->depth--;
+}
+
+json_t *tree_string(struct bytes text);
+json_t *tree_base64(struct bytes bytes);
+/* A number; as a string if JSON has no such number. */
+json_t *tree_real(double number);
+json_t *tree_unsigned(uint64_t number);
+/* Empty if it is no string. Accepts NULL. */
+struct bytes tree_text(const json_t *tree);
+bool tree_is(const json_t *tree, const char *text);
+/* Sets a member, and takes the reference. */
+void tree_set(json_t *object, struct bytes name, json_t *member);
+/* Borrows a member; NULL if there is none. */
+json_t *tree_get(const json_t *object, struct bytes name);
+
+struct tree_member {
+    struct bytes name;
+    json_t *value;
+};
+/* The members in the order of kubectl's YAML, in which numbers within names count by their value. The caller
+ * frees the array, which has json_object_size(object) of them. */
+struct tree_member *tree_sorted_members(json_t *object);
+
+/* Appends a number, true, false or null. */
+void tree_write_literal(struct buf *out, const json_t *tree);
+
+/* ---- formats ---- */
+
+json_t *tree_from_json(struct bytes text, struct tree_budget *budget);
+/* On one line. */
+void tree_write_json(struct buf *out, json_t *tree);
+
+/* Reads the first document, which must have no aliases. `is_whole` tells whether the tree has all that the text
+ * says, which it has not if another document follows or a name is repeated. */
+struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
+    __attribute__((warn_unused_result));
+/* With the order, quotes and line breaks of `kubectl get -o yaml`. It is cut after so many bytes, because the
+ * indentation of a deep tree can multiply its size by a hundred. */
+enum { TREE_YAML_MAX = 32 * 1024 * 1024 };
+void tree_write_yaml(struct buf *out, json_t *tree);
+
+/* Reads CBOR (RFC 8949) that begins with the tag "self-described", as Kubernetes writes it. */
+#define TREE_CBOR_MAGIC BYTES_LITERAL("\xd9\xd9\xf7")
+json_t *tree_from_cbor(struct bytes bytes, struct tree_budget *budget);
+
+/* Reads protobuf without a schema. Fields are named by their numbers. As almost any short byte string is valid
+ * protobuf, it also returns NULL for what no usual encoder writes. */
+json_t *tree_from_protobuf(struct bytes bytes, struct tree_budget *budget);
+/* Adds one such field to an object. A number that comes again makes a list. */
+struct wire_field;
+void tree_add_numbered(json_t *object, const struct wire_field *field, struct tree_budget *budget);
+
+/* Whether it is UTF-8 without other control characters than tabs and line breaks. */
+bool tree_is_printable(struct bytes bytes);
+
+#endif

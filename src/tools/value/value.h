@@ -1,0 +1,101 @@
+/* value: what the bytes of a value say, for people. Everything that shows a value goes through it.
+ *
+ *     stored bytes ─▶ decrypt (keyring.h), gunzip ─▶ Kubernetes object, CBOR or protobuf ─▶ tree ─▶ YAML
+ *                                                 └▶ JSON, indented; YAML and other text, as it is; hex
+ *
+ * Any bytes are safe. What is malformed, or exceeds the limits of tree.h, is shown as text or in hex. Secrets
+ * are masked in all that these functions write, unless the options ask for them; one that cannot be decoded,
+ * and a value with Secrets within it, is masked as a whole. The text may contain control characters, which a
+ * terminal must not get as they are.
+ *
+ * There is no global state. A decoded value borrows the stored bytes.
+ */
+#ifndef TOOLS_VALUE_VALUE_H
+#define TOOLS_VALUE_VALUE_H
+
+#include "base/buf.h"
+
+enum {
+    VALUE_HEX_MAX = 256 * 1024,            /* bytes that are shown in hex */
+    VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* what gzip may give */
+    VALUE_GZIP_LAYERS_MAX = 4,
+};
+
+enum value_form {
+    VALUE_EMPTY,
+    VALUE_TEXT,
+    VALUE_JSON,
+    VALUE_YAML,
+    VALUE_BINARY,
+    VALUE_KUBERNETES, /* an object, in any encoding */
+    VALUE_CBOR,
+    VALUE_PROTOBUF,
+    VALUE_ENCRYPTED, /* and there is no key for it */
+    VALUE_MASKED,    /* a Secret that cannot be decoded, or is a part of the value */
+};
+
+/* Zero-initialised: masked and folded, without keys. */
+struct value_options {
+    bool shows_secrets;
+    bool shows_managed_fields;
+    const struct keyring *keyring; /* or NULL */
+};
+
+struct value;
+
+/* `revision` is the key's mod_revision, which an object gets as its resourceVersion; 0: none. */
+struct value *value_decode(struct bytes key, struct bytes stored, int64_t revision,
+                           const struct value_options *options)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Accepts NULL. */
+void value_free(struct value *value);
+
+/* A quick look. If it returns true, the value is text or bytes that hold no Secret and no object, so that they
+ * can be shown or cut without decoding them. */
+bool value_is_plain(struct bytes key, struct bytes stored);
+/* Whether the stored bytes must be masked. Those of an encrypted value need not. */
+bool value_holds_secret(struct bytes key, struct bytes stored);
+
+enum value_form value_form(const struct value *value);
+/* Whether it was decrypted or decompressed. */
+bool value_is_unpacked(const struct value *value);
+/* Whether the stored bytes say it themselves: the form is one up to VALUE_BINARY, and nothing was unpacked. */
+bool value_is_as_stored(const struct value *value);
+/* Whether something is hidden. The stored bytes must then not be shown or copied. */
+bool value_is_masked(const struct value *value);
+
+/* Appends what it is, on one line: "JSON", "gzip, text", "Deployment apps/v1 shop/web", "encrypted with aescbc,
+ * key key1". */
+void value_write_label(const struct value *value, struct buf *out);
+/* Appends the content. Each line ends with "\n". `columns` limits the width of a hex dump. */
+void value_write(const struct value *value, int columns, struct buf *out);
+/* Appends a hex dump of any bytes. */
+void value_write_hex(struct bytes bytes, int columns, struct buf *out);
+/* Appends the content as a JSON value on one line. Text is a string, other bytes are one in base64, and what
+ * cannot be shown is null. */
+void value_write_json(const struct value *value, struct buf *out);
+
+/* ---- changes by field ---- */
+
+/* Borrowed for the call. The sides are on one line, and absent if their `data` is NULL. */
+struct value_change {
+    struct bytes
+        path; /* spec.containers[web].image; elements of a list are known by their names, if they can */
+    struct bytes before, after;
+    struct bytes old_text, new_text; /* the strings themselves, if both sides are and one has several lines */
+};
+typedef void value_change_fn(void *context, const struct value_change *change);
+
+/* Whether value_compare can compare the two: both have fields. */
+bool value_can_compare(const struct value *before, const struct value *after);
+/* Calls `visit` for each field that differs. A masked field shows that it has changed, but not how. */
+void value_compare(const struct value *before, const struct value *after, value_change_fn *visit,
+                   void *context);
+/* Appends "spec.replicas 3 → 5", "+ metadata.labels.tier web" or "- spec.paused true". */
+void value_write_change(const struct value_change *change, const char *arrow, struct buf *out);
+/* Appends one line about a write; `before` may be NULL. It has the first few changes, or else the label. Changes
+ * that every write of an object makes, such as metadata.generation, are left out if there are others. */
+void value_write_summary(const struct value *before, const struct value *after, const char *arrow,
+                         struct buf *out);
+
+#endif
