@@ -1,10 +1,10 @@
 #include "base/text.h"
 
 #include "base/duration.h"
+#include "base/iso_time.h"
 
 #include <assert.h>
 #include <inttypes.h>
-#include <time.h>
 
 static const char hex_digits[] = "0123456789abcdef";
 
@@ -496,14 +496,7 @@ bool text_parse_go_duration(const char *text, int64_t *nanoseconds, struct buf *
 
 void text_local_time(struct buf *out, int64_t wall_nanoseconds)
 {
-    time_t seconds = (time_t)(wall_nanoseconds / (int64_t)SECOND);
-    struct tm local;
-    char text[64], zone[16];
-    localtime_r(&seconds, &local);
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &local);
-    strftime(zone, sizeof(zone), "%z", &local);
-    buf_printf(out, "%s.%06d%s", text, (int)(wall_nanoseconds % (int64_t)SECOND / 1000),
-               local.tm_gmtoff == 0 ? "Z" : zone);
+    buf_append_string(out, iso_time(wall_nanoseconds, ISO_ETCD_LOG).text);
 }
 
 /* --- sizes --- */

@@ -1,6 +1,8 @@
-/* The parts of the client that need no server: endpoints, errors and the table of methods. */
+/* The parts of the client that need no server: endpoints, errors, paging and the table of methods. */
+#include "api/message.h"
 #include "client/endpoint.h"
 #include "client/error.h"
+#include "client/key_pager.h"
 #include "client/method.h"
 
 #include <setjmp.h>
@@ -124,9 +126,40 @@ static void writes_are_never_retried(void **state)
     assert_int_equal(client_method(CLIENT_RANGE)->repeat, API_REPEAT_ANY_TIME);
 }
 
+static void pages_follow_each_other_at_one_revision(void **state)
+{
+    (void)state;
+    struct key_pager pager = key_pager_start(BYTES_EMPTY, BYTES_LITERAL("z"), 0, 10);
+    assert_true(bytes_equal(message_bytes(pager.request.key), BYTES_LITERAL("\0")));
+
+    Mvccpb__KeyValue kv = {.key = message_binary(BYTES_LITERAL("a"))}, *kvs = &kv;
+    Etcdserverpb__ResponseHeader header = {.revision = 7};
+    Etcdserverpb__RangeResponse page = {.header = &header, .n_kvs = 1, .kvs = &kvs, .more = true};
+    key_pager_advance(&pager, &page);
+    assert_true(pager.has_more);
+    assert_true(bytes_equal(message_bytes(pager.request.key), BYTES_LITERAL("a\0")));
+
+    key_pager_fit_limit(&pager, &page, 100);
+    assert_int_equal(pager.request.limit, 40);
+    key_pager_fit_limit(&pager, &page, 100);
+    assert_int_equal(pager.request.limit, 100);
+    kv.value.len = 5000000;
+    key_pager_fit_limit(&pager, &page, 100);
+    assert_int_equal(pager.request.limit, 1);
+
+    /* An empty page ends the range, even if it promises more. */
+    header.revision = 8;
+    page.n_kvs = 0;
+    key_pager_advance(&pager, &page);
+    assert_false(pager.has_more);
+    assert_int_equal(pager.request.revision, 7);
+    key_pager_deinit(&pager);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pages_follow_each_other_at_one_revision),
         cmocka_unit_test(endpoints_are_read_in_every_form),
         cmocka_unit_test(an_empty_endpoint_is_refused),
         cmocka_unit_test(errors_print_as_etcdctl_prints_them),

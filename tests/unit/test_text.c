@@ -1,7 +1,13 @@
-/* Tests of base/text.h. The expected texts for Go's formats come from Go itself. */
+/* Tests of the text formats in src/base. The expected texts for Go's formats come from Go itself. */
+#include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/rng.h"
 #include "base/text.h"
+#include "base/wrap.h"
 #include "tests/unit/buf_fixture.h"
+
+#include <stdlib.h>
+#include <time.h>
 
 /* --- UTF-8 --- */
 
@@ -533,9 +539,99 @@ static void text_parse_bool_accepts_twelve_words(void **state)
     expect_text(&reason, "strconv.ParseBool: parsing \"yes\": invalid syntax");
 }
 
+/* --- JSON documents, times and wrapping --- */
+
+static void json_gets_commas_between_values_only(void **state)
+{
+    (void)state;
+    CLEANUP_BUF out = {0};
+    json_open(&out, NULL, '{');
+    json_open(&out, "list", '[');
+    json_add_int(&out, NULL, INT64_MIN);
+    json_add_string(&out, NULL, "[");
+    json_add_go_strings(&out, NULL, NULL, 0);
+    json_add_uint(&out, NULL, UINT64_MAX);
+    json_close(&out, ']');
+    json_add_hex(&out, "id", 255);
+    json_add_bool(json_key(&out, "ok"), NULL, true);
+    json_close_line(&out, '}');
+    json_add_null(&out, NULL);
+    expect_text(
+        &out,
+        "{\"list\":[-9223372036854775808,\"[\",[],18446744073709551615],\"id\":\"ff\",\"ok\":true}\nnull");
+}
+
+static void json_escapes_names_and_values(void **state)
+{
+    (void)state;
+    CLEANUP_BUF out = {0};
+    json_add_format(&out, "\"", "<%s", "\n");
+    json_add_go_string(&out, "go", "<");
+    expect_text(&out, "\"\\\"\":\"<\\n\",\"go\":\"\\u003c\"");
+
+    json_add_bytes(&out, "key", BYTES_LITERAL("a\0"));
+    json_add_bytes(&out, "value", BYTES_LITERAL("\xff"));
+    expect_text(&out, "\"key\":\"a\\u0000\",\"value_base64\":\"/w==\"");
+}
+
+static void times_are_formatted_in_every_style(void **state)
+{
+    (void)state;
+    static const struct {
+        unsigned style;
+        const char *text;
+    } cases[] = {
+        {ISO_UTC, "2026-01-02T14:32:05Z"},
+        {ISO_NANOSECONDS, "2026-01-02T14:32:05.012999999Z"},
+        {ISO_BASIC, "20260102T143205Z"},
+        {ISO_LOCAL | ISO_MILLISECONDS, "2026-01-02T11:02:05.012-03:30"},
+        {ISO_LOCAL | ISO_READABLE, "2026-01-02 11:02:05"},
+        {ISO_ETCD_LOG, "2026-01-02T11:02:05.012999-0330"},
+    };
+    setenv("TZ", "NST3:30", 1);
+    tzset();
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_string_equal(iso_time(1767364325012999999, cases[i].style).text, cases[i].text);
+    assert_string_equal(iso_time_of_seconds(253402300799, 0, ISO_UTC).text, "9999-12-31T23:59:59Z");
+    assert_string_equal(iso_time_of_seconds(INT64_MAX, 0, ISO_UTC).text, "");
+}
+
+static int chinese_width(const void *context, struct bytes character)
+{
+    (void)context;
+    return character.size == 3 ? 2 : 1;
+}
+
+static void lines_take_the_words_that_fit(void **state)
+{
+    (void)state;
+    static const struct {
+        struct wrap wrap;
+        const char *text, *lines;
+    } cases[] = {
+        {{.columns = 5}, "", ""},
+        {{.columns = 5}, "ab µs   cd", "ab µs\n cd"},
+        {{.columns = 0}, "ab", "a\n b"},
+        {{.columns = 3}, "a bcdef g", "a\n bcd\n ef\n g"},
+        {{.columns = 3, .keeps_long_words = true}, "a bcdef g", "a\n bcdef\n g"},
+        {{.columns = 5}, "a\nb", "a\nb"},
+        {{.columns = 5, .breaks_at_newline = true}, "a\nb", "a\n b"},
+        {{.columns = 6, .width = chinese_width}, "一二三。", "一二\n 三。"},
+    };
+    CLEANUP_BUF out = {0};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        wrap_append(&out, cases[i].text, 1, cases[i].wrap);
+        expect_text(&out, cases[i].lines);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(json_gets_commas_between_values_only),
+        cmocka_unit_test(json_escapes_names_and_values),
+        cmocka_unit_test(times_are_formatted_in_every_style),
+        cmocka_unit_test(lines_take_the_words_that_fit),
         cmocka_unit_test(text_decodes_only_valid_utf8),
         cmocka_unit_test(text_go_quote_matches_percent_q),
         cmocka_unit_test(text_json_quote_matches_encoding_json_or_zap),
