@@ -10,6 +10,7 @@
 #include "member/datadir.h"
 #include "server/forwarder/forwarder.h"
 #include "server/log/logging.h"
+#include "server/maintenance/archiver.h"
 #include "server/options/options.h"
 #include "server/process/allocator.h"
 #include "server/process/call_filter.h"
@@ -18,7 +19,6 @@
 #include "server/proxy/proxy.h"
 #include "server/refused_start.h"
 #include "server/server.h"
-#include "server/upkeep/archiver.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -10,12 +10,12 @@
 #include "server/confinement.h"
 #include "server/fatal_signals.h"
 #include "server/http/waiting.h"
+#include "server/maintenance/start_check.h"
 #include "server/peer/discovery.h"
 #include "server/process/allocator.h"
 #include "server/recorder/flight_recorder.h"
 #include "server/sampler.h"
 #include "server/startup.h"
-#include "server/upkeep/start_check.h"
 
 #include <assert.h>
 #include <openssl/sha.h>
@@ -506,7 +506,7 @@ static struct error *open_member(struct server *server)
         .wal_metrics = &server->wal_metrics,
         .sha1 = sha1,
         .now = now_nanoseconds,
-        .on_purgeable = upkeep_purge_soon,
+        .on_purgeable = housekeeping_purge_soon,
         .purge_context = server,
     };
     return load_or_repair(server, &member);
@@ -731,7 +731,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     }
     events_catch_signals(server);
     fatal_signals_catch(server);
-    upkeep_start(server);
+    housekeeping_start(server);
     server->compactor = compactor_new(&(const struct compactor_config){
         .loop = server->control,
         .engine = server->engine,

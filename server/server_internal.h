@@ -1,5 +1,5 @@
 /* Shared by the files of the server. server.c builds and runs the member, ports.c listens, events.c handles
- * events, upkeep.c removes old files, and server_stop.c shuts everything down. */
+ * events, housekeeping.c removes old files, and server_stop.c shuts everything down. */
 #ifndef SERVER_SERVER_INTERNAL_H
 #define SERVER_SERVER_INTERNAL_H
 
@@ -18,6 +18,7 @@
 #include "server/http/http_endpoints.h"
 #include "server/http/metrics.h"
 #include "server/login/token_provider.h"
+#include "server/maintenance/auto_maintenance.h"
 #include "server/peer/bootstrap.h"
 #include "server/peer/corruption_monitor.h"
 #include "server/peer/peer.h"
@@ -25,7 +26,6 @@
 #include "server/services/call_observer.h"
 #include "server/services/service.h"
 #include "server/tracing/tracer.h"
-#include "server/upkeep/auto_maintenance.h"
 #include "server/vitals.h"
 
 enum {
@@ -119,10 +119,10 @@ struct server {
     uv_signal_t signals[2];
     struct start_check *start_check;
     metric_gauge former_until; /* set by that */
-    uv_work_t upkeep_work;
-    struct loop_timer upkeep;
-    int64_t chores_at;      /* when upkeep next does more than remove old files */
-    struct loop_task purge; /* posted by upkeep_purge_soon */
+    uv_work_t housekeeping_work;
+    struct loop_timer housekeeping;
+    int64_t chores_at;      /* when housekeeping next does more than remove old files */
+    struct loop_task purge; /* posted by housekeeping_purge_soon */
     atomic_bool is_purge_posted;
     bool is_purge_wanted; /* after the round that is under way */
     struct loop_task published, removed, told_removed;
@@ -138,7 +138,7 @@ struct server {
     } initial_check;
     int signal_number;
     bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
-    bool keeping_up;
+    bool is_housekeeping;
     atomic_bool was_told_removed;
     atomic_int still_closing;  /* number of servers on I/O loops that still have connections */
     atomic_uint needing_peers; /* I/O loops that have not begun to close, and contests that are leaving */
@@ -170,15 +170,15 @@ void events_catch_signals(struct server *server);
 /* Another member reports that this one has been removed, and refuses to talk to it. Any thread. */
 void events_told_removed(void *context);
 
-/* ---- upkeep.c ---- */
+/* ---- housekeeping.c ---- */
 
-void upkeep_start(struct server *server);
+void housekeeping_start(struct server *server);
 /* Fails if the database or the log is gone. Writes to open files still succeed, but no restart would find them. */
-struct error *upkeep_check_files(const struct server *server);
+struct error *housekeeping_check_files(const struct server *server);
 /* Removes old files without waiting for the next round. `context` is the server. Any thread. */
-void upkeep_purge_soon(void *context);
+void housekeeping_purge_soon(void *context);
 /* Waits for a round that has begun. Call it before the log is closed, because only their locks keep the
  * segments that are still needed from being removed. */
-void upkeep_stop(struct server *server);
+void housekeeping_stop(struct server *server);
 
 #endif

@@ -186,7 +186,7 @@ struct error *server_stop(struct server *server)
     vitals_tell_stop(server); /* first, since calls that wait for a hanging disk hold up the drain */
     drain_connections(server);
     sampler_stop(server->sampler);
-    upkeep_stop(server);
+    housekeeping_stop(server);
     revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);
     vitals_stop(server);

@@ -118,7 +118,7 @@ static void look_at_disks(struct server *server)
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error == NULL && paths[i] == directory->snap)
             error = check_folder(paths[i], server->vitals.folder);
-        if (error == NULL && paths[i] == directory->wal) error = upkeep_check_files(server);
+        if (error == NULL && paths[i] == directory->wal) error = housekeeping_check_files(server);
         if (error == NULL && paths[i] == directory->database)
             error = check_database(&server->vitals, paths[i]);
         if (error != NULL && may_warn) {

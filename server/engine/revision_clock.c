@@ -1,6 +1,6 @@
 #include "server/engine/revision_clock.h"
 
-#include "archive/rows.h"
+#include "archive/format/rows.h"
 #include "backend/observer.h"
 #include "base/container.h"
 #include "base/memory.h"

@@ -1,5 +1,5 @@
 /* revision_clock: notes when this member applies each revision, and keeps these times in member/times
- * (archive/revision_times.h). The node knows nothing of it: it observes the node's backend.
+ * (archive/format/revision_times.h). The node knows nothing of it: it observes the node's backend.
  *
  * The time of applying is that of the change only while the member is *current*: it runs, has a leader, and has
  * caught up. After a start, a pause or an election, it is current again when it has been published or a
@@ -8,8 +8,8 @@
 #ifndef SERVER_ENGINE_REVISION_CLOCK_H
 #define SERVER_ENGINE_REVISION_CLOCK_H
 
-#include "archive/changes.h"
-#include "archive/revision_times.h"
+#include "archive/format/changes.h"
+#include "archive/format/revision_times.h"
 #include "server/engine/engine.h"
 
 struct revision_clock;

@@ -1,8 +1,8 @@
 #include "shell/offline/etcdutl_archive.h"
 
-#include "archive/restore_checked.h"
-#include "archive/stock.h"
-#include "archive/verify.h"
+#include "archive/restore/inventory.h"
+#include "archive/restore/restore_checked.h"
+#include "archive/restore/verify.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/moment.h"
@@ -328,11 +328,11 @@ static void wait_for_writer(struct shell *shell, const struct archive_place *pla
     int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
     for (bool waits = true; waits;) {
         struct arena *arena = arena_new();
-        struct stock stock;
+        struct inventory inventory;
         int64_t newest = 0;
-        struct error *error = stock_take(place, arena, &stock);
-        for (size_t i = 0; error == NULL && i < stock.count; i++)
-            if (stock.ends[i].time > newest) newest = stock.ends[i].time;
+        struct error *error = inventory_read(place, arena, &inventory);
+        for (size_t i = 0; error == NULL && i < inventory.count; i++)
+            if (inventory.ends[i].time > newest) newest = inventory.ends[i].time;
         error_free(error);
         arena_free(arena);
         waits = newest < start && newest > start - CATCH_UP_MAX && clock_monotonic() < until &&
@@ -349,15 +349,17 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     restoring.accepted |= ARCHIVE_DOUBT_RIVAL; /* keeping one state loses no other */
     const char *directory = restoring.restore.place.directories[0];
-    struct kept_point point = {.name = word_string(&line->words, 0)};
-    struct error *error = kept_check_name(fs_real(), directory, point.name);
+    struct named_point point = {.name = word_string(&line->words, 0)};
+    struct error *error = named_point_check_name(fs_real(), directory, point.name);
     if (error == NULL) wait_for_writer(shell, &restoring.restore.place);
     if (error == NULL) error = restore_into_scratch(&restoring, ARCHIVE_FOR_MEMBER);
     point.revision = restoring.restored.revision;
     point.time = restoring.restored.time;
-    if (error == NULL) error = kept_add(fs_real(), directory, restoring.restore.output, shell->arena, &point);
     if (error == NULL)
-        error = etcdutl_give_to_owner(arena_printf(shell->arena, "%s/" KEPT_FOLDER, directory), directory);
+        error = named_point_add(fs_real(), directory, restoring.restore.output, shell->arena, &point);
+    if (error == NULL)
+        error =
+            etcdutl_give_to_owner(arena_printf(shell->arena, "%s/" NAMED_POINT_FOLDER, directory), directory);
     remove_scratch(&restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     tell_restored(shell, "Kept", &restoring.restored);
@@ -387,9 +389,9 @@ const struct command etcdutl_snapshot_keep = {
 
 static struct error *release_in(struct shell *shell, const char *directory, const char *name, bool *is_found)
 {
-    struct kept_point *all;
+    struct named_point *all;
     size_t count;
-    TRY(kept_list(fs_real(), directory, shell->arena, &all, &count));
+    TRY(named_point_list(fs_real(), directory, shell->arena, &all, &count));
     for (size_t i = 0; i < count; i++) {
         if (strcmp(all[i].name, name) != 0) continue;
         TRY(fs_remove(fs_real(), all[i].path));
@@ -492,9 +494,9 @@ static void report_simple(struct print_target *target, const void *response, con
                    span->first_revision, span->last_revision, moment_text(span->first_time).text,
                    moment_text(span->last_time).text, span->folder);
     }
-    for (size_t i = 0; i < report->kept_count; i++)
+    for (size_t i = 0; i < report->named_count; i++)
         buf_printf(target->out, "named point %s: revision %" PRId64 ", the state at %s\n",
-                   report->kept[i].name, report->kept[i].revision, moment_text(report->kept[i].time).text);
+                   report->named[i].name, report->named[i].revision, moment_text(report->named[i].time).text);
     for (size_t i = 0; i < report->problem_count; i++)
         buf_printf(target->out, "DAMAGED: %s\n", report->problems[i]);
     buf_printf(target->out,
@@ -528,10 +530,10 @@ static void report_json(struct print_target *target, const void *response, const
         span_json(target->out, &report->spans[i]);
     }
     buf_append_string(target->out, "],\"namedPoints\":[");
-    for (size_t i = 0; i < report->kept_count; i++)
+    for (size_t i = 0; i < report->named_count; i++)
         buf_printf(target->out, "%s{\"name\":\"%s\",\"revision\":%" PRId64 ",\"time\":\"%s\"}",
-                   i > 0 ? "," : "", report->kept[i].name, report->kept[i].revision,
-                   moment_text(report->kept[i].time).text);
+                   i > 0 ? "," : "", report->named[i].name, report->named[i].revision,
+                   moment_text(report->named[i].time).text);
     buf_append_string(target->out, "],\"problems\":[");
     for (size_t i = 0; i < report->problem_count; i++) {
         if (i > 0) buf_append_byte(target->out, ',');

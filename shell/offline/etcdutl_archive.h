@@ -2,7 +2,7 @@
 #ifndef SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 #define SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 
-#include "archive/restore.h"
+#include "archive/restore/restore.h"
 #include "member/restore.h"
 #include "shell/base/shell.h"
 

@@ -1,5 +1,5 @@
 /* defrag, hashkv and migrate: commands for a backend that no server has open. */
-#include "archive/revision_times.h"
+#include "archive/format/revision_times.h"
 #include "backend/backend.h"
 #include "base/text.h"
 #include "client/times.h"

@@ -6,7 +6,7 @@
  * The cluster's token, and so all ids, are derived from the plan. Members with different plans, and former members,
  * therefore never accept each other, whatever the operator types.
  */
-#include "archive/restore.h"
+#include "archive/restore/restore.h"
 #include "base/crc32c.h"
 #include "base/moment.h"
 #include "base/shell_word.h"

@@ -1,8 +1,8 @@
 #include "shell/offline/remote_copy.h"
 
-#include "archive/series.h"
-#include "archive/ship_command.h"
-#include "archive/shipping.h"
+#include "archive/format/series.h"
+#include "archive/ship/ship_command.h"
+#include "archive/ship/shipping.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "base/temporary.h"

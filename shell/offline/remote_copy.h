@@ -2,7 +2,7 @@
 #ifndef SHELL_OFFLINE_REMOTE_COPY_H
 #define SHELL_OFFLINE_REMOTE_COPY_H
 
-#include "archive/restore.h"
+#include "archive/restore/restore.h"
 #include "shell/base/shell.h"
 
 /* Verifies and test-restores the directories of `copy`, and returns the exit code. */
@@ -10,7 +10,7 @@ typedef int remote_copy_check(struct shell *shell, const struct invocation *line
                               const struct archive_place *copy);
 
 /* Fetches into a temporary folder, requires what `originals` have shipped, and calls `check`. The result is noted in
- * the originals (archive/shipping.h), of which there may be none. Returns the exit code. */
+ * the originals (archive/ship/shipping.h), of which there may be none. Returns the exit code. */
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
                        const struct archive_place *originals, remote_copy_check *check);
 /* Says of each directory that is shipped whether its copy has passed a test. */

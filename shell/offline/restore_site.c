@@ -1,6 +1,6 @@
 #include "shell/offline/restore_site.h"
 
-#include "archive/rows.h"
+#include "archive/format/rows.h"
 #include "base/shell_word.h"
 #include "shell/offline/etcdutl.h"
 #include "tools/host/installer.h"

@@ -1,9 +1,9 @@
 #include "shell/transfer/archive_follow.h"
 
 #include "api/message.h"
-#include "archive/follow.h"
-#include "archive/live_keys.h"
-#include "archive/shipper.h"
+#include "archive/ship/shipper.h"
+#include "archive/write/follow.h"
+#include "archive/write/live_keys.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "client/auth_status.h"

@@ -1,9 +1,9 @@
-/* archive_follow: runs archive/follow.h on the cluster of the shell's client, with its shipper and its metrics. */
+/* archive_follow: runs archive/write/follow.h on the cluster of the shell's client, with its shipper and its metrics. */
 #ifndef SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 #define SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 
-#include "archive/retention.h"
-#include "archive/ship_command.h"
+#include "archive/retain/retention.h"
+#include "archive/ship/ship_command.h"
 #include "shell/base/shell.h"
 
 struct archive_follow_options {

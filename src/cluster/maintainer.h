@@ -2,7 +2,7 @@
  * cluster does so at a time (cluster/schedule.h).
  *
  * This module only decides. The caller measures the member, carries questions and answers, and does the work:
- * server/upkeep/auto_maintenance.h in the server, sim/sim_maintainer.h in the simulator.
+ * server/maintenance/auto_maintenance.h in the server, sim/sim_maintainer.h in the simulator.
  *
  *     the leader                                       every member, the leader too
  *

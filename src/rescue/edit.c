@@ -1,7 +1,7 @@
 #include "rescue/edit.h"
 
 #include "api/message.h"
-#include "archive/duty.h"
+#include "archive/write/member_archive.h"
 #include "auth/store.h"
 #include "base/text.h"
 #include "node/replay.h"
@@ -107,7 +107,7 @@ struct error *edit_root_password(struct edit *edit, struct bytes hash)
 {
     struct fs *fs = edit->member.wal_options.fs;
     TRY(resets_add(fs, edit->member.directory.member, edit->member.backend, hash));
-    char *memory = mem_printf("%s/" DUTY_MEMORY_FILE, edit->member.directory.member);
+    char *memory = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, edit->member.directory.member);
     struct error *error = fs_remove_tree(fs, memory);
     free(memory);
     return error != NULL ? error : fs_sync_directory(fs, edit->member.directory.member);

@@ -1,7 +1,7 @@
 #include "rescue/source.h"
 
-#include "archive/restore.h"
-#include "archive/series.h"
+#include "archive/format/series.h"
+#include "archive/restore/restore.h"
 #include "base/array.h"
 #include "base/duration.h"
 #include "member/backup.h"

@@ -1,8 +1,8 @@
 /* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times and as the text after --at or --point.
  * Nothing may crash, and what is accepted must be the same after it is written and read again. */
-#include "archive/changes.h"
-#include "archive/point.h"
-#include "archive/revision_times.h"
+#include "archive/format/changes.h"
+#include "archive/format/point.h"
+#include "archive/format/revision_times.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "mvcc/revision.h"

@@ -1,6 +1,6 @@
-/* The API of the model cluster, as archive/follow.h uses it. The model has no leases. */
+/* The API of the model cluster, as archive/write/follow.h uses it. The model has no leases. */
 #include "api/message.h"
-#include "archive/live_keys.h"
+#include "archive/write/live_keys.h"
 #include "mvcc/revision.h"
 #include "tests/sim/archive_world.h"
 

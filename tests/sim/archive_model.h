@@ -6,7 +6,7 @@
 #ifndef SIM_ARCHIVE_MODEL_H
 #define SIM_ARCHIVE_MODEL_H
 
-#include "archive/changes.h"
+#include "archive/format/changes.h"
 #include "base/rng.h"
 #include "fs/fs_sim.h"
 #include "member/snapshot_file.h"

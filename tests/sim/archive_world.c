@@ -1,6 +1,6 @@
 #include "tests/sim/archive_world.h"
 
-#include "archive/rows.h"
+#include "archive/format/rows.h"
 #include "base/memory.h"
 #include "member/backup.h"
 #include "member/datadir.h"
@@ -25,14 +25,14 @@ void archive_world_tell(const struct archive_world *world, const char *format, .
 
 /* ---- a member ---- */
 
-static bool look(void *context, struct backlog *backlog, struct duty_view *view)
+static bool look(void *context, struct backlog *backlog, struct member_archive_view *view)
 {
     struct archive_writer *writer = context;
     struct archive_world *world = writer->world;
     uint64_t size = backend_size(world->model.backend);
     if (world->meddle != NULL) world->meddle(world);
     backlog_take(backlog, &writer->fresh);
-    *view = (struct duty_view){
+    *view = (struct member_archive_view){
         .clock = world->now,
         .time = world->now + writer->skew,
         .is_leader = writer == &world->writers[world->leader],
@@ -79,19 +79,19 @@ static void has_series(void *context, const struct archive_series *series, const
     writer->gaps += lost_after != 0;
 }
 
-static void tell(void *context, enum keeper_news news, const char *text)
+static void tell(void *context, enum archive_event event, const char *text)
 {
     struct archive_writer *writer = context;
     archive_world_tell(writer->world, "m%d: %s", (int)writer->id,
-                       news == KEEPER_PROVED ? "passed a trial" : text);
-    writer->failed_trials += news == KEEPER_TRIAL_FAILED;
+                       event == ARCHIVE_TRIAL_PASSED ? "passed a trial" : text);
+    writer->failed_trials += event == ARCHIVE_TRIAL_FAILED;
 }
 
 void archive_writer_apply(struct archive_writer *writer)
 {
     const struct archive_model *model = &writer->world->model;
     int64_t now = writer->world->now + writer->skew;
-    if (writer->duty == NULL) return;
+    if (writer->archive == NULL) return;
     bool is_prompt =
         writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now;
     for (; writer->applied < model->count; writer->applied++) {
@@ -125,7 +125,7 @@ static void start_member(struct archive_writer *writer, const struct writer_conf
         archive_must(rows_read_digest(&writer->reader, mark.position.revision, &mark.digest));
     end_reading(writer);
     backlog_begin_at(&writer->fresh, &mark);
-    writer->duty = duty_new(&(const struct duty_config){
+    writer->archive = member_archive_new(&(const struct member_archive_config){
         .writer = *config,
         .retention = world->setup.policy,
         .series = writer->series,
@@ -161,12 +161,12 @@ void archive_writer_stop(struct archive_writer *writer, bool is_orderly)
     if (!writer->is_running) return;
     archive_world_tell(writer->world, "m%d %s", (int)writer->id, is_orderly ? "stops" : "is killed");
     writer->is_stopping = true;
-    if (is_orderly && writer->duty != NULL) error_free(archive_writer_step(writer));
+    if (is_orderly && writer->archive != NULL) error_free(archive_writer_step(writer));
     if (is_orderly && writer->follow != NULL) follow_stop(writer->follow);
-    if (writer->duty != NULL) duty_free(writer->duty);
+    if (writer->archive != NULL) member_archive_free(writer->archive);
     if (writer->follow != NULL) follow_free(writer->follow);
     backlog_deinit(&writer->fresh);
-    writer->duty = NULL;
+    writer->archive = NULL;
     writer->follow = NULL;
     writer->is_running = writer->is_stopping = false;
 }
@@ -175,7 +175,7 @@ struct error *archive_writer_step(struct archive_writer *writer)
 {
     writer->world->now += 1 + (int64_t)rng_below(&writer->world->rng, MILLISECOND);
     archive_writer_apply(writer);
-    return writer->duty != NULL ? duty_step(writer->duty) : archive_client_step(writer);
+    return writer->archive != NULL ? member_archive_step(writer->archive) : archive_client_step(writer);
 }
 
 /* ---- the world ---- */
@@ -226,7 +226,7 @@ void archive_world_pass(struct archive_world *world, int steps, uint64_t entries
     for (; steps > 0; steps--) {
         archive_world_commit(world, entries);
         archive_model_commit(&world->model);
-        world->now += DUTY_INTERVAL;
+        world->now += MEMBER_ARCHIVE_INTERVAL;
         for (size_t i = 0; i < world->setup.writers; i++)
             if (world->writers[i].is_running) archive_must(archive_writer_step(&world->writers[i]));
     }

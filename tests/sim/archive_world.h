@@ -1,11 +1,11 @@
-/* archive_world: members (archive/duty.h) or a client (archive/follow.h) that archive a model cluster on a simulated
+/* archive_world: members (archive/write/member_archive.h) or a client (archive/write/follow.h) that archive a model cluster on a simulated
  * volume, each with a calendar of its own. */
 #ifndef SIM_ARCHIVE_WORLD_H
 #define SIM_ARCHIVE_WORLD_H
 
-#include "archive/duty.h"
-#include "archive/follow.h"
-#include "archive/restore.h"
+#include "archive/restore/restore.h"
+#include "archive/write/follow.h"
+#include "archive/write/member_archive.h"
 #include "tests/sim/archive_model.h"
 
 enum { WORLD_WRITERS_MAX = 3 };
@@ -19,7 +19,7 @@ struct archive_writer {
     struct archive_health health;
     unsigned begun, gaps, failed_trials;
     /* A member. */
-    struct duty *duty;
+    struct member_archive *archive;
     uint64_t series;                    /* that it remembers */
     size_t applied;                     /* states of the model */
     int64_t current_until;              /* by its calendar */

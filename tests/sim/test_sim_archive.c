@@ -17,8 +17,8 @@
  *
  *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
  */
-#include "archive/full_backup.h"
-#include "archive/shipping.h"
+#include "archive/retain/full_backup.h"
+#include "archive/ship/shipping.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "member/datadir.h"
@@ -306,7 +306,7 @@ static void check_any_target(struct run *run)
     if (rng_chance(&run->rng, 1, 3))
         target.revision = state->content.revision;
     else if (rng_chance(&run->rng, 3, 4))
-        target.time = state->time + (int64_t)rng_below(&run->rng, DUTY_INTERVAL);
+        target.time = state->time + (int64_t)rng_below(&run->rng, MEMBER_ARCHIVE_INTERVAL);
     archive_world_tell(run->world, "restoring revision %" PRId64 ", time %" PRId64, target.revision,
                        target.time);
     if (!restore(run, directories, target, &result, NULL)) return;
@@ -624,7 +624,7 @@ static void step(struct run *run)
     strike(run);
     archive_world_commit(world, rng_below(&run->rng, run->is_calm ? 2 : 5));
     if (rng_chance(&run->rng, 1, 3)) archive_model_commit(&world->model);
-    world->now += DUTY_INTERVAL;
+    world->now += MEMBER_ARCHIVE_INTERVAL;
     if (loses_power) archive_world_tell(world, "the power fails");
     if (loses_power) fs_sim_cut_power_after(world->volume, rng_below(&run->rng, 10));
     world->meddle = loses_power ? NULL : meddle;
@@ -640,7 +640,7 @@ static void step(struct run *run)
         error_free(error);
         if (writer->failed_trials > 0 && (run->faults & (POWER | COPIES)) == 0)
             archive_fail("a trial has failed without a cause");
-        if (is_checked && (writer->duty != NULL || writer->stepped_at + 10 * MILLISECOND > world->now))
+        if (is_checked && (writer->archive != NULL || writer->stepped_at + 10 * MILLISECOND > world->now))
             check_claim(run, writer);
     }
     world->meddle = NULL;
@@ -674,7 +674,7 @@ static void outgrow_volume(struct run *run)
     for (int i = 0; i < STEPS; i++) {
         archive_world_commit(world, 10);
         archive_model_commit(&world->model);
-        world->now += DUTY_INTERVAL;
+        world->now += MEMBER_ARCHIVE_INTERVAL;
         for (size_t k = 0; k < world->setup.writers; k++)
             if (world->writers[k].is_running) error_free(archive_writer_step(&world->writers[k]));
     }

@@ -22,8 +22,13 @@ src/auth                 base api backend lease
 src/cluster              base api raft backend
 src/node                 base api raft bolt backend mvcc watch lease auth cluster
 src/member               base api raft fs wal bolt backend mvcc cluster node
-src/archive              base api fs bolt backend mvcc lease member
-src/rescue               base api raft fs wal bolt backend mvcc lease auth cluster node member archive
+src/archive/format       base api fs bolt backend mvcc member
+src/archive/restore      base fs bolt mvcc lease member archive/format
+src/archive/ship         base member archive/format
+src/archive/retain       base member archive/format archive/ship
+src/archive/write        base api fs bolt mvcc lease member archive/format archive/restore archive/retain
+src/rescue               base api raft fs wal bolt backend mvcc lease auth cluster node member archive/format archive/restore
+                         archive/write
 src/password             base
 src/sim                  base api raft fs wal bolt backend mvcc watch cluster node member
 src/net                  base
@@ -37,7 +42,7 @@ server/log               base net
 server/conditions        base api net
 server/recorder          base api net flight
 server/options           base api cluster tls
-server/engine            base fs wal backend watch node member net mvcc archive
+server/engine            base fs wal backend watch node member net mvcc archive/format
 server/login             base auth node tls grpc
 server/tracing           base net tls grpc
 server/accounting        base api mvcc accounting cluster node net grpc server/log server/engine server/conditions
@@ -45,16 +50,17 @@ server/services          base api password mvcc bolt backend node net grpc serve
                          server/conditions server/recorder
 server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
                          server/conditions
-server/upkeep            base api fs bolt backend cluster node member net server/options server/engine server/peer archive
+server/maintenance       base api fs bolt backend cluster node member net server/options server/engine server/peer archive/format
+                         archive/ship archive/retain archive/write
 server/http              base api wal backend node net tls http grpc server/process server/options server/engine server/services
-                         server/peer server/upkeep server/accounting server/conditions
+                         server/peer server/maintenance server/accounting server/conditions
 server/forwarder         base net server/log
 server/proxy             base api net tls http grpc client server/process server/log server/http
 server                   base api fs wal backend cluster member rescue password net tls http grpc server/log server/options
-                         server/engine server/login server/services server/peer server/upkeep server/http server/forwarder server/proxy
+                         server/engine server/login server/services server/peer server/maintenance server/http server/forwarder server/proxy
                          server/tracing server/process server/accounting server/conditions server/recorder flight
 src/tools/value          base api
-src/tools/source         base api raft fs wal backend watch cluster node member archive net grpc
+src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc
 src/tools/logs           base
 src/tools/triage         base accounting
 src/tools/triage/collect base api net tls http client accounting triage
@@ -67,8 +73,10 @@ src/tools/playback       base api fs net client logs triage/collect triage/judge
 src/tools/incident       base flight logs host playback triage/judge triage/past
 shell/present            base api value
 shell/base               base api value host fs net client source shell/present
-shell/transfer           base api value fs mvcc lease member archive net http client shell/present shell/base
-shell/offline            base api raft fs backend mvcc cluster net client member archive rescue password host shell/base
+shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
+                         shell/base
+shell/offline            base api raft fs backend mvcc cluster net client member archive/format archive/restore archive/ship rescue
+                         password host shell/base
 shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
                          triage/report logs playback incident shell/transfer shell/offline
 shell/script             base api mvcc shell/present shell/base shell/commands

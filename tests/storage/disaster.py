@@ -35,7 +35,7 @@ def crc32c(crc, data):
 
 
 def rewrite_changes(file, old, new):
-    """Leaves the file's own checksums valid, as bad memory in its writer would. src/archive/changes.h has the format."""
+    """Leaves the file's own checksums valid, as bad memory in its writer would. src/archive/format/changes.h has the format."""
     header, block_head = 48, 64
     data, at = bytearray(file.read_bytes().replace(old, new)), header
     chain, = struct.unpack_from("<I", data, header - 4)

@@ -1,7 +1,7 @@
 /* Single situations of the archive, in the world of its simulation. tests/sim/test_sim_archive.c draws the others. */
-#include "archive/full_backup.h"
-#include "archive/timeline.h"
-#include "archive/verify.h"
+#include "archive/restore/timeline.h"
+#include "archive/restore/verify.h"
+#include "archive/retain/full_backup.h"
 #include "tests/sim/archive_world.h"
 #include "tests/unit/expect.h"
 

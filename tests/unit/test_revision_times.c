@@ -1,5 +1,5 @@
 /* The times that people type, and a member's map from revisions to times. */
-#include "archive/revision_times.h"
+#include "archive/format/revision_times.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "base/rng.h"

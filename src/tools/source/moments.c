@@ -1,8 +1,8 @@
 #include "tools/source/moments.h"
 
 #include "api/message.h"
-#include "archive/restore.h"
-#include "archive/rows.h"
+#include "archive/format/rows.h"
+#include "archive/restore/restore.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/shell_word.h"

@@ -6,8 +6,8 @@
 #ifndef TOOLS_SOURCE_MOMENTS_H
 #define TOOLS_SOURCE_MOMENTS_H
 
-#include "archive/restore.h"
-#include "archive/revision_times.h"
+#include "archive/format/revision_times.h"
+#include "archive/restore/restore.h"
 #include "tools/source/stored.h"
 
 enum { MOMENTS_MAX = 4 };

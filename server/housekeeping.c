@@ -1,0 +1,101 @@
+/* housekeeping: regularly removes old files, releases the memory of pages that were read, and watches what the
+ * member could run out of: file descriptors and locked memory. */
+#include "server/server_internal.h"
+
+#include "base/container.h"
+#include "base/duration.h"
+#include "server/maintenance/start_check.h"
+#include "server/process/descriptors.h"
+#include "server/startup.h"
+#include "wal/wal.h"
+
+#define HOUSEKEEPING_INTERVAL (30 * SECOND)
+
+/* A look that fails, as for lack of descriptors, says nothing about the files. */
+struct error *housekeeping_check_files(const struct server *server)
+{
+    const struct datadir *directory = &server->member.directory;
+    bool has_database = true, has_log = true;
+    struct error *error = fs_exists(fs_real(), directory->database, &has_database);
+    if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);
+    bool is_known = error == NULL;
+    error_free(error);
+    if (!is_known || (has_database && has_log)) return NULL;
+    return error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member was running",
+                     has_database ? "the log in " : "", has_database ? directory->wal : directory->database);
+}
+
+static void housekeeping_run(uv_work_t *work)
+{
+    struct server *server = work->data;
+    bool is_first = server->chores_at == 0; /* the start has just opened the files */
+    struct error *missing = is_first ? NULL : housekeeping_check_files(server);
+    if (missing != NULL) engine_fail(server->engine, missing);
+    int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
+    int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
+    struct error *error = member_purge(&server->member, server->options->max_wals,
+                                       server->options->max_snapshots, (uint64_t)saved, (uint64_t)applied);
+    if (error != NULL)
+        log_warn(server->logger, "failed to remove old files", LOG_STRING("error", error->text));
+    error_free(error);
+    if (clock_monotonic() < server->chores_at) return;
+    server->chores_at = clock_monotonic() + HOUSEKEEPING_INTERVAL;
+    backend_forget_pages(server->member.backend); /* what large ranges have read */
+    backend_close_replaced(server->member.backend);
+    descriptors_check(server->logger);
+    error = startup_check_locked_memory();
+    if (error != NULL)
+        log_warn(server->logger, "a part of the database is not locked in memory",
+                 LOG_STRING("error", error->text));
+    error_free(error);
+}
+
+static void housekeeping_done(uv_work_t *work, int status)
+{
+    struct server *server = work->data;
+    (void)status;
+    server->is_housekeeping = false;
+    loop_timer_set(server->control, &server->housekeeping,
+                   server->is_purge_wanted ? clock_monotonic() : server->chores_at);
+}
+
+static void housekeeping_due(struct loop *loop, struct loop_timer *timer)
+{
+    struct server *server = CONTAINER(timer, struct server, housekeeping);
+    server->housekeeping_work.data = server;
+    server->is_housekeeping = true;
+    server->is_purge_wanted = false;
+    if (uv_queue_work(loop_uv(loop), &server->housekeeping_work, housekeeping_run, housekeeping_done) != 0)
+        server->is_housekeeping = false;
+}
+
+static void purge_is_wanted(struct loop *loop, struct loop_task *task)
+{
+    struct server *server = CONTAINER(task, struct server, purge);
+    atomic_store(&server->is_purge_posted, false);
+    if (server->housekeeping.run == NULL || server->is_stopping) return;
+    server->is_purge_wanted = true;
+    if (!server->is_housekeeping) loop_timer_set(loop, &server->housekeeping, clock_monotonic());
+}
+
+/* A busy member fills many segments between two rounds. */
+void housekeeping_purge_soon(void *context)
+{
+    struct server *server = context;
+    if (atomic_exchange(&server->is_purge_posted, true)) return;
+    server->purge.run = purge_is_wanted;
+    loop_post(server->control, &server->purge);
+}
+
+void housekeeping_start(struct server *server)
+{
+    server->housekeeping.run = housekeeping_due;
+    loop_timer_set(server->control, &server->housekeeping, clock_monotonic());
+}
+
+void housekeeping_stop(struct server *server)
+{
+    while (server->is_housekeeping) loop_run_once(server->control, 10 * MILLISECOND);
+    loop_timer_clear(server->control, &server->housekeeping);
+    start_check_free(server->start_check);
+}

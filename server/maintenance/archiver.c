@@ -1,0 +1,425 @@
+#include "server/maintenance/archiver.h"
+
+#include "archive/ship/shipper.h"
+#include "archive/write/member_archive.h"
+#include "base/container.h"
+#include "base/memory.h"
+#include "fs/replacement.h"
+#include "member/backup.h"
+#include "net/loop.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+/* Of DUTY_MEMORY_FILE. */
+#define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
+
+/* The directory counts as hanging if the thread has not come back for this long. */
+#define HANGS_AFTER (30 * SECOND)
+/* How long the end of the process waits for the last changes. */
+#define STOP_WAIT (2 * SECOND)
+/* Without --archive-max-bytes, and on the disk of the member's own files. */
+enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
+
+enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
+
+static struct ship_command *prepared_command; /* until archiver_new takes it */
+
+struct archiver {
+    struct archiver_config config; /* the thread uses it only between enter and leave */
+    struct arena *arena;
+    const char *directory, *data_directory, *wal_directory, *memory_path;
+    struct shipper *shipper;
+    struct member_archive *archive; /* the thread's; NULL: there is no archive, and no thread */
+    bool shares_disk;               /* the same */
+    struct loop_timer timer;
+    struct archive_health health;
+
+    pthread_mutex_t fresh_mutex; /* held by the node for each row, so never for long */
+    struct backlog fresh;
+
+    pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
+    pthread_cond_t has_changed;
+    struct backend_reader reader;
+    int64_t seen_at; /* when the thread last came to the member */
+    bool is_reading_canceled, is_stopping, is_abandoned, has_ended;
+};
+
+static void free_archiver(struct archiver *archiver)
+{
+    if (archiver->archive != NULL) member_archive_free(archiver->archive);
+    backlog_deinit(&archiver->fresh);
+    arena_free(archiver->arena);
+    pthread_cond_destroy(&archiver->has_changed);
+    pthread_mutex_destroy(&archiver->mutex);
+    pthread_mutex_destroy(&archiver->fresh_mutex);
+    free(archiver);
+}
+
+/* Requires the mutex. Returns false at `until`, a monotonic time. */
+static bool wait_until(struct archiver *archiver, int64_t until)
+{
+    const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
+    return pthread_cond_clockwait(&archiver->has_changed, &archiver->mutex, CLOCK_MONOTONIC, &at) == 0;
+}
+
+/* Requires the mutex. */
+static void cancel_reading(struct archiver *archiver)
+{
+    if (archiver->reader.tx == NULL) return;
+    backend_read_end(&archiver->reader);
+    archiver->is_reading_canceled = true;
+}
+
+/* Requires the mutex. Only the beginning and the end of a trouble are logged. */
+static void report(struct archiver *archiver, const char *trouble)
+{
+    bool had_failed = metric_gauge_read(&archiver->health.has_failed) != 0;
+    metric_set(&archiver->health.has_failed, trouble != NULL);
+    if (trouble != NULL && !had_failed)
+        log_error(archiver->config.logger, "failed to write the archive",
+                  LOG_STRING("backup-dir", archiver->directory), LOG_STRING("error", trouble));
+    if (trouble == NULL && had_failed)
+        log_info(archiver->config.logger, "the archive can be written again",
+                 LOG_STRING("backup-dir", archiver->directory));
+}
+
+/* ---- the node's thread ---- */
+
+static void row_changed(void *context, const struct changes_operation *operation)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_add_operation(&archiver->fresh, operation);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+static void entry_applied(void *context, const struct changes_entry *entry)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_end_entry(&archiver->fresh, entry);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+static void begins_at(void *context, const struct changes_mark *mark)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_begin_at(&archiver->fresh, mark);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+/* ---- the archiver's thread ---- */
+
+/* Returns false if the member has gone. Otherwise it stays until leave. */
+static bool enter(struct archiver *archiver)
+{
+    pthread_mutex_lock(&archiver->mutex);
+    archiver->seen_at = clock_monotonic();
+    if (!archiver->is_abandoned) return true;
+    pthread_mutex_unlock(&archiver->mutex);
+    return false;
+}
+
+static void leave(struct archiver *archiver)
+{
+    pthread_mutex_unlock(&archiver->mutex);
+}
+
+static bool look(void *context, struct backlog *backlog, struct member_archive_view *view)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return false;
+    struct node_metrics *node = engine_node_metrics(archiver->config.engine);
+    int64_t alarms = metric_gauge_read(&node->alarm_corrupt);
+    uint64_t size = (uint64_t)metric_gauge_read(&node->db_size);
+    *view = (struct member_archive_view){
+        .clock = clock_monotonic(),
+        .time = clock_wall(),
+        .is_leader = metric_gauge_read(&node->is_leader) != 0,
+        .is_current = revision_clock_is_current(archiver->config.clock),
+        .is_in_doubt = alarms != 0,
+        .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,
+        .is_stopping = archiver->is_stopping,
+        .database = size,
+        /* There must be room for the next full backup, and for the member itself. */
+        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
+    };
+    for (int64_t i = 0; i < alarms && i < NODE_ALARMS_SHOWN; i++) {
+        uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
+        view->is_corrupt = view->is_corrupt || id == archiver->config.member_id || id == 0;
+    }
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_take(backlog, &archiver->fresh);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+    leave(archiver);
+    return true;
+}
+
+static struct error *read_database(void *context,
+                                   struct error *(*read)(const struct backend_reader *, void *), void *job)
+{
+    struct archiver *archiver = context;
+    struct error *error = NULL;
+    if (!enter(archiver)) return error_new(ERROR_CANCELED, "the member has stopped");
+    if (archiver->is_reading_canceled)
+        error = error_new(ERROR_TIMEOUT, "the directory did not respond");
+    else if (archiver->reader.tx == NULL)
+        error = backend_read_begin(archiver->config.backend, &archiver->reader);
+    if (error == NULL) error = read(&archiver->reader, job);
+    leave(archiver);
+    return error;
+}
+
+static void end_reading(void *context)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    cancel_reading(archiver);
+    archiver->is_reading_canceled = false;
+    leave(archiver);
+}
+
+static struct revision_period period_of(void *context, int64_t revision)
+{
+    return revision_clock_find(((struct archiver *)context)->config.clock, revision);
+}
+
+static void has_series(void *context, const struct archive_series *series, const char *why,
+                       int64_t lost_after)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    const struct logger *logger = archiver->config.logger;
+    if (why == NULL)
+        log_info(logger, "continuing another member's archive series", LOG_STRING("path", series->path));
+    else if (lost_after == 0)
+        log_info(logger, "started a new archive series", LOG_STRING("path", series->path),
+                 LOG_STRING("previous-series", why));
+    else
+        log_warn(logger, "the archive has a gap; started a new series", LOG_STRING("path", series->path),
+                 LOG_INT("last-revision-before-gap", lost_after),
+                 LOG_INT("first-revision-after-gap", series->changes[0].position.revision),
+                 LOG_STRING("previous-series", why));
+    metric_add(&archiver->health.gaps, lost_after != 0);
+    char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
+    /* Without it, a restart costs only a new base. */
+    error_free(replacement_write(archiver->memory_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
+    free(text);
+    leave(archiver);
+}
+
+void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,
+                        const char *text)
+{
+    switch (event) {
+    case ARCHIVE_POINTS_REMOVED:
+        log_warn(logger, "the archive gave up moments (restore points) to free disk space",
+                 LOG_STRING("backup-dir", directory), LOG_STRING("detail", text));
+        break;
+    case ARCHIVE_LOST_UNSHIPPED:
+        log_error(logger, "removed backups that were not shipped, to free disk space",
+                  LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    case ARCHIVE_BACKUPS_REMOVED:
+        log_info(logger, "removed redundant full backups to free disk space",
+                 LOG_STRING("backup-dir", directory));
+        break;
+    case ARCHIVE_TRIAL_PASSED:
+        log_info(logger, "the archive passed a trial restore", LOG_STRING("backup-dir", directory));
+        break;
+    case ARCHIVE_TRIAL_POSTPONED:
+        log_info(logger, "could not finish a trial restore of the archive; will try again",
+                 LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    case ARCHIVE_TRIAL_FAILED:
+        log_error(logger, "the archive failed a trial restore; making a new base snapshot",
+                  LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    }
+}
+
+static void tell(void *context, enum archive_event event, const char *text)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    archiver_log_event(archiver->config.logger, archiver->directory, event, text);
+    leave(archiver);
+}
+
+static bool is_same_disk(const char *one, const char *other)
+{
+    struct stat first, second;
+    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
+}
+
+static void *run(void *context)
+{
+    struct archiver *archiver = context;
+    pthread_setname_np(pthread_self(), "etcd-archive");
+    for (bool is_last = false;;) {
+        int64_t next = clock_monotonic() + MEMBER_ARCHIVE_INTERVAL;
+        archiver->shares_disk = is_same_disk(archiver->directory, archiver->data_directory) ||
+                                is_same_disk(archiver->directory, archiver->wal_directory);
+        struct error *error = member_archive_step(archiver->archive);
+        bool is_abandoned = !enter(archiver);
+        if (!is_abandoned && !error_is(error, ERROR_CANCELED))
+            report(archiver, error == NULL ? NULL : error->text);
+        error_free(error);
+        if (is_abandoned) {
+            free_archiver(archiver);
+            return NULL;
+        }
+        archiver->has_ended = is_last;
+        pthread_cond_broadcast(&archiver->has_changed);
+        while (!archiver->is_stopping && wait_until(archiver, next)) continue;
+        bool has_ended = is_last;
+        is_last = archiver->is_stopping;
+        leave(archiver);
+        if (has_ended) return NULL;
+    }
+}
+
+/* ---- the shipper's thread ---- */
+
+static void tell_shipping(void *context, const char *trouble)
+{
+    const struct archiver *archiver = context;
+    if (trouble != NULL)
+        log_error(archiver->config.logger, "failed to ship a backup",
+                  LOG_STRING("backup-dir", archiver->directory), LOG_STRING("error", trouble));
+    else
+        log_info(archiver->config.logger, "shipping of backups has resumed",
+                 LOG_STRING("backup-dir", archiver->directory));
+}
+
+/* ---- the loop's thread ---- */
+
+/* A reader would keep the database from reusing its pages. A thread that holds the mutex does not hang there. */
+static void watch_thread(struct loop *loop, struct loop_timer *timer)
+{
+    struct archiver *archiver = CONTAINER(timer, struct archiver, timer);
+    loop_timer_set(loop, timer, clock_monotonic() + HANGS_AFTER / 10);
+    if (pthread_mutex_trylock(&archiver->mutex) != 0) return;
+    if (clock_monotonic() - archiver->seen_at > HANGS_AFTER) {
+        cancel_reading(archiver);
+        report(archiver, "the directory is not responding");
+    }
+    pthread_mutex_unlock(&archiver->mutex);
+}
+
+uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id)
+{
+    struct buf content = {0};
+    char *head = mem_printf(MEMORY_FORMAT, member_id);
+    char *path = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
+    error_free(fs_read_file(fs_real(), path, 1024, &content));
+    uint64_t id = bytes_starts_with(buf_bytes(&content), bytes_from_string(head))
+                      ? strtoull(buf_string(&content) + strlen(head), NULL, 16)
+                      : 0;
+    free(path);
+    free(head);
+    buf_deinit(&content);
+    return id;
+}
+
+static struct member_archive *make_archive(struct archiver *archiver)
+{
+    const struct archiver_config *config = &archiver->config;
+    uint64_t bytes_max = config->options->archive_max_bytes, quota = options_quota(config->options);
+    if (bytes_max == 0)
+        bytes_max =
+            quota == 0 || quota > UINT64_MAX / QUOTAS_PER_ARCHIVE ? UINT64_MAX : QUOTAS_PER_ARCHIVE * quota;
+    bool ships = archiver->shipper != NULL;
+    return member_archive_new(&(const struct member_archive_config){
+        .writer = {fs_real(), archiver->directory, config->cluster_id, config->member_id,
+                   .file_age = ships ? config->options->backup_ship_interval : 0,
+                   .replaced = archiver->config.restore.replaced,
+                   .replaced_count = config->restore.replaced_count},
+        .retention = {config->options->archive_retention, bytes_max, .awaits_shipping = ships},
+        .series = archiver_remembered_series(config->member_directory, config->member_id),
+        .seed = (uint64_t)clock_wall() ^ config->member_id,
+        .member = {look, read_database, end_reading, period_of, has_series, tell, archiver},
+        .health = &archiver->health,
+    });
+}
+
+struct error *archiver_prepare(const struct options *options)
+{
+    if (*options->backup_ship_command == '\0') return NULL;
+    struct error *error = ship_command_start(options->backup_ship_command, options->backup_dir,
+                                             options->backup_ship_timeout, &prepared_command);
+    return error == NULL ? NULL : error_wrap(error, "--backup-ship-command");
+}
+
+struct error *archiver_new(const struct archiver_config *config, struct archiver **out)
+{
+    const struct options *options = config->options;
+    pthread_t thread;
+    *out = NULL;
+    if (*options->backup_dir == '\0') return NULL;
+    struct archiver *archiver = mem_zalloc(1, sizeof(*archiver));
+    archiver->config = *config;
+    archiver->arena = arena_new();
+    archiver->directory = arena_printf(archiver->arena, "%s", options->backup_dir);
+    archiver->data_directory = arena_printf(archiver->arena, "%s", options->data_dir);
+    archiver->wal_directory = arena_printf(archiver->arena, "%s", options->wal_dir);
+    archiver->memory_path =
+        arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, config->member_directory);
+    metric_set(&archiver->health.fresh_at, clock_monotonic());
+    archiver->seen_at = clock_monotonic();
+    archiver->timer.run = watch_thread;
+    pthread_mutex_init(&archiver->fresh_mutex, NULL);
+    pthread_mutex_init(&archiver->mutex, NULL);
+    pthread_cond_init(&archiver->has_changed, NULL);
+    *out = archiver;
+    if (prepared_command != NULL && ship_command_warning(prepared_command) != NULL)
+        log_warn(config->logger, "--backup-ship-command may have lost its placeholder",
+                 LOG_STRING("error", ship_command_warning(prepared_command)));
+    if (prepared_command != NULL)
+        TRY(shipper_new(prepared_command, archiver->directory, tell_shipping, archiver, &archiver->shipper));
+    prepared_command = NULL;
+    archiver->has_ended = options->archive_retention == 0;
+    if (archiver->has_ended) return NULL;
+    archiver->archive = make_archive(archiver);
+    revision_clock_listen(config->clock,
+                          &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
+    int failure = pthread_create(&thread, NULL, run, archiver);
+    if (failure != 0) return error_system(failure, "start a thread");
+    pthread_detach(thread);
+    loop_timer_set(config->loop, &archiver->timer, clock_monotonic());
+    return NULL;
+}
+
+void archiver_free(struct archiver *archiver)
+{
+    if (archiver == NULL) return;
+    loop_timer_clear(archiver->config.loop, &archiver->timer);
+    int64_t until = clock_monotonic() + STOP_WAIT;
+    pthread_mutex_lock(&archiver->mutex);
+    archiver->is_stopping = true;
+    pthread_cond_broadcast(&archiver->has_changed);
+    while (!archiver->has_ended && wait_until(archiver, until)) continue;
+    pthread_mutex_unlock(&archiver->mutex);
+    shipper_free(archiver->shipper);
+    pthread_mutex_lock(&archiver->mutex);
+    bool has_ended = archiver->has_ended;
+    cancel_reading(archiver);
+    archiver->is_abandoned = true;
+    pthread_mutex_unlock(&archiver->mutex);
+    if (has_ended) free_archiver(archiver);
+}
+
+/* ---- metrics ---- */
+
+void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
+                            struct metrics_writer *writer)
+{
+    if (archiver == NULL) return;
+    health_write_metrics(&archiver->health, archiver->archive != NULL, clock_monotonic(), backups, writer);
+    shipper_write_metrics(archiver->shipper, writer);
+}

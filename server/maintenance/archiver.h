@@ -1,0 +1,52 @@
+/* archiver: keeps the continuous archive in --backup-dir (archive/format/series.h) up to date, on a thread of its own.
+ *
+ *     node ─▶ revision_clock ─▶ backlog ─▶ every quarter of a second: duty ─▶ the directory
+ *
+ * The directory may hang, so nobody waits for the thread, and it reaches the member only through a connection
+ * that can be cut at any time. archive/write/member_archive.h says what it writes. With --backup-ship-command, it also
+ * owns the shipper (archive/ship/shipper.h).
+ */
+#ifndef SERVER_MAINTENANCE_ARCHIVER_H
+#define SERVER_MAINTENANCE_ARCHIVER_H
+
+#include "archive/write/series_manager.h"
+#include "member/past.h"
+#include "server/engine/revision_clock.h"
+#include "server/options/options.h"
+
+struct archiver;
+
+struct archiver_config {
+    struct loop *loop;
+    struct engine *engine;
+    struct backend *backend;
+    struct revision_clock *clock;
+    uint64_t member_id, cluster_id;
+    const char *member_directory;
+    struct past_restore restore;
+    const struct options *options;
+    const struct logger *logger;
+    metric_gauge *former_until; /* start_check.h */
+};
+
+/* Call this once, before the process has threads or is confined. It forks the process for --backup-ship-command. */
+struct error *archiver_prepare(const struct options *options) __attribute__((warn_unused_result));
+
+/* Call this before engine_start. *archiver is NULL without a --backup-dir. */
+struct error *archiver_new(const struct archiver_config *config, struct archiver **archiver)
+    __attribute__((warn_unused_result));
+/* On the loop's thread, after engine_stop, when nobody reads the metrics any more. Writes and ships the last changes, unless
+ * the directory hangs. Accepts NULL. */
+void archiver_free(struct archiver *archiver);
+
+/* Any thread. Accepts NULL. */
+void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
+                            struct metrics_writer *writer);
+
+/* The id of the series that the member continues; 0: none. Any thread. */
+uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id);
+
+void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,
+                        const char *text);
+
+#endif

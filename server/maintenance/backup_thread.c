@@ -1,0 +1,220 @@
+#include "server/maintenance/backup_thread.h"
+
+#include "archive/format/rows.h"
+#include "base/arena.h"
+#include "base/background.h"
+#include "base/memory.h"
+#include "bolt/bolt.h"
+#include "net/loop.h"
+#include "server/maintenance/archiver.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+struct backup_thread {
+    struct backup_thread_config config;
+    struct arena *arena;
+    struct backup_origin origin; /* for backup_look */
+    uint64_t size;               /* for backup_make */
+    struct error *(*work)(struct backup_thread *thread);
+    struct error *error;
+    struct backup_made made;
+    struct retention_loss loss;
+
+    pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
+    pthread_cond_t has_changed;
+    struct backend_reader reader;
+    bool is_reading, is_canceled, is_abandoned, has_ended;
+};
+
+static void free_thread(struct backup_thread *thread)
+{
+    error_free(thread->error);
+    error_free(thread->made.untidy);
+    backup_origin_deinit(&thread->origin);
+    arena_free(thread->arena);
+    pthread_cond_destroy(&thread->has_changed);
+    pthread_mutex_destroy(&thread->mutex);
+    free(thread);
+}
+
+/* Requires the mutex. */
+static void end_reader(struct backup_thread *thread)
+{
+    if (thread->reader.tx != NULL && !thread->is_reading) backend_read_end(&thread->reader);
+}
+
+/* ---- the thread ---- */
+
+static bool goes_on(void *context)
+{
+    struct backup_thread *thread = context;
+    pthread_mutex_lock(&thread->mutex);
+    bool may = !thread->is_canceled && thread->config.goes_on(thread->config.context);
+    pthread_mutex_unlock(&thread->mutex);
+    return may;
+}
+
+static struct error *read_image(void *context, uint64_t offset, void *data, size_t size)
+{
+    struct backup_thread *thread = context;
+    size_t read;
+    pthread_mutex_lock(&thread->mutex);
+    bool may = thread->is_reading = !thread->is_canceled;
+    pthread_mutex_unlock(&thread->mutex);
+    if (!may) return error_new(ERROR_CANCELED, "it was canceled");
+    struct error *error = bolt_image_read(thread->reader.tx, offset, data, size, &read);
+    pthread_mutex_lock(&thread->mutex);
+    thread->is_reading = false;
+    if (thread->is_canceled || offset + size == thread->size) end_reader(thread);
+    pthread_cond_signal(&thread->has_changed);
+    pthread_mutex_unlock(&thread->mutex);
+    return error;
+}
+
+static bool is_same_disk(const char *one, const char *other)
+{
+    struct stat first, second;
+    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
+}
+
+static struct error *look(struct backup_thread *thread)
+{
+    return backup_look(&thread->config.backup.place, &thread->origin, &thread->made.at);
+}
+
+static struct error *make(struct backup_thread *thread)
+{
+    const struct snapshot_source source = {thread->size, read_image, goes_on, thread};
+    struct full_backup *backup = &thread->config.backup;
+    backup->series = archiver_remembered_series(thread->config.member_directory, backup->member);
+    return full_backup_make(backup, &source, time(NULL), &thread->made, &thread->loss);
+}
+
+static void *run(void *context)
+{
+    struct backup_thread *thread = context;
+    const struct backup_thread_config *config = &thread->config;
+    struct backup_place *place = &thread->config.backup.place;
+    pthread_setname_np(pthread_self(), "etcd-backup");
+    background_thread();
+    if (!is_same_disk(place->directory, config->data_directory) &&
+        !is_same_disk(place->directory, config->wal_directory))
+        place->reserve = 0;
+    thread->error = thread->work(thread);
+    pthread_mutex_lock(&thread->mutex);
+    bool is_abandoned = thread->is_abandoned;
+    end_reader(thread);
+    thread->has_ended = true;
+    if (!is_abandoned) config->ended(config->context);
+    pthread_cond_signal(&thread->has_changed);
+    pthread_mutex_unlock(&thread->mutex);
+    if (is_abandoned) free_thread(thread);
+    return NULL;
+}
+
+/* ---- its owner ---- */
+
+static struct backup_thread *new_thread(const struct backup_thread_config *config)
+{
+    struct backup_thread *thread = mem_zalloc(1, sizeof(*thread));
+    pthread_condattr_t monotonic;
+    thread->config = *config;
+    thread->arena = arena_new();
+    thread->config.backup.place.directory = arena_printf(thread->arena, "%s", config->backup.place.directory);
+    thread->config.data_directory = arena_printf(thread->arena, "%s", config->data_directory);
+    thread->config.wal_directory = arena_printf(thread->arena, "%s", config->wal_directory);
+    thread->config.member_directory = arena_printf(thread->arena, "%s", config->member_directory);
+    pthread_mutex_init(&thread->mutex, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&thread->has_changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    return thread;
+}
+
+/* Starts the thread, unless its preparation has ended with an error. */
+static struct error *start(struct backup_thread *thread, struct error *error, struct backup_thread **started)
+{
+    pthread_t id;
+    int failure = error == NULL ? pthread_create(&id, NULL, run, thread) : 0;
+    if (failure != 0) error = error_system(failure, "start a thread");
+    if (error != NULL) {
+        end_reader(thread);
+        free_thread(thread);
+        return error;
+    }
+    pthread_detach(id);
+    *started = thread;
+    return NULL;
+}
+
+struct error *backup_thread_look(const struct backup_thread_config *config, struct backup_thread **started)
+{
+    struct backup_thread *thread = new_thread(config);
+    struct error *error = backend_read_begin(config->backend, &thread->reader);
+    if (error == NULL) error = backup_origin_read(thread->reader.tx, &thread->origin);
+    end_reader(thread);
+    thread->work = look;
+    return start(thread, error, started);
+}
+
+struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **started)
+{
+    struct backup_thread *thread = new_thread(config);
+    struct error *error = backend_read_begin(config->backend, &thread->reader);
+    if (error == NULL) thread->size = bolt_size(thread->reader.tx);
+
+    struct changes_mark mark = {0};
+    int64_t compacted;
+    if (error == NULL) error = rows_read_mark(&thread->reader, &mark, &compacted);
+    thread->config.backup.position = mark.position;
+    thread->work = make;
+    return start(thread, error, started);
+}
+
+void backup_thread_cancel(struct backup_thread *thread)
+{
+    pthread_mutex_lock(&thread->mutex);
+    thread->is_canceled = true;
+    end_reader(thread);
+    pthread_mutex_unlock(&thread->mutex);
+}
+
+bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
+{
+    int64_t end = clock_monotonic() + timeout;
+    const struct timespec until = {.tv_sec = end / SECOND, .tv_nsec = end % SECOND};
+    pthread_mutex_lock(&thread->mutex);
+    while (!thread->has_ended && pthread_cond_timedwait(&thread->has_changed, &thread->mutex, &until) == 0) {
+    }
+    bool has_ended = thread->has_ended;
+    pthread_mutex_unlock(&thread->mutex);
+    return has_ended;
+}
+
+struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
+                                   struct retention_loss *loss)
+{
+    pthread_mutex_lock(&thread->mutex); /* the thread may not have released it yet */
+    struct error *error = thread->error;
+    *made = thread->made;
+    if (loss != NULL) *loss = thread->loss;
+    thread->error = thread->made.untidy = NULL;
+    pthread_mutex_unlock(&thread->mutex);
+    free_thread(thread);
+    return error;
+}
+
+void backup_thread_abandon(struct backup_thread *thread)
+{
+    backup_thread_cancel(thread);
+    pthread_mutex_lock(&thread->mutex);
+    while (thread->is_reading) pthread_cond_wait(&thread->has_changed, &thread->mutex);
+    bool has_ended = thread->has_ended;
+    thread->is_abandoned = true;
+    pthread_mutex_unlock(&thread->mutex);
+    if (has_ended) free_thread(thread);
+}

@@ -1,0 +1,310 @@
+#include "server/maintenance/start_check.h"
+
+#include "archive/format/rows.h"
+#include "base/container.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "fs/replacement.h"
+#include "net/loop.h"
+#include "server/maintenance/earlier_data.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define INTERVAL (500 * MILLISECOND)
+/* How long the start waits for --backup-dir. */
+#define SEARCH_WAIT (2 * SECOND)
+
+enum { NOTE_SIZE_MAX = 128 };
+
+/* The directory may hang, so a thread searches it, with its own copy of all that it needs. */
+struct search {
+    char *directory, *name;
+    struct cluster_urls peer_urls;
+    struct earlier_data_owner self;
+    struct earlier_data found;
+    atomic_int users;
+};
+
+struct start_check {
+    struct start_check_config config;
+    struct loop_timer timer;
+    struct cluster_initial initial;
+
+    bool may_be_apart, is_apart;
+
+    enum { FORMER_NONE, FORMER_SEARCHING, FORMER_FOUND, FORMER_LOST } state;
+    struct search *search;
+    struct earlier_data former;
+    char *note_path;
+    bool is_alone; /* it has founded its cluster without others */
+    bool has_note, was_current, has_logged_loss;
+};
+
+/* ---- restored apart ---- */
+
+struct roll_call {
+    const struct start_check *check;
+    bool *is_present; /* for each member of --initial-cluster */
+    bool has_self, has_removed;
+};
+
+/* A member may have been renamed or moved since. */
+static void take_member(void *context, struct bytes key, struct bytes value)
+{
+    struct roll_call *call = context;
+    const struct cluster_initial *initial = &call->check->initial;
+    struct cluster_member member = {0};
+    (void)key;
+
+    struct error *error = cluster_member_parse(value, &member);
+    if (error != NULL) {
+        error_free(error);
+        return;
+    }
+
+    bool is_self = member.id == call->check->config.member->id;
+    const char *name = is_self ? call->check->config.options->name : member.name;
+    call->has_self |= is_self;
+    for (size_t i = 0; i < initial->count; i++)
+        call->is_present[i] |= strcmp(initial->items[i].name, name) == 0 ||
+                               cluster_urls_equal(&initial->items[i].peer_urls, &member.peer_urls);
+    cluster_member_deinit(&member);
+}
+
+static void take_removed(void *context, struct bytes key, struct bytes value)
+{
+    (void)key, (void)value;
+    ((struct roll_call *)context)->has_removed = true;
+}
+
+/* A member that is not listed yet is joining. A removal shows that the operator has reshaped the cluster on purpose. */
+static struct error *list_missing(const struct start_check *check, const struct backend_reader *reader,
+                                  struct buf *names)
+{
+    struct roll_call call = {check, .is_present = mem_zalloc(check->initial.count, sizeof(bool))};
+    struct error *error = rows_visit(reader, BUCKET_MEMBERS, take_member, &call);
+    if (error == NULL) error = rows_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &call);
+
+    for (size_t i = 0; error == NULL && call.has_self && !call.has_removed && i < check->initial.count; i++)
+        if (!call.is_present[i])
+            buf_printf(names, "%s%s", names->size == 0 ? "its member list lacks " : ", ",
+                       check->initial.items[i].name);
+    free(call.is_present);
+    return error;
+}
+
+static struct error *check_members(struct start_check *check, const struct backend_reader *reader)
+{
+    struct buf missing = {0};
+    TRY(list_missing(check, reader, &missing));
+
+    if (missing.size > 0)
+        log_error(check->is_apart ? check->config.reminder : check->config.logger,
+                  "this member was restored into a cluster that lacks members of its --initial-cluster",
+                  LOG_STRING("error", buf_string(&missing)),
+                  LOG_STRING("advice", "each host may now keep its own writes: save a snapshot of each, then "
+                                       "run `etcdutl restore BACKUP` (restore.md). If this is intended, add "
+                                       "the missing members, or take them out of --initial-cluster"));
+    else if (check->is_apart)
+        log_info(check->config.logger, "the restored cluster no longer contradicts --initial-cluster");
+
+    check->may_be_apart = check->is_apart = missing.size > 0;
+    buf_deinit(&missing);
+    return NULL;
+}
+
+/* ---- started empty ---- */
+
+static void release_search(struct search *search)
+{
+    if (search == NULL || atomic_fetch_sub(&search->users, 1) > 1) return;
+    cluster_urls_deinit(&search->peer_urls);
+    free(search->directory);
+    free(search->name);
+    free(search);
+}
+
+static void *run_search(void *context)
+{
+    struct search *search = context;
+    search->found = earlier_data_find(fs_real(), search->directory, &search->self);
+    release_search(search);
+    return NULL;
+}
+
+static bool has_ended(struct search *search)
+{
+    return atomic_load(&search->users) == 1;
+}
+
+static void begin_search(struct start_check *check)
+{
+    const struct start_check_config *config = &check->config;
+    struct search *search = check->search = mem_zalloc(1, sizeof(*search));
+    search->directory = mem_strdup(config->options->backup_dir);
+    search->name = mem_strdup(config->options->name);
+    error_free(cluster_urls_parse(config->options->initial_advertise_peer_urls, &search->peer_urls));
+    search->self = (struct earlier_data_owner){config->member->id, config->member->cluster_id, search->name,
+                                               &search->peer_urls};
+    search->users = 2;
+    check->state = FORMER_SEARCHING;
+
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, run_search, search) == 0)
+        pthread_detach(thread);
+    else
+        run_search(search);
+
+    for (int64_t until = clock_monotonic() + SEARCH_WAIT; !has_ended(search) && clock_monotonic() < until;)
+        nanosleep(&(const struct timespec){.tv_nsec = MILLISECOND}, NULL);
+    /* A search that ends later may find what this run has written. */
+    check->is_alone = has_ended(search) && config->member->is_new && check->initial.count == 1;
+}
+
+static void write_note(struct start_check *check)
+{
+    char *text = mem_printf("1 %" PRId64 " %" PRIu32 " %" PRId64 " %d\n", check->former.revision,
+                            check->former.digest, check->former.last_backup, check->state == FORMER_LOST);
+    struct error *error = replacement_write(check->note_path, REPLACEMENT_PRIVATE, bytes_from_string(text));
+    check->has_note = error == NULL;
+    error_free(error);
+    free(text);
+}
+
+static void read_note(struct start_check *check)
+{
+    struct buf text = {0};
+    error_free(fs_read_file(fs_real(), check->note_path, NOTE_SIZE_MAX, &text));
+    check->has_note = bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("1 "));
+
+    if (check->has_note) {
+        char *at;
+        check->former.revision = strtoll(buf_string(&text) + 2, &at, 10);
+        check->former.digest = (uint32_t)strtoul(at, &at, 10);
+        check->former.last_backup = strtoll(at, &at, 10);
+        check->state = strtol(at, NULL, 10) != 0 ? FORMER_LOST : FORMER_FOUND;
+    }
+    buf_deinit(&text);
+}
+
+/* The other members may still have the data, and bring it back. That is known once this one has caught up with them. */
+static struct error *compare_with_cluster(struct start_check *check, const struct backend_reader *reader)
+{
+    bool was_current = check->was_current;
+    check->was_current = revision_clock_is_current(check->config.clock);
+    if (!was_current || !check->was_current) return NULL;
+
+    struct changes_mark stored;
+    int64_t compacted, revision = check->former.revision;
+    uint32_t digest = 0;
+    TRY(rows_read_mark(reader, &stored, &compacted));
+    if (compacted < revision) TRY(rows_read_digest(reader, revision, &digest));
+
+    if (metric_gauge_read(&engine_node_metrics(check->config.engine)->revision) < revision ||
+        changes_digests_differ(digest, check->former.digest)) {
+        check->state = FORMER_LOST;
+        write_note(check);
+    } else if (stored.position.revision >= revision) {
+        check->state = FORMER_NONE;
+        error_free(fs_remove(fs_real(), check->note_path));
+    }
+    return NULL;
+}
+
+static void report_loss(struct start_check *check)
+{
+    if (check->has_note && access(check->note_path, F_OK) != 0 && errno == ENOENT) {
+        log_info(check->config.logger, "the empty start was accepted, so the earlier backups can expire");
+        check->state = FORMER_NONE;
+        return;
+    }
+
+    const char *directory = check->config.options->backup_dir;
+    char *found =
+        mem_printf("%s has its earlier data, up to revision %" PRId64, directory, check->former.revision);
+    char *advice =
+        mem_printf("if its volume is not mounted, mount it; otherwise run `etcdutl restore %s` (restore.md). "
+                   "If this is intended, delete %s; until then, the earlier backups are kept",
+                   directory, check->note_path);
+    log_error(check->has_logged_loss ? check->config.reminder : check->config.logger,
+              "this member started empty beside the backups and archive of its former data",
+              LOG_STRING("error", found), LOG_STRING("advice", advice));
+    check->has_logged_loss = true;
+    free(advice);
+    free(found);
+}
+
+/* ---- both ---- */
+
+static struct error *check_database(struct start_check *check)
+{
+    struct backend_reader reader;
+    if (!check->may_be_apart && check->state != FORMER_FOUND) return NULL;
+
+    TRY(backend_read_begin(check->config.member->backend, &reader));
+    struct error *error = check->may_be_apart ? check_members(check, &reader) : NULL;
+    if (error == NULL && check->state == FORMER_FOUND) error = compare_with_cluster(check, &reader);
+    backend_read_end(&reader);
+    return error;
+}
+
+/* What fails is tried again at the next step. */
+static void step(struct loop *loop, struct loop_timer *timer)
+{
+    struct start_check *check = CONTAINER(timer, struct start_check, timer);
+    if (check->state == FORMER_SEARCHING && has_ended(check->search)) {
+        check->former = check->search->found;
+        check->state = check->former.revision <= 1 ? FORMER_NONE
+                       : check->is_alone           ? FORMER_LOST
+                                                   : FORMER_FOUND;
+    }
+    if (check->state >= FORMER_FOUND && !check->has_note) write_note(check);
+    error_free(check_database(check));
+    if (check->state == FORMER_LOST) report_loss(check);
+
+    int64_t until = check->former.last_backup > 0 ? check->former.last_backup : 1;
+    metric_set(check->config.former_until, check->state == FORMER_NONE        ? 0
+                                           : check->state == FORMER_SEARCHING ? INT64_MAX
+                                                                              : until);
+    if (check->may_be_apart || check->state != FORMER_NONE)
+        loop_timer_set(loop, timer, clock_monotonic() + INTERVAL);
+}
+
+struct start_check *start_check_new(const struct start_check_config *config)
+{
+    const struct member *member = config->member;
+    struct start_check *check = mem_zalloc(1, sizeof(*check));
+    check->config = *config;
+    check->timer.run = step;
+    check->note_path = mem_printf("%s/former", member->directory.member);
+
+    /* After the first start, a member runs even with a malformed --initial-cluster. */
+    struct error *error = cluster_initial_parse(config->options->initial_cluster, &check->initial);
+    check->may_be_apart = error == NULL && check->initial.count > 1 && member->recovery.origin > 1 &&
+                          !config->options->force_new_cluster;
+    error_free(error);
+
+    if (*config->options->backup_dir != '\0') {
+        bool is_founding = member->unsaved.has_origin && member->recovery.snapshot_index == 0;
+        read_note(check);
+        if (is_founding && !check->has_note) begin_search(check);
+    }
+
+    step(config->loop, &check->timer);
+    return check;
+}
+
+void start_check_free(struct start_check *check)
+{
+    loop_timer_clear(check->config.loop, &check->timer);
+    release_search(check->search);
+    cluster_initial_deinit(&check->initial);
+    free(check->note_path);
+    free(check);
+}

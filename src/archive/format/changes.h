@@ -1,0 +1,134 @@
+/* changes: the format of the archive's files of changes. There is no I/O here.
+ *
+ * An *entry* is what one entry of the raft log did to the rows of the database, with its time. Rows are recorded
+ * instead of requests, so a replay needs no permissions, quotas or leases, and gives the same bytes. The rows
+ * that a compaction removes are left out: only its revision is recorded, and a restore compacts again.
+ *
+ *     file     header block*
+ *     header   "etcd changes 2\n\0"  series:8  revision:8  index:8  digest:4  crc:4    the state before the file
+ *     block    size:4  crc of entries:4  mark  crc:4  entry*
+ *     mark     revision:8  index:8  time:8  digest:4  steady:8  checksum:20            see changes_mark
+ *     entry    operation*  'E' revision index time doubt                                         varints
+ *     operation   'P' bucket key value  |  'D' bucket key  |  'C' bucket             put, delete, clear
+ *
+ * Fixed numbers are little-endian, a bucket is one letter, keys and values follow their size as a varint. All
+ * checksums are CRC-32C. That of a block's head continues the one before, so blocks cannot be moved or left out.
+ * A crash may leave half a block at the end. Format 1 is still read: its header lacks the digest, and its marks
+ * end after theirs.
+ *
+ * A writer that has missed some entries, as in a crash, reads their revisions from the database instead. Those
+ * entries are *partial*: they have only keys, and their index is 0. A whole entry follows, which replaces all
+ * other buckets.
+ */
+#ifndef ARCHIVE_FORMAT_CHANGES_H
+#define ARCHIVE_FORMAT_CHANGES_H
+
+#include "backend/backend.h"
+#include "base/buf.h"
+
+/* A state of a cluster. The index orders the changes of leases and users between two revisions. It is that of
+ * the raft log, or a count kept by a writer that does not see the log. */
+struct changes_position {
+    int64_t revision;
+    uint64_t index;
+};
+
+/* Before the first entry of a new cluster. */
+#define CHANGES_EMPTY ((struct changes_position){.revision = 1})
+
+static inline int changes_compare(struct changes_position a, struct changes_position b)
+{
+    if (a.revision != b.revision) return a.revision < b.revision ? -1 : 1;
+    return (a.index > b.index) - (a.index < b.index);
+}
+
+static inline bool changes_is_partial(struct changes_position position)
+{
+    return position.index == 0 && position.revision > 1;
+}
+
+/* Whether one log can lead from `a` to `b`: each revision takes an entry. A restore starts the index again. */
+static inline bool changes_may_lead(struct changes_position a, struct changes_position b)
+{
+    return a.revision <= b.revision && a.index <= b.index &&
+           (uint64_t)(b.revision - a.revision) <= b.index - a.index;
+}
+
+/* A hash that the cluster had, for restores to compare with. A member records rows_sums.shared. A client records
+ * HashKV, with the compacted revision in place of the index. Revision 0: none. */
+struct changes_checksum {
+    struct changes_position position;
+    uint32_t hash;
+};
+
+/* The end of a block: all changes up to this moment are recorded, and have led to this position. */
+struct changes_mark {
+    struct changes_position position;
+    int64_t time;    /* by the writer's calendar, which may be wrong: nanoseconds since 1970 */
+    uint32_t digest; /* changes_digest of the newest row of a key, to tell histories apart; 0: unknown */
+    /* The series' own clock. It starts at the calendar's time, then runs only while a writer does, and never jumps.
+     * It orders marks of one position, and measures ages for retention. */
+    int64_t steady;
+    struct changes_checksum checksum; /* the newest so far */
+};
+
+uint32_t changes_digest(struct bytes row_key, struct bytes row_value);
+static inline bool changes_digests_differ(uint32_t a, uint32_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
+/* ---- entries ---- */
+
+struct changes_operation {
+    enum { CHANGES_PUT = 'P', CHANGES_DELETE = 'D', CHANGES_CLEAR = 'C' } kind;
+    enum backend_bucket bucket;
+    struct bytes key, value;
+};
+
+struct changes_entry {
+    struct changes_position position; /* after it */
+    int64_t earliest, time;           /* it happened between these two; `earliest` 0: unknown */
+    /* Set by changes_next_entry; they point into its input. */
+    struct bytes operations;
+    struct bytes last_row_key, last_row_value; /* of the bucket `key`; empty: it made no revision */
+};
+
+/* Whether changes of this row belong in the archive. The others differ among members or follow from these. */
+bool changes_records(enum backend_bucket bucket, struct bytes key, bool is_deletion);
+void changes_add_operation(struct buf *entries, const struct changes_operation *operation);
+void changes_end_entry(struct buf *entries, const struct changes_entry *entry);
+
+/* Both take from the front of their input. They return false, and leave it, if it is empty or malformed. An
+ * entry is well-formed only if its rows of keys are those of its revision, in order. */
+bool changes_next_entry(struct bytes *entries, struct changes_entry *entry);
+bool changes_next_operation(struct bytes *operations, struct changes_operation *operation);
+/* Whether it changes more than the list of members, which a restore replaces. */
+bool changes_affects_restore(const struct changes_entry *entry);
+/* Whether its writer has missed what happened before it. */
+bool changes_fills_in(const struct changes_entry *entry);
+
+/* ---- files ---- */
+
+/* How far a file has been written or read. */
+struct changes_file {
+    uint64_t offset;
+    uint32_t crc;
+    unsigned format;
+};
+
+void changes_write_header(struct buf *out, uint64_t series, const struct changes_mark *start,
+                          struct changes_file *file);
+/* The entries must have less than 4 GiB. */
+void changes_write_block(struct buf *out, struct bytes entries, const struct changes_mark *mark,
+                         struct changes_file *file);
+
+/* Both take from the front of `rest`, which holds the file from file->offset to its end. ERROR_TORN: it ends too
+ * early, or has only zeros left. ERROR_CORRUPT: it is damaged, or not the expected file. ERROR_INVALID: a later
+ * release has written it. The position of `start` is expected, and its digest is set. */
+struct error *changes_read_header(struct bytes *rest, uint64_t series, struct changes_mark *start,
+                                  struct changes_file *file) __attribute__((warn_unused_result));
+struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
+                                 struct changes_file *file) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,120 @@
+#include "archive/format/named_point.h"
+
+#include "archive/format/point.h"
+#include "archive/format/series.h"
+#include "fs/space.h"
+#include "member/datadir.h"
+#include "member/snapshot_file.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { NAME_SIZE_MAX = 100 };
+
+static bool is_name(const char *name)
+{
+    struct archive_point point;
+    for (const char *at = name; *at != '\0'; at++)
+        if (!isalnum((unsigned char)*at) && (at == name || strchr("._-", *at) == NULL)) return false;
+    return *name != '\0' && strlen(name) <= NAME_SIZE_MAX && !point_parse(name, &point);
+}
+
+/* Cuts "-NUMBER" and then `end` off the end of the text. */
+static bool cut_number(char *text, const char *end, int64_t *number)
+{
+    char *dash = strrchr(text, '-'), *rest;
+    if (dash == NULL || !isdigit((unsigned char)dash[1])) return false;
+    *number = strtoll(dash + 1, &rest, 10);
+    *dash = '\0';
+    return strcmp(rest, end) == 0;
+}
+
+struct error *named_point_list(struct fs *fs, const char *directory, struct arena *arena,
+                               struct named_point **all, size_t *count)
+{
+    const char *folder = arena_printf(arena, "%s/" NAMED_POINT_FOLDER, directory);
+    char **names = NULL;
+    size_t name_count = 0;
+    bool exists;
+    *count = 0;
+    TRY(fs_exists(fs, folder, &exists));
+    if (exists) TRY(fs_list(fs, folder, &names, &name_count));
+    *all = arena_alloc(arena, (name_count + 1) * sizeof(**all));
+    for (size_t i = 0; i < name_count; i++) {
+        char *name = arena_printf(arena, "%s", names[i]);
+        struct named_point point = {name, .path = arena_printf(arena, "%s/%s", folder, name)};
+        if (cut_number(name, ".db", &point.time) && cut_number(name, "", &point.revision) && is_name(name))
+            (*all)[(*count)++] = point;
+    }
+    fs_names_free(names, name_count);
+    return NULL;
+}
+
+struct error *named_point_check_name(struct fs *fs, const char *directory, const char *name)
+{
+    struct named_point *all;
+    size_t count;
+    if (!is_name(name))
+        return error_new(ERROR_INVALID,
+                         "a name can have up to %d letters, digits, dots, dashes and underscores, and must "
+                         "begin with a letter or a digit, as in before-upgrade",
+                         NAME_SIZE_MAX);
+    struct arena *arena = arena_new();
+    struct error *error = named_point_list(fs, directory, arena, &all, &count);
+    for (size_t i = 0; i < count && error == NULL; i++)
+        if (strcmp(all[i].name, name) == 0)
+            error = error_new(ERROR_EXISTS,
+                              "%s is already used for revision %" PRId64
+                              ": release it first, or choose another name",
+                              name, all[i].revision);
+    arena_free(arena);
+    return error;
+}
+
+static struct error *read_part(void *file, uint64_t offset, void *data, size_t size)
+{
+    size_t read;
+    TRY(fs_file_pread(file, data, size, offset, &read));
+    return read == size ? NULL : error_new(ERROR_IO, "the database was truncated while being read");
+}
+
+static bool goes_on(void *context)
+{
+    (void)context;
+    return true;
+}
+
+/* A full backup must still fit afterwards. */
+static struct error *copy(struct fs *fs, struct fs_file *from, uint64_t size, const char *folder,
+                          const char *part)
+{
+    const struct snapshot_source source = {size, read_part, goes_on, from};
+    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
+    struct fs_file *to;
+    TRY(datadir_make_folder(fs, folder));
+    TRY(space_require(fs, folder, source.size, source.size));
+    TRY(fs_open(fs, part, FS_WRITE | FS_CREATE | FS_TRUNCATE, &to));
+    struct error *error = snapshot_file_save(to, &source, digest);
+    error_free(fs_file_close(to));
+    return error != NULL ? error : snapshot_file_verify(fs, part, false);
+}
+
+struct error *named_point_add(struct fs *fs, const char *directory, const char *database, struct arena *arena,
+                              struct named_point *point)
+{
+    const char *folder = arena_printf(arena, "%s/" NAMED_POINT_FOLDER, directory);
+    const char *part = arena_printf(arena, "%s/%s" SERIES_PART, folder, point->name);
+    struct snapshot_status status;
+    struct fs_file *from;
+    point->path = arena_printf(arena, "%s/%s-%" PRId64 "-%" PRId64 ".db", folder, point->name,
+                               point->revision, point->time);
+    TRY(named_point_check_name(fs, directory, point->name));
+    TRY(snapshot_file_status(fs, database, &status));
+    TRY(fs_open(fs, database, FS_READ, &from));
+    struct error *error = copy(fs, from, status.size, folder, part);
+    error_free(fs_file_close(from));
+    if (error == NULL) error = fs_rename(fs, part, point->path);
+    if (error != NULL) error_free(fs_remove(fs, part));
+    return error != NULL ? error : fs_sync_directory(fs, folder);
+}

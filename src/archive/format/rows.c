@@ -1,0 +1,253 @@
+#include "archive/format/rows.h"
+
+#include "bolt/bolt.h"
+#include "bolt/salvage.h"
+#include "mvcc/revision.h"
+
+#include <inttypes.h>
+
+static struct error *open_bucket(const struct backend_reader *reader, enum backend_bucket name,
+                                 struct bolt_bucket *bucket)
+{
+    bool found;
+    TRY(bolt_bucket(reader->tx, bytes_from_string(backend_bucket_name(name)), bucket, &found));
+    return found ? NULL : error_new(ERROR_CORRUPT, "the bucket %s is missing", backend_bucket_name(name));
+}
+
+/* Moves to the first row of this revision or a later one. */
+static struct error *seek(const struct backend_reader *reader, int64_t revision, struct bolt_cursor *cursor)
+{
+    struct bolt_bucket bucket;
+    struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){.main = revision}, false);
+    TRY(open_bucket(reader, BUCKET_KEY, &bucket));
+    bolt_cursor_init(cursor, &bucket);
+    return bolt_cursor_seek(cursor, mvcc_row_key_bytes(&key));
+}
+
+/* 0 if there is no row. */
+static int64_t revision_at(const struct bolt_cursor *cursor)
+{
+    struct mvcc_revision revision = {0};
+    if (cursor->valid) mvcc_row_key_parse(cursor->key, &revision, NULL);
+    return revision.main;
+}
+
+/* Moves to the last row of this revision or an earlier one. */
+static struct error *seek_last(const struct backend_reader *reader, int64_t revision,
+                               struct bolt_cursor *cursor)
+{
+    TRY(seek(reader, revision + 1, cursor));
+    return cursor->valid ? bolt_cursor_prev(cursor) : bolt_cursor_last(cursor);
+}
+
+struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)
+{
+    struct bolt_cursor cursor;
+    TRY(seek_last(reader, revision, &cursor));
+    *digest = revision_at(&cursor) == revision ? changes_digest(cursor.key, cursor.value) : 0;
+    return NULL;
+}
+
+struct error *rows_read_mark(const struct backend_reader *reader, struct changes_mark *mark,
+                             int64_t *compacted)
+{
+    struct bolt_cursor cursor;
+    struct bolt_bucket meta;
+    struct mvcc_revision scheduled = {0};
+    struct bytes value;
+    bool found;
+    TRY(open_bucket(reader, BUCKET_META, &meta));
+    TRY(bolt_get(&meta, MVCC_META_SCHEDULED, &value, &found));
+    if (found) mvcc_row_key_parse(value, &scheduled, NULL);
+    *compacted = scheduled.main;
+    *mark = (struct changes_mark){.position.revision = scheduled.main > 1 ? scheduled.main : 1};
+    TRY(seek_last(reader, MVCC_MAIN_MAX, &cursor));
+    if (revision_at(&cursor) > mark->position.revision) mark->position.revision = revision_at(&cursor);
+    /* A compaction may have removed the last row of its own revision, and left others. */
+    if (mark->position.revision > *compacted)
+        TRY(rows_read_digest(reader, mark->position.revision, &mark->digest));
+    return backend_reader_index(reader, &mark->position.index);
+}
+
+struct error *rows_visit(const struct backend_reader *reader, enum backend_bucket name,
+                         void (*visit)(void *context, struct bytes key, struct bytes value), void *context)
+{
+    struct bolt_bucket bucket;
+    struct bolt_cursor cursor;
+    TRY(open_bucket(reader, name, &bucket));
+    bolt_cursor_init(&cursor, &bucket);
+
+    TRY(bolt_cursor_first(&cursor));
+    while (cursor.valid) {
+        visit(context, cursor.key, cursor.value);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    return NULL;
+}
+
+struct error *rows_read_file(struct fs *fs, const char *path,
+                             struct error *(*read)(const struct backend_reader *reader, void *job), void *job)
+{
+    const struct bolt_options options = {.read_only = true};
+    struct backend_reader reader = {0};
+    struct bolt *bolt;
+    TRY(bolt_open(fs, path, &options, &bolt));
+    struct error *error = bolt_begin_read(bolt, &reader.tx);
+    if (error == NULL) error = read(&reader, job);
+    bolt_end_read(reader.tx);
+    error_free(bolt_close(bolt));
+    return error;
+}
+
+static struct error *read_mark(const struct backend_reader *reader, void *mark)
+{
+    int64_t compacted;
+    return rows_read_mark(reader, mark, &compacted);
+}
+
+struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
+{
+    return rows_read_file(fs, path, read_mark, mark);
+}
+
+/* ---- sums ---- */
+
+struct bucket_sums {
+    uint32_t rows, keys;
+    uint64_t count;
+};
+
+static struct error *sum_bucket(const struct backend_reader *reader, struct bytes name,
+                                struct bucket_sums *sums)
+{
+    struct bolt_bucket bucket;
+    struct bolt_cursor cursor;
+    bool found;
+    *sums = (struct bucket_sums){0};
+    TRY(bolt_bucket(reader->tx, name, &bucket, &found));
+    if (!found) return NULL;
+    bolt_cursor_init(&cursor, &bucket);
+    TRY(bolt_cursor_first(&cursor));
+    for (; cursor.valid; sums->count++) {
+        sums->rows += bolt_salvage_row_checksum(cursor.key, cursor.value);
+        sums->keys += bolt_salvage_row_checksum(cursor.key, BYTES_EMPTY);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    return NULL;
+}
+
+static bool is_named(struct bytes name, enum backend_bucket bucket)
+{
+    return bytes_equal(name, bytes_from_string(backend_bucket_name(bucket)));
+}
+
+static void add_bucket(struct rows_sums *sums, struct bytes name, const struct bucket_sums *bucket)
+{
+    if (is_named(name, BUCKET_LEASE)) sums->leases = bucket->count;
+    if (is_named(name, BUCKET_AUTH_USERS)) sums->users = bucket->count;
+    bool may_differ = is_named(name, BUCKET_LEASE) || is_named(name, BUCKET_AUTH_USERS);
+    if (!may_differ && !is_named(name, BUCKET_AUTH_ROLES) && !is_named(name, BUCKET_ALARM)) return;
+    sums->shared += may_differ ? bucket->keys : bucket->rows;
+    sums->whole += bucket->rows;
+}
+
+/* A member writes some of these rows when it starts, so only a set value counts. */
+static struct error *add_settings(const struct backend_reader *reader, struct rows_sums *sums)
+{
+    struct bolt_bucket bucket;
+    struct bytes scheduled, finished, enabled;
+    bool is_scheduled, has_finished, is_known;
+    TRY(open_bucket(reader, BUCKET_META, &bucket));
+    TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &scheduled, &is_scheduled));
+    TRY(bolt_get(&bucket, MVCC_META_FINISHED, &finished, &has_finished));
+    TRY(open_bucket(reader, BUCKET_AUTH, &bucket));
+    TRY(bolt_get(&bucket, BYTES_LITERAL("authEnabled"), &enabled, &is_known));
+    sums->is_compacting = is_scheduled && (!has_finished || bytes_compare(finished, scheduled) < 0);
+    uint32_t sum = (is_scheduled ? bolt_salvage_row_checksum(MVCC_META_SCHEDULED, scheduled) : 0) +
+                   (is_known && enabled.size > 0 ? enabled.data[0] : 0);
+    sums->shared += sum;
+    sums->whole += sum;
+    return NULL;
+}
+
+struct error *rows_read_sums(const struct backend_reader *reader, struct rows_sums *sums)
+{
+    struct bolt_bucket root = bolt_root(reader->tx);
+    struct bolt_cursor cursor;
+    struct bucket_sums bucket;
+    uint32_t keys = 0;
+    bool has_sum = bolt_rows_checksum(reader->tx, &keys);
+    *sums = (struct rows_sums){0};
+    bolt_cursor_init(&cursor, &root);
+    TRY(bolt_cursor_first(&cursor));
+    while (cursor.valid) {
+        bucket.rows = 0;
+        if (!is_named(cursor.key, BUCKET_KEY)) {
+            TRY(sum_bucket(reader, cursor.key, &bucket));
+            add_bucket(sums, cursor.key, &bucket);
+        }
+        keys -= bucket.rows + bolt_salvage_bucket_checksum(cursor.key);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    if (!has_sum) {
+        TRY(sum_bucket(reader, bytes_from_string(backend_bucket_name(BUCKET_KEY)), &bucket));
+        keys = bucket.rows;
+    }
+    sums->shared += keys;
+    sums->whole += keys;
+    return add_settings(reader, sums);
+}
+
+static struct error *read_sums(const struct backend_reader *reader, void *sums)
+{
+    return rows_read_sums(reader, sums);
+}
+
+struct error *rows_read_file_sums(struct fs *fs, const char *path, struct rows_sums *sums)
+{
+    return rows_read_file(fs, path, read_sums, sums);
+}
+
+/* ---- missed changes ---- */
+
+struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,
+                                struct changes_mark *mark)
+{
+    int64_t revision = mark->position.revision + 1;
+    struct bolt_cursor cursor;
+    struct changes_operation put = {.kind = CHANGES_PUT, .bucket = BUCKET_KEY};
+    TRY(seek(reader, revision, &cursor));
+    if (revision_at(&cursor) != revision)
+        return error_new(ERROR_NOT_FOUND, "the database does not have revision %" PRId64, revision);
+    while (revision_at(&cursor) == revision) {
+        put.key = cursor.key;
+        put.value = cursor.value;
+        changes_add_operation(entries, &put);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    mark->position = (struct changes_position){.revision = revision};
+    mark->digest = changes_digest(put.key, put.value);
+    return NULL;
+}
+
+struct error *rows_add_rest(const struct backend_reader *reader, struct buf *entries)
+{
+    for (enum backend_bucket name = 0; name < BUCKET_COUNT; name++) {
+        struct bolt_bucket bucket;
+        struct bolt_cursor cursor;
+        if (name == BUCKET_KEY) continue;
+        if (name != BUCKET_META)
+            changes_add_operation(entries,
+                                  &(const struct changes_operation){.kind = CHANGES_CLEAR, .bucket = name});
+        TRY(open_bucket(reader, name, &bucket));
+        bolt_cursor_init(&cursor, &bucket);
+        TRY(bolt_cursor_first(&cursor));
+        while (cursor.valid) {
+            if (changes_records(name, cursor.key, false))
+                changes_add_operation(entries, &(const struct changes_operation){CHANGES_PUT, name,
+                                                                                 cursor.key, cursor.value});
+            TRY(bolt_cursor_next(&cursor));
+        }
+    }
+    return NULL;
+}

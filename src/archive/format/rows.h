@@ -1,0 +1,47 @@
+/* rows: reads from a database what the archive needs: where it stands, its hash, and the changes that a writer has missed. */
+#ifndef ARCHIVE_FORMAT_ROWS_H
+#define ARCHIVE_FORMAT_ROWS_H
+
+#include "archive/format/changes.h"
+#include "fs/fs.h"
+
+/* The mark of the state, without a time, and the revision up to which its history may be gone; 0: none is. */
+struct error *rows_read_mark(const struct backend_reader *reader, struct changes_mark *mark,
+                             int64_t *compacted) __attribute__((warn_unused_result));
+struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
+    __attribute__((warn_unused_result));
+/* Runs `read` on the database in a snapshot file. */
+struct error *rows_read_file(struct fs *fs, const char *path,
+                             struct error *(*read)(const struct backend_reader *reader, void *job), void *job)
+    __attribute__((warn_unused_result));
+/* Visits all rows of a bucket in order. */
+struct error *rows_visit(const struct backend_reader *reader, enum backend_bucket name,
+                         void (*visit)(void *context, struct bytes key, struct bytes value), void *context)
+    __attribute__((warn_unused_result));
+/* The digest of the last row of this revision; 0 if it has none. */
+struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)
+    __attribute__((warn_unused_result));
+
+/* Hashes of a state. They take time only for leases and users, because bolt keeps a sum of all rows. Neither covers
+ * the list of members. */
+struct rows_sums {
+    uint32_t shared; /* of what all members have alike: not passwords, or the time that a lease has left */
+    uint32_t whole;
+    uint64_t leases, users;
+    bool is_compacting; /* so the sums will change without an entry */
+};
+struct error *rows_read_sums(const struct backend_reader *reader, struct rows_sums *sums)
+    __attribute__((warn_unused_result));
+
+struct error *rows_read_file_sums(struct fs *fs, const char *path, struct rows_sums *sums)
+    __attribute__((warn_unused_result));
+
+/* Appends the operations of the revision after mark->position, and moves the mark to that partial position. The
+ * caller ends the entry. The revision must exist, and must not be compacted. */
+struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,
+                                struct changes_mark *mark) __attribute__((warn_unused_result));
+/* Appends operations that replace everything but the keys. */
+struct error *rows_add_rest(const struct backend_reader *reader, struct buf *entries)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,479 @@
+#include "archive/format/series.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <zstd.h>
+
+#define TIME_FORMAT "%Y%m%dT%H%M%SZ"
+#define FROM_API    "-api"
+#define BASE        ".db"
+#define OPEN        ".changes"
+#define FINISHED    ".changes.zst"
+#define LINK        "after-"
+#define OTHER       "-other"
+#define POSITION    "%012" PRId64 "-%012" PRIu64
+
+#define CONTENT_MAX (UINT64_C(2) * UINT32_MAX)
+
+/* A fast level: the member's clients share the processor. */
+enum { COMPRESSION_LEVEL = -1 };
+
+/* ---- names ---- */
+
+/* Reads a number and the dash after it, if there is one. */
+static bool take_number(const char **at, int base, uint64_t most, uint64_t *number)
+{
+    char *end;
+    if (!isxdigit((unsigned char)**at)) return false;
+    errno = 0;
+    *number = strtoull(*at, &end, base);
+    if (end == *at || errno != 0 || *number > most) return false;
+    *at = end + (*end == '-');
+    return true;
+}
+
+static bool parse_series(const char *name, struct archive_series *series)
+{
+    struct tm parts = {0};
+    const char *at = strptime(name, TIME_FORMAT "-", &parts);
+    *series = (struct archive_series){0};
+    if (at == NULL || parts.tm_year < 70 || parts.tm_year > 300 ||
+        !take_number(&at, 16, UINT64_MAX, &series->cluster) || !take_number(&at, 16, UINT64_MAX, &series->id))
+        return false;
+    series->created = timegm(&parts) * SECOND;
+    series->is_from_api = strcmp(at - 1, FROM_API) == 0;
+    return series->is_from_api || *at == '\0';
+}
+
+const char *series_path(const char *directory, const struct archive_series *series, struct arena *arena)
+{
+    char text[32];
+    struct tm parts;
+    time_t seconds = series->created / SECOND;
+    strftime(text, sizeof(text), TIME_FORMAT, gmtime_r(&seconds, &parts));
+    return arena_printf(arena, "%s/" SERIES_FOLDER "/%s-%" PRIx64 "-%08" PRIx64 "%s", directory, text,
+                        series->cluster, series->id, series->is_from_api ? FROM_API : "");
+}
+
+static bool take_signed(const char **at, int64_t *number)
+{
+    uint64_t value = 0;
+    bool is_there = take_number(at, 10, INT64_MAX - 1, &value);
+    *number = (int64_t)value;
+    return is_there;
+}
+
+static bool take_position(const char **at, struct changes_position *position)
+{
+    return take_signed(at, &position->revision) && take_number(at, 10, UINT64_MAX, &position->index);
+}
+
+static bool has_suffix(const char *name, const char *suffix)
+{
+    return strlen(name) >= strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
+}
+
+/* Before there was a steady clock, names had only the time. */
+static bool parse_file(const char *at, struct series_file *file)
+{
+    *file = (struct series_file){.end = SERIES_NO_LIMIT, .end_steady = INT64_MAX};
+    if (!take_position(&at, &file->position) || !take_signed(&at, &file->time)) return false;
+    file->steady = file->time;
+    if (has_suffix(at, BASE)) return (*at == '.' || take_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
+    if (!take_number(&at, 16, UINT64_MAX, &file->writer)) return false;
+    file->kind = strcmp(at, OPEN) == 0 ? SERIES_OPEN : SERIES_FINISHED;
+    return file->kind == SERIES_OPEN || (take_position(&at, &file->end) &&
+                                         take_signed(&at, &file->end_steady) && strcmp(at, FINISHED) == 0);
+}
+
+static bool parse_link(const char *at, struct series_link *link)
+{
+    if (strncmp(at, LINK, strlen(LINK)) != 0) return false;
+    at += strlen(LINK);
+    if (!take_number(&at, 16, UINT64_MAX, &link->id) || !take_signed(&at, &link->steady)) return false;
+    link->is_other_history = strcmp(at - 1, OTHER) == 0;
+    return link->is_other_history || *at == '\0';
+}
+
+const char *series_file_path(const struct archive_series *series, const struct series_file *file,
+                             struct arena *arena)
+{
+    const char *start =
+        arena_printf(arena, "%s/" POSITION, series->path, file->position.revision, file->position.index);
+    if (file->kind == SERIES_BASE)
+        return arena_printf(arena, "%s-%" PRId64 "-%" PRId64 BASE, start, file->time, file->steady);
+    const char *end = file->kind == SERIES_OPEN
+                          ? OPEN
+                          : arena_printf(arena, "-" POSITION "-%" PRId64 FINISHED, file->end.revision,
+                                         file->end.index, file->end_steady);
+    return arena_printf(arena, "%s-%" PRId64 "-%" PRIx64 "%s", start, file->steady, file->writer, end);
+}
+
+const char *series_link_path(const struct archive_series *series, const struct series_link *link,
+                             struct arena *arena)
+{
+    return arena_printf(arena, "%s/" LINK "%08" PRIx64 "-%" PRId64 "%s", series->path, link->id, link->steady,
+                        link->is_other_history ? OTHER : "");
+}
+
+/* ---- lists ---- */
+
+static struct error *list_folder(struct fs *fs, const char *folder, struct arena *arena,
+                                 struct archive_series **all, size_t *count)
+{
+    char **names;
+    size_t name_count;
+    TRY(fs_list(fs, folder, &names, &name_count));
+    *all = arena_alloc(arena, (name_count + 1) * sizeof(**all));
+    for (size_t i = 0; i < name_count; i++)
+        if (parse_series(names[i], &(*all)[*count]))
+            (*all)[(*count)++].path = arena_printf(arena, "%s/%s", folder, names[i]);
+    fs_names_free(names, name_count);
+    return NULL;
+}
+
+struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
+                          struct archive_series **all, size_t *count)
+{
+    char *path = arena_printf(arena, "%s", directory);
+    for (size_t size = strlen(path); size > 1 && path[size - 1] == '/';) path[--size] = '\0';
+    const char *folder = arena_printf(arena, "%s/" SERIES_FOLDER, path), *slash = strrchr(path, '/');
+    bool exists;
+    *all = NULL;
+    *count = 0;
+    TRY(fs_exists(fs, folder, &exists));
+    TRY(list_folder(fs, exists ? folder : path, arena, all, count));
+    if (*count == 0 && !exists && parse_series(slash == NULL ? path : slash + 1, *all))
+        (*all)[(*count)++].path = path;
+    return NULL;
+}
+
+static bool are_twins(const struct series_file *a, const struct series_file *b)
+{
+    return a->writer == b->writer && series_compare(a->position, a->steady, b->position, b->steady) == 0;
+}
+
+/* Of twins, the finished one comes first. */
+static int compare_files(const void *first, const void *second)
+{
+    const struct series_file *a = first, *b = second;
+    int order = series_compare(a->position, a->steady, b->position, b->steady);
+    if (order == 0) order = (a->writer > b->writer) - (a->writer < b->writer);
+    return order != 0 ? order : (int)b->kind - (int)a->kind;
+}
+
+/* A writer begins its next file where the series ends. */
+static void bound_open_files(struct archive_series *series)
+{
+    for (struct series_file *file = series->changes, *end = file + series->change_count; file < end; file++) {
+        if (file->kind != SERIES_OPEN) continue;
+        const struct series_file *later = file + 1;
+        while (later < end && (later->writer != file->writer || are_twins(file, later))) later++;
+        if (later < end) file->end = later->position;
+    }
+}
+
+struct error *series_list_files(struct fs *fs, struct arena *arena, struct archive_series *series)
+{
+    char **names;
+    size_t count;
+    series->base_count = series->change_count = series->link_count = 0;
+    TRY(fs_list(fs, series->path, &names, &count));
+    series->bases = arena_alloc(arena, (count + 1) * sizeof(*series->bases));
+    series->changes = arena_alloc(arena, (count + 1) * sizeof(*series->changes));
+    series->links = arena_alloc(arena, (count + 1) * sizeof(*series->links));
+    for (size_t i = 0; i < count; i++) {
+        struct series_file file;
+        const char *path = arena_printf(arena, "%s/%s", series->path, names[i]);
+        if (parse_link(names[i], &series->links[series->link_count]))
+            series->links[series->link_count++].path = path;
+        if (!parse_file(names[i], &file)) continue;
+        file.path = path;
+        *(file.kind == SERIES_BASE ? &series->bases[series->base_count++]
+                                   : &series->changes[series->change_count++]) = file;
+    }
+    fs_names_free(names, count);
+    qsort(series->changes, series->change_count, sizeof(*series->changes), compare_files);
+    bound_open_files(series);
+    const struct series_file *first = series->changes;
+    if (series->change_count > 0 && changes_compare(first->position, CHANGES_EMPTY) == 0)
+        series->bases[series->base_count++] =
+            (struct series_file){.position = CHANGES_EMPTY, .steady = first->steady, .time = first->steady};
+    qsort(series->bases, series->base_count, sizeof(*series->bases), compare_files);
+    return NULL;
+}
+
+static void *joined(const void *a, size_t *count, const void *b, size_t more, size_t size,
+                    struct arena *arena)
+{
+    uint8_t *all = arena_alloc(arena, (*count + more + 1) * size);
+    memcpy(all, a, *count * size);
+    memcpy(all + *count * size, b, more * size);
+    *count += more;
+    return all;
+}
+
+void series_merge(struct archive_series *series, const struct archive_series *copy, struct arena *arena)
+{
+    const size_t size = sizeof(struct series_file);
+    series->bases = joined(series->bases, &series->base_count, copy->bases, copy->base_count, size, arena);
+    series->changes =
+        joined(series->changes, &series->change_count, copy->changes, copy->change_count, size, arena);
+    series->links = joined(series->links, &series->link_count, copy->links, copy->link_count,
+                           sizeof(*copy->links), arena);
+    qsort(series->bases, series->base_count, size, compare_files);
+    qsort(series->changes, series->change_count, size, compare_files);
+}
+
+void series_add_base(struct archive_series *series, const struct series_file *base, struct arena *arena)
+{
+    series->bases = joined(series->bases, &series->base_count, base, 1, sizeof(*base), arena);
+    qsort(series->bases, series->base_count, sizeof(*base), compare_files);
+}
+
+uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        /* A confined member opens files through another process, which is too slow for thousands of them. */
+        struct stat status;
+        if (fs == fs_real() && files[i].kind == SERIES_FINISHED && stat(files[i].path, &status) == 0) {
+            sum += (uint64_t)status.st_size;
+            continue;
+        }
+
+        struct fs_file *file = NULL;
+        uint64_t size = 0;
+        if (files[i].path != NULL) error_free(fs_open(fs, files[i].path, FS_READ, &file));
+        if (file == NULL) continue;
+        error_free(fs_file_size(file, &size));
+        error_free(fs_file_close(file));
+        sum += size;
+    }
+    return sum;
+}
+
+/* bolt adds to the name while it creates a file. Not every file system has locks. */
+void series_remove_parts(struct fs *fs, const struct archive_series *series)
+{
+    char **names;
+    size_t count;
+    error_free(fs_list(fs, series->path, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART, strlen(SERIES_PART)) != 0)
+            continue;
+        char *path = mem_printf("%s/%s", series->path, names[i]);
+        struct fs_file *file;
+        struct error *error = fs_open(fs, path, FS_WRITE, &file);
+        if (error == NULL) error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
+        if (file != NULL)
+            error_free(error_is(error, ERROR_LOCKED) ? fs_file_close(file) : fs_remove_large(fs, path, file));
+        error_free(error);
+        free(path);
+    }
+    fs_names_free(names, count);
+}
+
+bool series_is_leftover(const struct archive_series *series, size_t i)
+{
+    const struct series_file *file = &series->changes[i];
+    for (; file->kind == SERIES_OPEN && i > 0 && are_twins(file, &series->changes[i - 1]); i--)
+        if (series->changes[i - 1].kind == SERIES_FINISHED) return true;
+    return false;
+}
+
+size_t series_first_whole_base(const struct archive_series *series)
+{
+    struct changes_position start = {0}, reach = {0};
+    for (const struct series_file *file = series->changes; file < series->changes + series->change_count;
+         file++) {
+        if (changes_compare(file->position, reach) > 0) start = file->position;
+        if (changes_compare(file->end, reach) > 0) reach = file->end;
+    }
+    size_t first = 0;
+    while (first < series->base_count && changes_compare(series->bases[first].position, start) < 0) first++;
+    return first;
+}
+
+const struct series_link *series_link_to(const struct archive_series *later,
+                                         const struct archive_series *earlier)
+{
+    for (size_t i = 0; i < later->link_count; i++)
+        if (later->links[i].id == earlier->id && later->id != earlier->id) return &later->links[i];
+    return NULL;
+}
+
+/* ---- files of changes ---- */
+
+void series_compress(struct bytes content, struct buf *out)
+{
+    size_t room = ZSTD_compressBound(content.size);
+    size_t size = ZSTD_compress(buf_reserve(out, room), room, content.data, content.size, COMPRESSION_LEVEL);
+    if (ZSTD_isError(size)) abort(); /* only for lack of memory */
+    out->size += size;
+}
+
+/* The size in the frame's header is not trusted. What precedes damage is still returned. */
+static struct error *decompress(struct bytes packed, struct buf *content)
+{
+    ZSTD_DStream *stream = ZSTD_createDStream();
+    ZSTD_inBuffer in = {packed.data, packed.size, 0};
+    size_t left = 1;
+    if (stream == NULL) abort();
+    for (bool moves = true;
+         moves && left != 0 && !ZSTD_isError(left) && content->size <= SERIES_FINISHED_MAX;) {
+        ZSTD_outBuffer out = {buf_reserve(content, ZSTD_DStreamOutSize()), ZSTD_DStreamOutSize(), 0};
+        left = ZSTD_decompressStream(stream, &out, &in);
+        content->size += out.pos;
+        moves = out.pos > 0 || in.pos < in.size;
+    }
+    ZSTD_freeDStream(stream);
+    if (left == 0) return NULL;
+    return error_new(ERROR_CORRUPT, "%s",
+                     ZSTD_isError(left)                    ? ZSTD_getErrorName(left)
+                     : content->size > SERIES_FINISHED_MAX ? "it is too large"
+                                                           : "it is truncated");
+}
+
+/* The file is opened anew each time, because that makes a network file system look for changes. */
+static struct error *read_from(struct fs *fs, const char *path, uint64_t offset, struct buf *content)
+{
+    struct fs_file *file;
+    uint64_t size;
+    TRY(fs_open(fs, path, FS_READ, &file));
+    struct error *error = fs_file_size(file, &size);
+    if (error == NULL && size > CONTENT_MAX)
+        error = error_new(ERROR_CORRUPT, "it is too large for a change file");
+    if (error == NULL && size < offset) error = error_new(ERROR_TORN, "%s has shrunk", path);
+    if (error == NULL && size > offset)
+        error =
+            fs_file_pread(file, buf_reserve(content, size - offset), size - offset, offset, &content->size);
+    error_free(fs_file_close(file));
+    return error;
+}
+
+struct error *series_read_content(struct fs *fs, const struct series_file *file, uint64_t offset,
+                                  struct buf *content)
+{
+    if (file->kind == SERIES_OPEN) return read_from(fs, file->path, offset, content);
+    struct buf packed = {0};
+    struct error *error = read_from(fs, file->path, 0, &packed);
+    if (error == NULL) error = decompress(buf_bytes(&packed), content);
+    buf_deinit(&packed);
+    return error;
+}
+
+/* Takes over `error`, which says that the open file is gone. */
+static struct error *read_twin(struct fs *fs, const struct series_file *file, struct buf *content,
+                               struct error *error)
+{
+    struct arena *arena = arena_new();
+    char *folder = fs_parent(file->path);
+    struct archive_series series = {.path = folder};
+    const struct series_file *twin = NULL;
+    error_free(series_list_files(fs, arena, &series));
+    for (size_t i = 0; i < series.change_count; i++)
+        if (series.changes[i].kind == SERIES_FINISHED && are_twins(file, &series.changes[i]))
+            twin = &series.changes[i];
+    if (twin != NULL) {
+        error_free(error);
+        error = series_read_content(fs, twin, 0, content);
+    }
+    free(folder);
+    arena_free(arena);
+    return error;
+}
+
+static struct error *visit_blocks(const struct archive_series *series, const struct series_file *file,
+                                  struct bytes rest, struct changes_file *at, series_visit_block *visit,
+                                  void *context)
+{
+    struct changes_mark mark = {.position = file->position};
+    struct bytes entries = BYTES_EMPTY;
+    if (at->offset == 0) {
+        TRY(changes_read_header(&rest, series->id, &mark, at));
+        if (!visit(context, entries, &mark)) return NULL;
+    }
+    while (rest.size > 0) {
+        TRY(changes_read_block(&rest, &entries, &mark, at));
+        if (!visit(context, entries, &mark)) return NULL;
+    }
+    if (file->kind == SERIES_OPEN || changes_compare(mark.position, file->end) == 0) return NULL;
+    return error_new(ERROR_CORRUPT, "it does not end where its name says");
+}
+
+struct error *series_read_file(struct fs *fs, const struct archive_series *series,
+                               const struct series_file *file, struct changes_file *at,
+                               series_visit_block *visit, void *context)
+{
+    struct buf content = {0};
+    struct error *unread = series_read_content(fs, file, at->offset, &content);
+    if (error_is(unread, ERROR_NOT_FOUND) && file->kind == SERIES_OPEN && at->offset == 0)
+        unread = read_twin(fs, file, &content, unread);
+    if (unread != NULL && !error_is(unread, ERROR_CORRUPT)) {
+        buf_deinit(&content);
+        return unread;
+    }
+    struct error *error = visit_blocks(series, file, buf_bytes(&content), at, visit, context);
+    buf_deinit(&content);
+    if (unread != NULL || (error_is(error, ERROR_TORN) && file->kind == SERIES_OPEN)) {
+        error_free(error);
+        error = unread;
+    }
+    if (error_is(error, ERROR_TORN)) error->kind = ERROR_CORRUPT;
+    return error == NULL ? NULL : error_wrap(error, "%s", file->path);
+}
+
+static bool keep_mark(void *context, struct bytes entries, const struct changes_mark *mark)
+{
+    (void)entries;
+    struct changes_mark *last = context;
+    last->digest = mark->digest;
+    if (mark->time != 0) *last = *mark;
+    return true;
+}
+
+static struct error *read_on(struct fs *fs, const struct archive_series *series,
+                             const struct series_file *file, struct series_end *end)
+{
+    if (end->at.offset == 0)
+        end->mark = (struct changes_mark){file->position, file->steady, .steady = file->steady};
+    return series_read_file(fs, series, file, &end->at, keep_mark, &end->mark);
+}
+
+/* A copy may have replaced the file, so what does not continue the part that was read is read again. */
+struct error *series_read_end(struct fs *fs, const struct archive_series *series,
+                              const struct series_file *file, struct series_end *end)
+{
+    bool continues = end->at.offset > 0;
+    struct error *error = read_on(fs, series, file, end);
+    if (error != NULL && continues) {
+        error_free(error);
+        *end = (struct series_end){0};
+        error = read_on(fs, series, file, end);
+    }
+    end->is_damaged = error_is(error, ERROR_CORRUPT);
+    if (!end->is_damaged && !error_is(error, ERROR_NOT_FOUND)) return error;
+    error_free(error);
+    return NULL;
+}
+
+struct error *series_find_end(struct fs *fs, const struct archive_series *series, struct changes_mark *mark)
+{
+    *mark = (struct changes_mark){0};
+    for (size_t i = series->change_count; i-- > 0;) {
+        const struct series_file *file = &series->changes[i];
+        struct series_end end = {0};
+        if (series_compare(file->end, file->end_steady, mark->position, mark->steady) <= 0) continue;
+        TRY(series_read_end(fs, series, file, &end));
+        if (series_compare_marks(&end.mark, mark) > 0) *mark = end.mark;
+    }
+    return NULL;
+}

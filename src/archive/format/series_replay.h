@@ -1,0 +1,35 @@
+/* series_replay: reads the entries of a series in order, each once, across files that may overlap or be torn.
+ *
+ * Two copies of a host may have continued one series differently. Where files overlap they are compared, and one
+ * that has other keys is left out.
+ */
+#ifndef ARCHIVE_FORMAT_SERIES_REPLAY_H
+#define ARCHIVE_FORMAT_SERIES_REPLAY_H
+
+#include "archive/format/series.h"
+
+struct series_replay {
+    struct fs *fs;
+    const struct archive_series *series;
+    /* Returns false to stop before the entry. If its revision is `at`'s or lower, its rows of keys were seen
+     * before. May be NULL. */
+    bool (*visit)(void *context, const struct changes_entry *entry);
+    /* Gets each mark that is further than all before it. May be NULL. */
+    void (*visit_mark)(void *context, const struct changes_mark *mark);
+    void *context;
+    /* The result so far: the state before the entry that is being visited, with the last time that was read. */
+    struct changes_mark at;
+    struct changes_position whole; /* the same position, without partial entries */
+    uint64_t bytes;                /* of the entries so far */
+    bool is_stopped;               /* by `visit` */
+    const char *stranger;          /* a file of another history, or NULL */
+};
+
+/* Begins after `base`. Returns ERROR_CORRUPT if the series goes on, but a damaged or missing file is in the way;
+ * `at` then says how far it has come. */
+struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
+    __attribute__((warn_unused_result));
+/* After a run: the first base after bases[first] that it has not reached; base_count: none. */
+size_t series_replay_next_base(const struct series_replay *replay, size_t first);
+
+#endif

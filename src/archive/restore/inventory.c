@@ -1,0 +1,179 @@
+#include "archive/restore/inventory.h"
+
+#include "archive/format/backup_base.h"
+#include "archive/format/rows.h"
+#include "archive/restore/fork.h"
+#include "base/duration.h"
+#include "member/backup.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static void *grown(struct arena *arena, const void *items, size_t count, size_t more, size_t size)
+{
+    void *larger = arena_alloc(arena, (count + more + 1) * size);
+    if (count > 0) memcpy(larger, items, count * size);
+    return larger;
+}
+
+/* Retention may be removing a series. */
+static struct error *add_series(struct inventory *inventory, const char *directory)
+{
+    struct archive_series *all;
+    size_t count;
+    TRY(series_list(inventory->fs, directory, inventory->arena, &all, &count));
+    inventory->series =
+        grown(inventory->arena, inventory->series, inventory->count, count, sizeof(*inventory->series));
+    for (struct archive_series *found = all; found < all + count; found++) {
+        struct error *error = series_list_files(inventory->fs, inventory->arena, found);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+        error_free(error);
+        if (found->base_count + found->change_count == 0) continue;
+        struct archive_series *same = inventory->series, *end = same + inventory->count;
+        while (same < end &&
+               (same->id != found->id || same->cluster != found->cluster || same->created != found->created))
+            same++;
+        if (same < end)
+            series_merge(same, found, inventory->arena);
+        else
+            inventory->series[inventory->count++] = *found;
+    }
+    return NULL;
+}
+
+static void split_forks(struct inventory *inventory)
+{
+    size_t count = inventory->count;
+    inventory->series = grown(inventory->arena, inventory->series, count, count, sizeof(*inventory->series));
+    inventory->forks = arena_alloc(inventory->arena, (2 * count + 1) * sizeof(*inventory->forks));
+    for (size_t i = 0; i < count; i++) {
+        inventory->forks[i] = fork_split(inventory->fs, &inventory->series[i],
+                                         &inventory->series[inventory->count], inventory->arena);
+        if (inventory->forks[i] != NULL) inventory->forks[inventory->count++] = inventory->forks[i];
+    }
+}
+
+static struct error *find_ends(struct inventory *inventory)
+{
+    inventory->ends = arena_alloc(inventory->arena, (inventory->count + 1) * sizeof(*inventory->ends));
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct archive_series *series = &inventory->series[i];
+        const struct series_file *base =
+            series->base_count == 0 ? NULL : &series->bases[series->base_count - 1];
+        TRY(series_find_end(inventory->fs, series, &inventory->ends[i]));
+        if (base != NULL && changes_compare(base->position, inventory->ends[i].position) > 0)
+            inventory->ends[i] =
+                (struct changes_mark){base->position, base->time, .steady = inventory->ends[i].steady};
+    }
+    return NULL;
+}
+
+static struct series_file snapshot_of(const struct inventory *inventory, const char *path, int64_t time)
+{
+    struct changes_mark mark = {0};
+    error_free(rows_read_file_mark(inventory->fs, path, &mark)); /* a restore names damage */
+    return (struct series_file){path, .position = mark.position, .time = time, .digest = mark.digest};
+}
+
+static struct error *add_backups(struct inventory *inventory, const char *directory)
+{
+    char **names;
+    size_t count;
+    struct error *error = fs_list(inventory->fs, directory, &names, &count);
+    if (error != NULL && error->system == ENOTDIR)
+        return error_wrap(error, "an archive is a directory; specify a snapshot file without --from");
+    if (error != NULL) return error;
+    inventory->backups = grown(inventory->arena, inventory->backups, inventory->backup_count, count,
+                               sizeof(*inventory->backups));
+    for (size_t i = 0; i < count; i++) {
+        int64_t seconds = backup_time(names[i]);
+        if (seconds > 0 && seconds < INT64_MAX / SECOND)
+            inventory->backups[inventory->backup_count++] =
+                snapshot_of(inventory, arena_printf(inventory->arena, "%s/%s", directory, names[i]),
+                            seconds * SECOND);
+    }
+    fs_names_free(names, count);
+    return NULL;
+}
+
+static struct error *add_named_point(struct inventory *inventory, const char *directory)
+{
+    struct named_point *all;
+    size_t count;
+    TRY(named_point_list(inventory->fs, directory, inventory->arena, &all, &count));
+    inventory->named =
+        grown(inventory->arena, inventory->named, inventory->named_count, count, sizeof(*inventory->named));
+    inventory->named_files = grown(inventory->arena, inventory->named_files, inventory->named_count, count,
+                                   sizeof(*inventory->named_files));
+    for (size_t i = 0; i < count; i++) {
+        inventory->named[inventory->named_count] = all[i];
+        inventory->named_files[inventory->named_count++] = snapshot_of(inventory, all[i].path, all[i].time);
+    }
+    return NULL;
+}
+
+static int compare_times(const void *first, const void *second)
+{
+    const struct series_file *a = first, *b = second;
+    return a->time != b->time ? (a->time > b->time) - (a->time < b->time)
+                              : changes_compare(a->position, b->position);
+}
+
+struct error *inventory_read(const struct archive_place *place, struct arena *arena,
+                             struct inventory *inventory)
+{
+    *inventory = (struct inventory){.fs = place->fs, .arena = arena};
+    for (size_t i = 0; i < place->count; i++) {
+        TRY(add_backups(inventory, place->directories[i]));
+        TRY(add_named_point(inventory, place->directories[i]));
+        TRY(add_series(inventory, place->directories[i]));
+    }
+    if (inventory->count + inventory->backup_count + inventory->named_count == 0)
+        return error_new(ERROR_NOT_FOUND,
+                         "%s has no archive: specify the --backup-dir of a member, or the directory of "
+                         "\"etcdctl backup follow\"",
+                         place->count > 0 ? place->directories[0] : "");
+    qsort(inventory->backups, inventory->backup_count, sizeof(*inventory->backups), compare_times);
+    split_forks(inventory);
+    for (size_t i = 0; i < inventory->count; i++)
+        backup_base_add_all(inventory->fs, &inventory->series[i], inventory->backups, inventory->backup_count,
+                            arena);
+    return find_ends(inventory);
+}
+
+/* Returns where it was, or SIZE_MAX. */
+static size_t drop_from(struct series_file *files, size_t *count, const struct series_file *file)
+{
+    for (size_t i = 0; i < *count; i++) {
+        if (&files[i] != file) continue;
+        memmove(files + i, files + i + 1, (--*count - i) * sizeof(*files));
+        return i;
+    }
+    return SIZE_MAX;
+}
+
+void inventory_drop(struct inventory *inventory, const struct series_file *file)
+{
+    /* A full backup that stands in for a base shares its path with it. */
+    size_t backup = 0;
+    while (backup < inventory->backup_count && inventory->backups[backup].path != file->path) backup++;
+    drop_from(inventory->backups, &inventory->backup_count, &inventory->backups[backup]);
+
+    for (struct archive_series *series = inventory->series; series < inventory->series + inventory->count;
+         series++)
+        if (drop_from(series->bases, &series->base_count, file) != SIZE_MAX)
+            backup_base_add_all(inventory->fs, series, inventory->backups, inventory->backup_count,
+                                inventory->arena);
+
+    size_t i = drop_from(inventory->named_files, &inventory->named_count, file);
+    if (i != SIZE_MAX)
+        memmove(inventory->named + i, inventory->named + i + 1,
+                (inventory->named_count - i) * sizeof(*inventory->named));
+}
+
+bool inventory_succeeds(const struct inventory *inventory, const struct archive_series *later,
+                        const struct archive_series *earlier)
+{
+    const struct series_link *link = series_link_to(later, earlier);
+    return link != NULL && inventory_end(inventory, earlier)->steady <= link->steady;
+}

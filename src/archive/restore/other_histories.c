@@ -1,0 +1,206 @@
+#include "archive/restore/other_histories.h"
+
+#include "archive/format/rows.h"
+#include "base/moment.h"
+#include "bolt/bolt.h"
+
+#include <inttypes.h>
+
+/* A series or a full backup. */
+struct copy {
+    const struct archive_series *series; /* NULL: it is a backup */
+    const char *path;
+    int64_t began;
+    struct changes_mark end;
+};
+
+/* The series come first, and of either kind the newest. */
+static struct copy copy_at(const struct inventory *inventory, size_t number)
+{
+    if (number >= inventory->count) {
+        const struct series_file *file =
+            &inventory->backups[inventory->backup_count - 1 - (number - inventory->count)];
+        return (
+            struct copy){NULL, file->path, file->time, {file->position, file->time, .digest = file->digest}};
+    }
+    const struct archive_series *series = &inventory->series[inventory->count - 1 - number];
+    return (struct copy){series, series->path, restore_plan_start_time(series),
+                         *inventory_end(inventory, series)};
+}
+
+static struct copy chosen_copy(const struct restore_plan *plan)
+{
+    if (plan->series != NULL)
+        return (struct copy){plan->series, plan->series->path, restore_plan_start_time(plan->series),
+                             plan->at};
+    return (struct copy){NULL,
+                         plan->base->path,
+                         plan->at.time,
+                         {plan->at.position, plan->at.time, .digest = plan->base->digest}};
+}
+
+/* ---- comparing two copies ---- */
+
+/* Whether `later` began after `earlier` had ended. A link between series is trusted over their clocks. */
+static bool follows(const struct inventory *inventory, const struct copy *later, const struct copy *earlier)
+{
+    bool are_series = later->series != NULL && earlier->series != NULL;
+    if (are_series && inventory_succeeds(inventory, later->series, earlier->series)) return true;
+    if (are_series && inventory_succeeds(inventory, earlier->series, later->series)) return false;
+    return later->began > earlier->end.time;
+}
+
+/* 0: unknown. A compaction may have removed the last row of its own revision. */
+static uint32_t digest_in_backup(struct fs *fs, const char *path, int64_t revision)
+{
+    struct bolt *bolt = NULL;
+    struct backend_reader reader = {0};
+    struct changes_mark mark;
+    int64_t compacted = 0;
+    uint32_t digest = 0;
+
+    struct error *error = bolt_open(fs, path, &(const struct bolt_options){.read_only = true}, &bolt);
+    if (error == NULL) error = bolt_begin_read(bolt, &reader.tx);
+    if (error == NULL) error = rows_read_mark(&reader, &mark, &compacted);
+    if (error == NULL && revision > compacted) error = rows_read_digest(&reader, revision, &digest);
+    error_free(error);
+
+    if (reader.tx != NULL) bolt_end_read(reader.tx);
+    if (bolt != NULL) error_free(bolt_close(bolt));
+    return digest;
+}
+
+enum relation { UNKNOWN, CONTINUES, CONTRADICTS };
+
+/* What `later` shows about the end of `earlier`. */
+static enum relation relation_of(const struct inventory *inventory, const struct copy *later,
+                                 const struct copy *earlier)
+{
+    int64_t revision = earlier->end.position.revision;
+    if (later->end.position.revision < revision) return CONTRADICTS;
+
+    uint32_t digest = later->end.digest;
+    if (later->end.position.revision > revision)
+        digest = later->series != NULL ? restore_plan_digest_at(inventory, later->series, revision)
+                                       : digest_in_backup(inventory->fs, later->path, revision);
+    if (digest != 0 && earlier->end.digest != 0)
+        return digest == earlier->end.digest ? CONTINUES : CONTRADICTS;
+
+    const struct series_link *link = later->series != NULL && earlier->series != NULL
+                                         ? series_link_to(later->series, earlier->series)
+                                         : NULL;
+    return link != NULL && link->is_other_history ? CONTRADICTS : UNKNOWN;
+}
+
+/* ---- judging one copy ---- */
+
+/* Each revision takes an entry of the log, so a cluster with more revisions than entries was restored at no less than
+ * the difference. A client does not know the index, so its series counts from its first base. */
+static bool was_left_behind(const struct copy *chosen, const struct copy *other)
+{
+    const struct changes_position end = chosen->end.position;
+    int64_t origin =
+        end.index > 0 && end.index < (uint64_t)end.revision ? end.revision - (int64_t)end.index : 0;
+    if (chosen->series != NULL && chosen->series->is_from_api)
+        origin = chosen->series->bases[0].position.revision;
+    return other->end.position.revision < origin;
+}
+
+static bool was_restored(const struct copy *copy)
+{
+    const struct changes_position start =
+        copy->series != NULL ? copy->series->bases[0].position : copy->end.position;
+    return (copy->series == NULL || !copy->series->is_from_api) && !changes_may_lead(CHANGES_EMPTY, start);
+}
+
+/* Whether the cluster may have gone on in `other`, although that has no higher revision. */
+static bool may_be_newer(const struct inventory *inventory, const struct copy *chosen,
+                         const struct copy *other)
+{
+    if (chosen->series != NULL && other->series != NULL) {
+        if (inventory_succeeds(inventory, chosen->series, other->series)) return false;
+        if (series_link_to(other->series, chosen->series) != NULL) return true;
+    }
+    return other->end.time > chosen->end.time + RESTORE_PLAN_LAG;
+}
+
+/* The copy that began next after this one had ended; its path is NULL if there is none. */
+static struct copy next_after(const struct inventory *inventory, const struct copy *earlier)
+{
+    struct copy next = {0};
+    for (size_t i = 0; i < inventory->count + inventory->backup_count; i++) {
+        const struct copy copy = copy_at(inventory, i);
+        bool is_later = copy.path != earlier->path && copy.end.position.revision != 0 &&
+                        follows(inventory, &copy, earlier);
+        if (is_later && (next.path == NULL || copy.began < next.began)) next = copy;
+    }
+    return next;
+}
+
+static bool is_rival(const struct inventory *inventory, const struct copy *chosen, const struct copy *other)
+{
+    bool is_same_state = other->end.position.revision == chosen->end.position.revision &&
+                         !changes_digests_differ(other->end.digest, chosen->end.digest);
+    if (is_same_state || other->end.position.revision <= 1) return false;
+    if (other->end.position.revision > chosen->end.position.revision) return true;
+    if (may_be_newer(inventory, chosen, other))
+        return follows(inventory, other, chosen) || relation_of(inventory, chosen, other) != CONTINUES;
+    if (was_left_behind(chosen, other)) return false;
+
+    /* Looking into a series takes a replay. A backup needs none if the next copy, which is judged too, has its data. */
+    const struct copy next = next_after(inventory, other);
+    enum relation to_next = next.path == NULL ? UNKNOWN : relation_of(inventory, &next, other);
+    if (to_next == CONTINUES) return false;
+    bool is_routine = other->series == NULL && next.path != NULL && to_next == UNKNOWN &&
+                      !follows(inventory, chosen, other);
+    enum relation to_chosen = is_routine ? UNKNOWN : relation_of(inventory, chosen, other);
+    return (to_chosen != UNKNOWN ? to_chosen : to_next) == CONTRADICTS;
+}
+
+/* ---- the whole ---- */
+
+/* One line stands for a history, although each member may have a series of it, and many backups. */
+static bool is_listed(const struct inventory *inventory, const struct copy *listed, size_t count,
+                      const struct copy *other)
+{
+    for (const struct copy *rival = listed; rival < listed + count; rival++) {
+        if (rival->series != NULL && rival->series->base_count == 0) continue;
+        enum relation relation = relation_of(inventory, rival, other);
+        if (relation == CONTINUES ||
+            (relation == UNKNOWN && changes_may_lead(other->end.position, rival->end.position)))
+            return true;
+    }
+    return false;
+}
+
+void other_histories_find(const struct inventory *inventory, struct restore_plan *plan, bool is_newest)
+{
+    struct copy chosen = chosen_copy(plan);
+    if (!is_newest && plan->series != NULL) chosen.end = *inventory_end(inventory, plan->series);
+    struct copy listed[ARCHIVE_RIVALS_MAX];
+    struct archive_rivals *rivals = &plan->rivals;
+
+    for (size_t i = 0; i < inventory->count + inventory->backup_count && rivals->count < ARCHIVE_RIVALS_MAX;
+         i++) {
+        const struct copy other = copy_at(inventory, i);
+        bool is_earlier = follows(inventory, &chosen, &other),
+             is_given_up = is_earlier && was_restored(&chosen);
+        if (!is_newest && (!is_earlier || is_given_up)) continue;
+        if (other.path == chosen.path || !is_rival(inventory, &chosen, &other) ||
+            is_listed(inventory, listed, rivals->count, &other))
+            continue;
+
+        listed[rivals->count] = other;
+        rivals->points[rivals->count++] =
+            (struct archive_point){other.series != NULL ? series_point_id(other.series) : 0,
+                                   .position = other.end.position};
+        bool lacks_base = other.series != NULL && other.series->base_count == 0;
+        restore_plan_note(&plan->notes, inventory->arena,
+                          ARCHIVE_DOUBT_MOMENT | ARCHIVE_DOUBT_CHOICE |
+                              (is_given_up ? ARCHIVE_DOUBT_GIVEN_UP : ARCHIVE_DOUBT_RIVAL),
+                          "%s reaches revision %" PRId64 ", at %s, %s", other.path,
+                          other.end.position.revision, moment_text(other.end.time).text,
+                          lacks_base ? "but its base snapshot is missing or damaged"
+                                     : "but the cluster went on without that data");
+    }
+}

@@ -1,0 +1,487 @@
+#include "archive/restore/restore.h"
+
+#include "archive/format/rows.h"
+#include "archive/format/series_replay.h"
+#include "archive/restore/restore_plan.h"
+#include "lease/lessor.h"
+#include "member/restore.h"
+#include "member/snapshot_file.h"
+#include "mvcc/store.h"
+
+#include <inttypes.h>
+
+enum {
+    BATCH_BYTES = 16 << 20,
+    COMPACTION_ROWS = 10000,
+    UNKNOWN_TTL = 60, /* seconds, for a lease that came and went unseen */
+};
+
+struct restoring {
+    const struct archive_restore *restore;
+    struct arena *arena;
+    struct archive_restored *restored;
+    struct restore_plan plan;
+    struct backend *backend;
+    struct series_replay replay;
+    uint64_t made_leases;
+    bool has_shrunk;
+    bool has_checksum;   /* that has not been passed */
+    bool is_settled;     /* nothing was replayed since the keys were last read and compacted */
+    struct error *error; /* of a callback */
+};
+
+const char *archive_find_note(const struct archive_notes *notes, unsigned kinds)
+{
+    for (size_t i = 0; i < notes->count; i++)
+        if ((notes->kinds[i] & kinds) != 0) return notes->texts[i];
+    return NULL;
+}
+
+static struct error *report(const struct restoring *restoring, enum archive_step step, uint64_t done,
+                            uint64_t total)
+{
+    const struct archive_progress *progress = &restoring->restore->progress;
+    if (progress->goes_on == NULL || progress->goes_on(progress->context, step, done, total)) return NULL;
+    return error_new(ERROR_CANCELED, "it was canceled");
+}
+
+/* ---- settling and comparing ---- */
+
+/* A key whose lease is unknown would never expire. */
+static void require_lease(void *context, int64_t lease, struct bytes key)
+{
+    struct restoring *restoring = context;
+    struct bytes value;
+    struct buf row = {0};
+    uint8_t id[8];
+    bool found = true;
+    (void)key;
+    be64_put(id, (uint64_t)lease);
+    if (restoring->error == NULL)
+        restoring->error =
+            backend_get(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), &found, &value);
+    if (found || restoring->error != NULL) return;
+    lessor_encode_row(&row, lease, UNKNOWN_TTL, 0);
+    backend_put(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), buf_bytes(&row));
+    buf_deinit(&row);
+    restoring->made_leases++;
+}
+
+static struct error *compact(struct restoring *restoring, struct mvcc_store *store)
+{
+    int64_t finished;
+    while (mvcc_compact_pending(store)) {
+        TRY(mvcc_compact_step(store, COMPACTION_ROWS, &finished));
+        TRY(backend_commit_active(restoring->backend));
+        TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+    }
+    return backend_commit_active(restoring->backend);
+}
+
+static void compare(struct restoring *restoring, uint32_t hash)
+{
+    const struct changes_checksum *checksum = &restoring->plan.at.checksum;
+    if (hash == checksum->hash)
+        restoring->restored->agreed = checksum->position.revision;
+    else
+        restore_plan_note(&restoring->restored->notes, restoring->arena,
+                          ARCHIVE_DOUBT_DAMAGE | ARCHIVE_DOUBT_HASH,
+                          "at revision %" PRId64
+                          ", the data in %s differs from what the cluster had: its hash is %08" PRIx32
+                          ", not %08" PRIx32,
+                          checksum->position.revision, restoring->plan.series->path, hash, checksum->hash);
+}
+
+/* Hashes of different compactions cannot be compared. */
+static struct error *compare_hash_kv(struct restoring *restoring, struct mvcc_store *store)
+{
+    const struct changes_position seen = restoring->plan.at.checksum.position;
+    struct mvcc_hash_job *job;
+    struct mvcc_hash hash;
+    struct error *error = NULL;
+    if (seen.revision == 0 || mvcc_hash_begin(store, seen.revision, &job) != MVCC_OK) return NULL;
+    for (bool done = false; error == NULL && !done;) error = mvcc_hash_step(job, COMPACTION_ROWS, &done);
+    mvcc_hash_finish(job, error == NULL ? &hash : NULL);
+    if (error == NULL && (hash.compact_revision > 0 ? (uint64_t)hash.compact_revision : 0) == seen.index &&
+        seen.revision > hash.compact_revision)
+        compare(restoring, hash.hash);
+    return error;
+}
+
+/* A restore that raises the revision leaves a key without a name, which no client sees. */
+static uint64_t count_keys(const struct mvcc_store *store)
+{
+    const struct mvcc_span named = {.from = BYTES_LITERAL("\0"), .open = true};
+    return mvcc_index_count(mvcc_index(store), &named, mvcc_revision(store));
+}
+
+/* Reads all keys as a member would, and carries out the compaction. */
+static struct error *settle(struct restoring *restoring)
+{
+    const struct mvcc_options options = {.leases = {.context = restoring, .attach = require_lease}};
+    const struct archive_series *series = restoring->plan.series;
+    struct mvcc_store *store;
+    if (restoring->is_settled) return NULL;
+    TRY(backend_commit_active(restoring->backend));
+    TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+    TRY(mvcc_open(restoring->backend, &options, &store));
+    struct error *error = restoring->error != NULL ? restoring->error : compact(restoring, store);
+    restoring->error = NULL;
+    if (error == NULL && series != NULL && series->is_from_api) error = compare_hash_kv(restoring, store);
+    restoring->has_shrunk = restoring->has_shrunk || mvcc_compacted_rows(store) > 0;
+    restoring->is_settled = true;
+    restoring->restored->keys = count_keys(store);
+    mvcc_close(store);
+    return error;
+}
+
+static struct error *read_sums(struct restoring *restoring, struct rows_sums *sums)
+{
+    struct backend_reader reader;
+    TRY(backend_commit_active(restoring->backend));
+    TRY(backend_read_begin(restoring->backend, &reader));
+    struct error *error = rows_read_sums(&reader, sums);
+    backend_read_end(&reader);
+    return error;
+}
+
+/* The replay is at a member's checksum, unless a writer has missed the entries around it. */
+static struct error *pass_checksum(struct restoring *restoring, struct changes_position at, bool is_missed)
+{
+    struct rows_sums sums;
+    restoring->has_checksum = false;
+    if (is_missed || changes_is_partial(at) || at.revision != restoring->plan.at.checksum.position.revision)
+        return NULL;
+    TRY(read_sums(restoring, &sums));
+    if (sums.is_compacting) TRY(settle(restoring));
+    if (sums.is_compacting) TRY(read_sums(restoring, &sums));
+    compare(restoring, sums.shared);
+    return NULL;
+}
+
+/* ---- replaying ---- */
+
+/* A client learns of a compaction late, so its base may have a later one. */
+static struct error *raise_compaction(struct backend *backend, struct bytes revision)
+{
+    struct bytes before;
+    bool found;
+    TRY(backend_get(backend, BUCKET_META, MVCC_META_SCHEDULED, &found, &before));
+    if (!found || bytes_compare(revision, before) > 0)
+        backend_put(backend, BUCKET_META, MVCC_META_SCHEDULED, revision);
+    return NULL;
+}
+
+static struct error *apply_entry(struct restoring *restoring, const struct changes_entry *entry)
+{
+    struct backend *backend = restoring->backend;
+    bool has_new_keys = entry->position.revision > restoring->replay.at.position.revision;
+    struct bytes rest = entry->operations;
+    const struct changes_position at = restoring->replay.at.position,
+                                  seen = restoring->plan.at.checksum.position;
+    if (restoring->has_checksum && changes_compare(entry->position, seen) > 0)
+        TRY(pass_checksum(restoring, at, changes_fills_in(entry) && changes_compare(at, seen) < 0));
+    restoring->is_settled = false;
+    for (struct changes_operation operation; changes_next_operation(&rest, &operation);) {
+        if (operation.kind == CHANGES_CLEAR) {
+            TRY(member_clear_bucket(backend, operation.bucket));
+        } else if (operation.kind == CHANGES_DELETE) {
+            backend_delete(backend, operation.bucket, operation.key);
+        } else if (operation.bucket == BUCKET_META) {
+            if (restoring->restore->purpose != ARCHIVE_FOR_READING)
+                TRY(raise_compaction(backend, operation.value));
+        } else if (operation.bucket != BUCKET_KEY || has_new_keys) {
+            backend_put(backend, operation.bucket, operation.key, operation.value);
+        }
+    }
+    restoring->restored->entries++;
+    /* A batch sorts the rows of leases and users by insertion, so it must not have very many. */
+    if (backend_pending_bytes(backend) < BATCH_BYTES &&
+        backend_pending_operations(backend) < BATCH_BYTES / 512)
+        return NULL;
+    TRY(backend_commit_active(backend));
+    backend_forget_pages(backend);
+    return report(restoring, ARCHIVE_REPLAYING, restoring->replay.bytes, restoring->plan.bytes);
+}
+
+/* The series may have grown since the plan was made. */
+static bool take_entry(void *context, const struct changes_entry *entry)
+{
+    struct restoring *restoring = context;
+    if (restoring->restored->entries == restoring->plan.entries) return false;
+    restoring->error = apply_entry(restoring, entry);
+    return restoring->error == NULL;
+}
+
+static struct error *replay_changes(struct restoring *restoring)
+{
+    const struct restore_plan *plan = &restoring->plan;
+    if (plan->entries == 0) return NULL;
+    TRY(report(restoring, ARCHIVE_REPLAYING, 0, plan->bytes));
+    restoring->replay =
+        (struct series_replay){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
+    struct error *error = series_replay_run(&restoring->replay, plan->base);
+    bool is_complete = restoring->restored->entries == plan->entries &&
+                       restoring->replay.at.position.revision == plan->at.position.revision;
+    if (restoring->error == NULL && !is_complete)
+        return error != NULL ? error
+                             : error_new(ERROR_UNAVAILABLE, "%s has changed in the meantime: try again",
+                                         plan->series->path);
+    error_free(error);
+    return restoring->error != NULL ? restoring->error : backend_commit_active(restoring->backend);
+}
+
+/* ---- finishing ---- */
+
+static struct error *sync_output(const struct archive_restore *restore)
+{
+    struct fs_file *file;
+    TRY(fs_open(restore->place.fs, restore->output, FS_WRITE, &file));
+    struct error *error = fs_file_sync(file);
+    error_free(fs_file_close(file));
+    return error;
+}
+
+static struct error *finish(struct restoring *restoring)
+{
+    const struct restore_plan *plan = &restoring->plan;
+    struct archive_restored *restored = restoring->restored;
+    struct rows_sums sums;
+    if (restoring->has_checksum) TRY(pass_checksum(restoring, plan->at.position, false));
+    TRY(settle(restoring));
+    TRY(read_sums(restoring, &sums));
+    restored->point.has_check = true;
+    restored->point.check = sums.whole;
+    restored->leases = sums.leases;
+    restored->users = sums.users;
+    if (restoring->made_leases > 0)
+        restore_plan_note(&restored->notes, restoring->arena, ARCHIVE_DOUBT_REST,
+                          "the TTL of %" PRIu64 " leases is unknown and was set to %d s",
+                          restoring->made_leases, UNKNOWN_TTL);
+    return NULL;
+}
+
+/* ---- the whole ---- */
+
+/* With a large map, the file would grow in large steps, which a small volume may not have. */
+static const struct backend_options output_options = {.no_sync = true, .initial_map_size = 1 << 15};
+
+/* After ERROR_CORRUPT, another base may do. */
+static struct error *open_base(struct restoring *restoring)
+{
+    const struct archive_restore *restore = restoring->restore;
+    const struct series_file *base = restoring->plan.base;
+    struct changes_mark mark;
+    TRY(report(restoring, ARCHIVE_COPYING, 0, 0));
+    error_free(fs_remove(restore->place.fs, restore->output));
+    if (base->path != NULL) TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, false));
+    TRY(backend_open(restore->place.fs, restore->output, &output_options, &restoring->backend));
+    TRY(rows_read_file_mark(restore->place.fs, restore->output, &mark));
+    if (mark.position.revision == base->position.revision) return NULL;
+    return error_new(ERROR_CORRUPT, "it has revision %" PRId64 ", which is not the one in its name",
+                     mark.position.revision);
+}
+
+static struct error *close_backend(struct restoring *restoring, struct error *error)
+{
+    struct error *second = restoring->backend == NULL ? NULL : backend_close(restoring->backend);
+    restoring->backend = NULL;
+    if (error == NULL) return second;
+    error_free(second);
+    return error;
+}
+
+static void describe(const struct restore_plan *plan, struct archive_restored *restored)
+{
+    const struct archive_series *series = plan->series;
+    *restored = (struct archive_restored){
+        .point = {series != NULL ? series_point_id(series) : 0, .position = plan->at.position},
+        .revision = plan->at.position.revision,
+        .time = plan->at.time,
+        .index = series != NULL && !series->is_from_api ? plan->at.position.index : 0,
+        .digest = plan->at.digest,
+        .series = series != NULL ? series->path : NULL,
+        .base = plan->base->path,
+        .notes = plan->notes,
+        .rivals = plan->rivals,
+    };
+}
+
+/* Sets *flaw if the base will not do. */
+static struct error *attempt(struct restoring *restoring, const char **flaw)
+{
+    const struct archive_restore *restore = restoring->restore;
+    const struct restore_plan *plan = &restoring->plan;
+    const struct changes_position seen = plan->at.checksum.position;
+    struct error *error = open_base(restoring);
+    if (error_is(error, ERROR_CORRUPT))
+        *flaw = arena_printf(restoring->arena, "%s is damaged (%s)", plan->base->path, error->text);
+    if (error != NULL) return error;
+    describe(plan, restoring->restored);
+    restoring->has_checksum =
+        restore->purpose != ARCHIVE_FOR_READING && plan->series != NULL && !plan->series->is_from_api &&
+        changes_compare(seen, plan->base->position) >= 0 && changes_compare(seen, plan->at.position) <= 0;
+    TRY(replay_changes(restoring));
+    return restore->purpose == ARCHIVE_FOR_READING ? NULL : finish(restoring);
+}
+
+/* Hours of changes that were compacted away would otherwise fill the quota of the restored member. */
+static struct error *hand_over(struct restoring *restoring)
+{
+    bool is_fatal;
+    if (restoring->restore->purpose != ARCHIVE_FOR_MEMBER) return NULL;
+    if (restoring->has_shrunk) TRY(backend_defragment(restoring->backend, &is_fatal));
+    return sync_output(restoring->restore);
+}
+
+/* Tries one base after the other, while they are damaged or give another state than the point's. */
+static struct error *run(const struct archive_restore *restore, struct inventory *inventory,
+                         struct archive_restored *restored)
+{
+    const struct archive_point *point = &restore->target.point;
+    const char *damage = NULL;
+    struct changes_position wanted = {0}; /* before any base had turned out to be damaged */
+    for (bool has_differed = false;;) {
+        struct restoring restoring = {.restore = restore, .arena = inventory->arena, .restored = restored};
+        const char *flaw = NULL;
+        struct error *error = restore_plan_choose(inventory, restore->target, &restoring.plan);
+        restored->rivals = restoring.plan.rivals;
+        if (damage == NULL) wanted = restoring.plan.at.position;
+        if (error != NULL && has_differed) {
+            error_free(error);
+            return error_new(ERROR_NOT_FOUND,
+                             "these files do not reproduce the state at point %s: use the same files as for "
+                             "the first restore",
+                             point_text(*point).text);
+        }
+        if (error != NULL && damage != NULL) error->kind = ERROR_CORRUPT;
+        if (error != NULL) return damage != NULL ? error_wrap(error, "%s; without it", damage) : error;
+        error = attempt(&restoring, &flaw);
+        bool differs = error == NULL && point->has_check && restored->point.has_check &&
+                       restored->point.check != point->check;
+        bool is_other_state = changes_compare(wanted, restoring.plan.at.position) != 0;
+        if (error == NULL && !differs && damage != NULL)
+            restore_plan_note(&restored->notes, inventory->arena,
+                              ARCHIVE_DOUBT_DAMAGE | (is_other_state ? ARCHIVE_DOUBT_CHOICE : 0),
+                              "%s, so another base snapshot was used", damage);
+        error = close_backend(&restoring, error != NULL || differs ? error : hand_over(&restoring));
+        if (flaw == NULL && !differs) return error;
+        error_free(error);
+        has_differed = has_differed || differs;
+        if (flaw != NULL) damage = flaw;
+        inventory_drop(inventory, restoring.plan.base);
+    }
+}
+
+static int64_t larger(int64_t one, int64_t other)
+{
+    return one > other ? one : other;
+}
+
+static struct error *read_compacted(const struct backend_reader *reader, void *compacted)
+{
+    return rows_read_mark(reader, &(struct changes_mark){0}, compacted);
+}
+
+static struct archive_extent extent_of(const struct inventory *inventory)
+{
+    struct archive_extent extent = {.origin = -1};
+    const struct archive_series *highest = NULL;
+    for (size_t i = 0; i < inventory->count; i++) {
+        if (inventory->ends[i].position.revision > extent.revision) highest = &inventory->series[i];
+        extent.revision = larger(extent.revision, inventory->ends[i].position.revision);
+        extent.time = larger(extent.time, inventory->ends[i].time);
+    }
+    if (highest != NULL && highest->base_count > 0) extent.origin = 0;
+    if (extent.origin == 0 && highest->bases[0].path != NULL)
+        error_free(rows_read_file(inventory->fs, highest->bases[0].path, read_compacted, &extent.origin));
+
+    for (size_t i = 0; i < inventory->backup_count; i++)
+        extent.revision = larger(extent.revision, inventory->backups[i].position.revision);
+    for (size_t i = 0; i < inventory->named_count; i++)
+        extent.revision = larger(extent.revision, inventory->named[i].revision);
+    return extent;
+}
+
+struct archive_extent archive_measure(const struct archive_place *place)
+{
+    struct arena *arena = arena_new();
+    struct inventory inventory;
+    struct error *error = inventory_read(place, arena, &inventory);
+    const struct archive_extent extent = error == NULL ? extent_of(&inventory) : (struct archive_extent){0};
+    error_free(error);
+    arena_free(arena);
+    return extent;
+}
+
+struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
+                              struct archive_restored *restored)
+{
+    struct inventory inventory;
+    *restored = (struct archive_restored){0};
+    struct error *error = inventory_read(&restore->place, arena, &inventory);
+    if (error == NULL) error = run(restore, &inventory, restored);
+    if (error == NULL) restored->extent = extent_of(&inventory);
+    restored->extent.revision = larger(restored->extent.revision, restored->revision);
+    if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));
+    return error;
+}
+
+struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
+                            struct archive_restored *restored)
+{
+    const struct archive_restore restore = {.place.fs = fs, .output = database};
+    const struct series_file file = {0};
+    struct restoring restoring = {&restore, arena, restored, .plan.base = &file};
+    TRY(rows_read_file_mark(fs, database, &restoring.plan.at));
+    describe(&restoring.plan, restored);
+    restored->extent.revision = restored->revision;
+
+    TRY(backend_open(fs, database, &output_options, &restoring.backend));
+    struct error *error = finish(&restoring);
+    return close_backend(&restoring, error != NULL ? error : hand_over(&restoring));
+}
+
+struct error *archive_locate(const struct archive_place *place, struct archive_target target,
+                             struct arena *arena, struct archive_restored *restored)
+{
+    struct inventory inventory;
+    struct restore_plan plan;
+    *restored = (struct archive_restored){0};
+    TRY(inventory_read(place, arena, &inventory));
+    TRY(restore_plan_choose(&inventory, target, &plan));
+    describe(&plan, restored);
+    restored->entries = plan.entries;
+    return NULL;
+}
+
+/* ---- directories ---- */
+
+struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena)
+{
+    const char **directories = arena_alloc(arena, (strlen(list) + 1) * sizeof(char *));
+    size_t count = 0;
+    while (*list != '\0') {
+        size_t size = strcspn(list, ",");
+        for (size_t longer = size; list[longer] != '\0';) {
+            bool exists = false;
+            longer += 1 + strcspn(list + longer + 1, ",");
+            error_free(fs_exists(fs, arena_string(arena, bytes_of(list, longer)), &exists));
+            if (exists) size = longer;
+        }
+        if (size > 0) directories[count++] = arena_string(arena, bytes_of(list, size));
+        list += size + (list[size] == ',');
+    }
+    return (struct archive_place){fs, directories, count};
+}
+
+bool archive_is_directory(struct fs *fs, const char *path)
+{
+    struct arena *arena = arena_new();
+    struct inventory inventory;
+    struct error *error = inventory_read(&(const struct archive_place){fs, &path, 1}, arena, &inventory);
+    bool is_archive = error == NULL || inventory.count > 0;
+    error_free(error);
+    arena_free(arena);
+    return is_archive;
+}

@@ -1,0 +1,133 @@
+/* restore: makes the database of one point from an archive (series.h), a full backup or a named point.
+ *
+ * It has the keys, history, leases, users and alarms that the cluster had then. What cannot be had exactly is
+ * refused, or said in archive_restored.notes. On its way, it compares the data with the last hash that the cluster had.
+ */
+#ifndef ARCHIVE_RESTORE_RESTORE_H
+#define ARCHIVE_RESTORE_RESTORE_H
+
+#include "archive/format/point.h"
+#include "base/arena.h"
+#include "fs/fs.h"
+
+/* Set at most one of the first four. With none, it is the newest point. */
+struct archive_target {
+    int64_t revision; /* the moment at which it was made */
+    int64_t time;     /* nanoseconds since 1970 */
+    struct archive_point point;
+    const char *name;        /* named_point.h */
+    bool stops_at_damage;    /* the last state that can be read will do */
+    bool leaves_out_backups; /* a newer full backup is only mentioned */
+    bool doubts_history;     /* look for rivals of a time or a revision, too (other_histories.h) */
+};
+
+/* Directories are read together, such as those of several members. */
+struct archive_place {
+    struct fs *fs;
+    const char *const *directories;
+    size_t count;
+};
+
+/* Cuts a list at its commas, unless they are part of the name of a directory. */
+struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena);
+
+enum archive_step { ARCHIVE_COPYING, ARCHIVE_REPLAYING, ARCHIVE_COMPACTING, ARCHIVE_VERIFYING };
+
+struct archive_progress {
+    /* `total` 0: unknown. Returns false to stop with ERROR_CANCELED. May be NULL. */
+    bool (*goes_on)(void *context, enum archive_step step, uint64_t done, uint64_t total);
+    void *context;
+};
+
+enum archive_purpose {
+    ARCHIVE_FOR_MEMBER,
+    ARCHIVE_FOR_TRIAL,   /* the same data, but neither defragmented nor synced */
+    ARCHIVE_FOR_READING, /* keeps all revisions since its base; there is no check, and nothing is compared */
+};
+
+struct archive_restore {
+    struct archive_place place;
+    struct archive_target target;
+    const char *output; /* a database without a digest; it is replaced, and removed after an error */
+    enum archive_purpose purpose;
+    struct archive_progress progress;
+};
+
+enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
+
+/* What a note is about. */
+enum archive_doubt {
+    ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
+    ARCHIVE_DOUBT_MOMENT =
+        2, /* changes may lie on the wrong side of the time, or there may be a newer point */
+    ARCHIVE_DOUBT_CLOCK = 4,  /* the time fits another point, too */
+    ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
+    /* Together with one of those, these make restore_checked.h refuse. */
+    ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
+    ARCHIVE_DOUBT_HASH = 32,
+    /* Why there is a choice. */
+    ARCHIVE_DOUBT_RIVAL = 64,     /* another history has ended, and nothing shows that this was meant */
+    ARCHIVE_DOUBT_GIVEN_UP = 128, /* a restore has ended it */
+};
+
+struct archive_notes {
+    const char *texts[ARCHIVE_NOTES_MAX]; /* sentences that the user must see */
+    unsigned kinds[ARCHIVE_NOTES_MAX];
+    size_t count;
+};
+
+/* The first of one of these kinds, or NULL. */
+const char *archive_find_note(const struct archive_notes *notes, unsigned kinds);
+
+/* Other states that the operator may have meant. */
+struct archive_rivals {
+    struct archive_point points[ARCHIVE_RIVALS_MAX];
+    size_t count;
+};
+
+/* How far all histories in some directories reach. */
+struct archive_extent {
+    int64_t revision;
+    int64_t time; /* the latest in any series */
+    /* The compacted revision with which the highest series began, as a restore sets it; -1: unknown. */
+    int64_t origin;
+};
+
+struct archive_restored {
+    struct archive_point point;
+    int64_t revision;
+    int64_t time;       /* at which the cluster had this state */
+    uint64_t index;     /* of the raft log; 0: unknown */
+    uint32_t digest;    /* of the revision (changes.h); 0: unknown */
+    const char *series; /* its folder; NULL: it is a snapshot file */
+    const char *base;   /* the snapshot file that it was made from; NULL: none was needed */
+    uint64_t entries;   /* replayed */
+    uint64_t keys, leases, users;
+    int64_t agreed; /* the revision at which it had the cluster's hash; 0: none was compared */
+    struct archive_notes notes;
+    struct archive_rivals rivals; /* also set after an error that leaves a choice */
+    struct archive_extent extent;
+};
+
+/* Whether the directory has series, full backups or named points. */
+bool archive_is_directory(struct fs *fs, const char *path);
+
+/* The revision is 0 if nothing can be read. */
+struct archive_extent archive_measure(const struct archive_place *place);
+
+/* The point that archive_restore would give, without its check, and without writing anything. Errors as below. */
+struct error *archive_locate(const struct archive_place *place, struct archive_target target,
+                             struct arena *arena, struct archive_restored *restored)
+    __attribute__((warn_unused_result));
+
+/* Texts lie in `arena`. ERROR_NOT_FOUND: the archive lacks the point, and the text says what it has.
+ * ERROR_CORRUPT: a damaged file is in the way. ERROR_INVALID: the target fits several points. */
+struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
+                              struct archive_restored *restored) __attribute__((warn_unused_result));
+
+/* Describes a database that was copied from a snapshot file, and brings it to the state that archive_restore would
+ * give for that file. Its time is 0. */
+struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
+                            struct archive_restored *restored) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,629 @@
+#include "archive/restore/restore_plan.h"
+
+#include "archive/format/series_replay.h"
+#include "archive/restore/other_histories.h"
+#include "archive/restore/timeline.h"
+#include "base/duration.h"
+#include "base/moment.h"
+#include "member/backup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Two series whose times of one revision differ by more than this have different histories. */
+#define CLOCK_TOLERANCE MINUTE
+/* A writer that has missed an election is in doubt for a few seconds. The operator may accept that. */
+#define DOUBT_MAX (10 * SECOND)
+
+enum { SERIES_SHOWN = 8 };
+
+void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigned kinds, const char *format,
+                       ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    notes->count += notes->count < ARCHIVE_NOTES_MAX;
+    notes->texts[notes->count - 1] = arena_string(arena, buf_bytes(&text));
+    notes->kinds[notes->count - 1] |= kinds;
+    buf_deinit(&text);
+}
+
+#define NOTE(inventory, plan, kind, ...)                                                                     \
+    restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind, __VA_ARGS__)
+
+/* A note about which the operator must decide. */
+#define DOUBT(inventory, plan, kind, ...)                                                                    \
+    restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind | ARCHIVE_DOUBT_CHOICE,       \
+                      __VA_ARGS__)
+
+static void add_rival(struct restore_plan *plan, const struct archive_series *series,
+                      struct changes_position position)
+{
+    if (plan->rivals.count < ARCHIVE_RIVALS_MAX)
+        plan->rivals.points[plan->rivals.count++] =
+            (struct archive_point){series_point_id(series), .position = position};
+}
+
+static bool has_point(struct archive_target target)
+{
+    return target.point.position.revision != 0;
+}
+
+static bool is_newest(struct archive_target target)
+{
+    return target.revision == 0 && target.time == 0 && !has_point(target) && target.name == NULL;
+}
+
+/* ---- a position or a revision in one series ---- */
+
+struct search {
+    struct series_replay replay;
+    struct archive_target target; /* without a time */
+    uint64_t entries, made_by;
+};
+
+static bool is_included(struct archive_target target, struct changes_position before,
+                        struct changes_position entry)
+{
+    if (has_point(target)) return changes_compare(entry, target.point.position) <= 0;
+    if (target.revision == 0 || before.revision < target.revision) return true;
+    return changes_is_partial(before) && entry.revision <= target.revision;
+}
+
+static bool try_entry(void *context, const struct changes_entry *entry)
+{
+    struct search *search = context;
+    bool is_wanted = is_included(search->target, search->replay.at.position, entry->position);
+    search->entries += is_wanted;
+    if (is_wanted && entry->position.revision > search->replay.at.position.revision)
+        search->made_by = entry->position.index;
+    return is_wanted;
+}
+
+static bool is_reached(const struct search *search)
+{
+    const struct changes_position at = search->replay.at.position, point = search->target.point.position;
+    if (!has_point(search->target))
+        return search->target.revision != 0 && at.revision >= search->target.revision;
+
+    /* Another member's archive may lack the last entries, such as an election. The check shows whether they mattered. */
+    return changes_compare(at, point) >= 0 ||
+           (at.revision == point.revision && (search->replay.is_stopped || search->target.point.has_check));
+}
+
+static struct error *limit_by_damage(struct error *error, const struct changes_mark *at)
+{
+    return error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
+                      at->position.revision, moment_text(at->time).text);
+}
+
+/* Makes no plan if the series ends too early. */
+static struct error *try_base(const struct inventory *inventory, const struct archive_series *series,
+                              const struct series_file *base, struct archive_target target,
+                              struct restore_plan *plan)
+{
+    struct search search = {{inventory->fs, series, try_entry, .context = &search}, .target = target};
+    struct error *error = series_replay_run(&search.replay, base);
+    const struct changes_mark *at = &search.replay.at;
+    if (error != NULL && !is_reached(&search)) {
+        error = limit_by_damage(error, at);
+        if (!target.stops_at_damage || !is_newest(target)) {
+            add_rival(plan, series, at->position);
+            return error;
+        }
+        NOTE(inventory, plan, DAMAGE, "%s", error->text);
+    }
+    error_free(error);
+    if (!is_reached(&search) && !is_newest(target)) return NULL;
+    plan->series = series;
+    plan->base = base;
+    plan->at = *at;
+    if (has_point(target) && !changes_is_partial(at->position)) plan->at.position = target.point.position;
+    plan->bytes = search.replay.bytes;
+    plan->entries = search.entries;
+    plan->made_by = series->is_from_api ? 0 : search.made_by;
+    if (search.replay.stranger != NULL)
+        DOUBT(inventory, plan, DAMAGE,
+              "%s was skipped because it has a different history: two copies of a host have continued this "
+              "series",
+              search.replay.stranger);
+    if (changes_is_partial(at->position))
+        DOUBT(
+            inventory, plan, REST,
+            "the keys are exact, but leases, users and the compaction are from an earlier time: the archive "
+            "writer was interrupted at that point");
+    if (series->is_from_api && plan->entries > 0)
+        NOTE(inventory, plan, REST,
+             "the keys are exact; users are as of %s, and leases may be a few seconds off: this archive was "
+             "written by a client",
+             moment_text(base->time).text);
+    return NULL;
+}
+
+/* In a client's series, only the bases have users, so one of a later time is avoided. */
+static struct error *try_position(const struct inventory *inventory, const struct archive_series *series,
+                                  struct archive_target target, struct restore_plan *plan)
+{
+    const struct series_file *best = NULL;
+    for (const struct series_file *base = series->bases; base < series->bases + series->base_count; base++)
+        if (changes_compare(base->position, target.point.position) <= 0 &&
+            (best == NULL || !series->is_from_api || target.time == 0 || base->time <= target.time))
+            best = base;
+    return best == NULL
+               ? NULL
+               : try_base(inventory, series, best, (struct archive_target){.point = target.point}, plan);
+}
+
+/* A base that has the target's revision may have later changes of leases and users, so the one before it is
+ * tried first. */
+static struct error *try_revision(const struct inventory *inventory, const struct archive_series *series,
+                                  struct archive_target target, struct restore_plan *plan)
+{
+    const struct series_file *base = series->bases, *end = base + series->base_count;
+    struct error *error = NULL;
+    while (base < end && (target.revision == 0 || base->position.revision < target.revision)) base++;
+    if (base > series->bases) error = try_base(inventory, series, base - 1, target, plan);
+    if (plan->base != NULL || base == end || base->position.revision != target.revision) return error;
+    error_free(error);
+    return try_base(inventory, series, base, target, plan);
+}
+
+/* ---- a time in one series ---- */
+
+struct scan {
+    struct series_replay replay;
+    struct timeline timeline;
+    struct error *damage;             /* the last that begins before the time */
+    struct changes_position readable; /* up to that damage */
+};
+
+static bool scan_entry(void *context, const struct changes_entry *entry)
+{
+    struct scan *scan = context;
+    if (changes_compare(entry->position, scan->replay.at.position) > 0)
+        timeline_take_entry(&scan->timeline, scan->replay.at.position, entry);
+    return true;
+}
+
+static void scan_mark(void *context, const struct changes_mark *mark)
+{
+    timeline_take_mark(&((struct scan *)context)->timeline, mark->position, mark->time);
+}
+
+/* No time says which files may be skipped, so all are read. */
+static void scan_series(struct scan *scan)
+{
+    struct series_replay *replay = &scan->replay;
+    for (size_t i = 0; i < replay->series->base_count; i = series_replay_next_base(replay, i)) {
+        timeline_begin(&scan->timeline, replay->series->bases[i].time, replay->at.position);
+        struct error *error = series_replay_run(replay, &replay->series->bases[i]);
+        bool matters = error != NULL && replay->at.time < scan->timeline.time;
+        error_free(matters ? scan->damage : error);
+        if (matters) scan->damage = limit_by_damage(error, &replay->at);
+        if (matters) scan->readable = replay->at.position;
+    }
+    timeline_end(&scan->timeline, replay->at.position);
+}
+
+static void list_crossings(struct buf *text, const struct scan *scan, const struct timeline_crossing *chosen,
+                           const char *separator)
+{
+    const struct timeline *timeline = &scan->timeline;
+    for (size_t i = 0; i < timeline->count && i < TIMELINE_CROSSINGS_MAX; i++) {
+        const struct timeline_crossing *crossing = &timeline->crossings[i];
+        if (crossing == chosen) continue;
+        buf_printf(text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
+                   point_text((struct archive_point){series_point_id(scan->replay.series),
+                                                     .position = crossing->position})
+                       .text,
+                   crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
+                   moment_text(crossing->before).text);
+        if (crossing->after != 0) buf_printf(text, " and %s", moment_text(crossing->after).text);
+    }
+}
+
+static struct error *refuse_crossings(const struct scan *scan)
+{
+    struct buf text = {0};
+    list_crossings(&text, scan, NULL, "\n  ");
+    struct error *error =
+        error_new(ERROR_INVALID, "a clock was wrong, so %s matches several points in %s. In log order:%s",
+                  moment_text(scan->timeline.time).text, scan->replay.series->path, buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+/* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
+static bool is_within_lag(const struct inventory *inventory, const struct archive_series *series, int64_t end,
+                          int64_t time)
+{
+    for (size_t i = 0; i < inventory->count; i++)
+        if (&inventory->series[i] != series && inventory->ends[i].time >= time) return false;
+    return time <= end + RESTORE_PLAN_LAG;
+}
+
+static void note_clocks(const struct inventory *inventory, const struct scan *scan,
+                        const struct timeline_crossing *crossing, struct restore_plan *plan)
+{
+    struct buf others = {0};
+    list_crossings(&others, scan, crossing, "; ");
+    if (timeline_is_ambiguous(&scan->timeline))
+        DOUBT(inventory, plan, CLOCK,
+              "a clock was set back past that time, so it may refer to another point%s", buf_string(&others));
+    buf_deinit(&others);
+    if (plan->is_beyond_end)
+        NOTE(inventory, plan, MOMENT, "the archive ends just before that time, at %s",
+             moment_text(crossing->before).text);
+    if (plan->is_in_doubt)
+        DOUBT(
+            inventory, plan, MOMENT,
+            "the archive writer was disconnected until %s, so changes from the last few seconds before that "
+            "time may be missing",
+            moment_text(crossing->latest).text);
+    else if (crossing->after != 0 && !timeline_is_close(crossing))
+        NOTE(inventory, plan, MOMENT,
+             "the archive has nothing between %s and %s: its writer was stopped, or its clock jumped",
+             moment_text(crossing->before).text, moment_text(crossing->after).text);
+}
+
+static struct error *try_crossing(const struct inventory *inventory, struct scan *scan,
+                                  struct restore_plan *plan)
+{
+    const struct archive_series *series = scan->replay.series;
+    const struct timeline_crossing *crossing = timeline_choose(&scan->timeline);
+    int64_t time = scan->timeline.time;
+    if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan);
+    plan->is_beyond_end = crossing->after == 0 && crossing->before < time;
+    if (crossing->is_lost ||
+        (plan->is_beyond_end &&
+         (scan->damage != NULL || !is_within_lag(inventory, series, crossing->before, time)))) {
+        struct error *damage = scan->damage;
+        if (damage != NULL) add_rival(plan, series, scan->readable);
+        scan->damage = NULL;
+        return damage;
+    }
+    plan->is_in_doubt =
+        crossing->latest != 0 && crossing->earliest < time &&
+        !moment_is_precise(crossing->earliest, crossing->latest, inventory_end(inventory, series)->time);
+    if (plan->is_in_doubt && crossing->latest - crossing->earliest > DOUBT_MAX)
+        return error_new(
+            ERROR_NOT_FOUND,
+            "the writer of %s was not following the cluster at %s, and got the changes after revision "
+            "%" PRId64 " only at %s: add the directory of another member, or use --rev",
+            series->path, moment_text(time).text, crossing->position.revision,
+            moment_text(crossing->latest).text);
+    note_clocks(inventory, scan, crossing, plan);
+    TRY(try_position(inventory, series,
+                     (struct archive_target){.time = time, .point.position = crossing->position}, plan));
+    plan->at.time = plan->is_beyond_end ? crossing->before : time;
+    return NULL;
+}
+
+/* Members with directories of their own have the same positions in different series. Any of them will do for a point
+ * whose check can prove the result. */
+static bool may_have_point(const struct inventory *inventory, const struct archive_series *series,
+                           struct archive_point point)
+{
+    for (size_t i = 0; i < inventory->count; i++)
+        if (series_point_id(&inventory->series[i]) == point.series)
+            return series_point_id(series) == point.series;
+    return point.has_check && point.series != 0 && !series->is_from_api;
+}
+
+static struct error *try_series(const struct inventory *inventory, const struct archive_series *series,
+                                struct archive_target target, struct restore_plan *plan)
+{
+    *plan = (struct restore_plan){0};
+    if (series->is_abandoned && is_newest(target)) return NULL;
+    if (has_point(target))
+        return may_have_point(inventory, series, target.point) ? try_position(inventory, series, target, plan)
+                                                               : NULL;
+    if (target.time == 0) return try_revision(inventory, series, target, plan);
+    struct scan scan = {{inventory->fs, series, scan_entry, scan_mark, .context = &scan},
+                        .timeline.time = target.time};
+    scan_series(&scan);
+    struct error *error = try_crossing(inventory, &scan, plan);
+    error_free(scan.damage);
+    return error;
+}
+
+uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct archive_series *series,
+                                int64_t revision)
+{
+    struct restore_plan plan;
+    error_free(try_series(inventory, series, (struct archive_target){.revision = revision}, &plan));
+    return plan.base != NULL && plan.at.position.revision == revision ? plan.at.digest : 0;
+}
+
+/* ---- which series ---- */
+
+int64_t restore_plan_start_time(const struct archive_series *series)
+{
+    return series->base_count > 0 ? series->bases[0].time : series->created;
+}
+
+static bool overlap(const struct inventory *inventory, const struct archive_series *a,
+                    const struct archive_series *b)
+{
+    return restore_plan_start_time(a) < inventory_end(inventory, b)->time &&
+           restore_plan_start_time(b) < inventory_end(inventory, a)->time &&
+           !inventory_succeeds(inventory, a, b) && !inventory_succeeds(inventory, b, a);
+}
+
+static bool is_later(const struct inventory *inventory, const struct archive_series *a,
+                     const struct archive_series *b)
+{
+    if (inventory_succeeds(inventory, a, b) || inventory_succeeds(inventory, b, a))
+        return inventory_succeeds(inventory, a, b);
+    return inventory_end(inventory, a)->time > inventory_end(inventory, b)->time;
+}
+
+/* A time in a series is never earlier than the change. So of two that have a time, the further one is right. */
+static bool is_better(const struct inventory *inventory, struct archive_target target,
+                      const struct restore_plan *a, const struct restore_plan *b)
+{
+    if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
+    if (target.revision == 0 && !overlap(inventory, a->series, b->series))
+        return is_later(inventory, a->series, b->series);
+    if (a->at.position.revision != b->at.position.revision)
+        return a->at.position.revision > b->at.position.revision;
+    if (changes_is_partial(a->at.position) != changes_is_partial(b->at.position))
+        return changes_is_partial(b->at.position);
+    if (a->is_in_doubt != b->is_in_doubt) return b->is_in_doubt;
+    if (a->series->is_from_api != b->series->is_from_api) return b->series->is_from_api;
+    int order = changes_compare(a->at.position, b->at.position);
+    return target.revision != 0 ? order < 0 : order > 0;
+}
+
+static bool are_rivals(const struct inventory *inventory, struct archive_target target,
+                       const struct restore_plan *a, const struct restore_plan *b)
+{
+    bool are_contemporary = overlap(inventory, a->series, b->series),
+         is_one_cluster = a->series->cluster == b->series->cluster;
+    if (!is_one_cluster && are_contemporary) return true;
+    if (is_newest(target) || a->at.position.revision != b->at.position.revision) return false;
+    if (changes_digests_differ(a->at.digest, b->at.digest)) return true;
+    if (target.revision == 0 || a->at.digest == 0 || b->at.digest == 0) return false;
+    return (a->made_by != 0 && b->made_by != 0 && a->made_by != b->made_by) ||
+           (!is_one_cluster && llabs(a->at.time - b->at.time) > CLOCK_TOLERANCE);
+}
+
+static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b)
+{
+    struct buf text = {0};
+    for (const struct restore_plan *plan = a; plan != NULL; plan = plan == a ? b : NULL)
+        buf_printf(&text, "\n  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s, --point %s",
+                   plan->series->path, plan->series->cluster, plan->at.position.revision,
+                   moment_text(plan->at.time).text,
+                   point_text(
+                       (struct archive_point){series_point_id(plan->series), .position = plan->at.position})
+                       .text);
+    struct error *error = error_new(
+        ERROR_INVALID,
+        "two histories have such a state; choose a point, or specify the subdirectory of one history:%s",
+        buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+/* Whether `other`, which has chosen another revision for the time, has the best one's at about that time. */
+static bool confirms(const struct inventory *inventory, int64_t time, const struct restore_plan *best,
+                     const struct restore_plan *other)
+{
+    struct restore_plan same;
+    if (other->is_beyond_end || other->is_in_doubt ||
+        other->at.position.revision == best->at.position.revision)
+        return true;
+    error_free(try_series(inventory, other->series,
+                          (struct archive_target){.revision = best->at.position.revision}, &same));
+    if (same.base == NULL)
+        return overlap(inventory, best->series, other->series) &&
+               inventory_end(inventory, other->series)->time <= time + RESTORE_PLAN_LAG;
+    return !changes_digests_differ(same.at.digest, best->at.digest) &&
+           llabs(same.at.time - time) <= RESTORE_PLAN_LAG;
+}
+
+/* An older series must not pass for the last state because the newest is damaged. */
+static bool hides_failure(const struct inventory *inventory, const struct restore_plan *plan,
+                          const struct archive_series *failed)
+{
+    return overlap(inventory, failed, plan->series)
+               ? inventory_end(inventory, failed)->position.revision > plan->at.position.revision
+               : is_later(inventory, failed, plan->series);
+}
+
+/* Makes no plan if no series has the target. */
+static struct error *choose_series(const struct inventory *inventory, struct archive_target target,
+                                   struct restore_plan *plan)
+{
+    struct restore_plan *plans = arena_alloc(inventory->arena, (inventory->count + 1) * sizeof(*plans)),
+                        *best = NULL;
+    const struct archive_series *failed = NULL;
+    struct error *failure = NULL;
+    for (size_t i = 0; i < inventory->count; i++) {
+        struct error *error = try_series(inventory, &inventory->series[i], target, &plans[i]);
+        bool is_kept =
+            error != NULL && (failed == NULL || is_later(inventory, &inventory->series[i], failed));
+        error_free(is_kept ? failure : error);
+        if (is_kept) failure = error;
+        if (is_kept) failed = &inventory->series[i];
+        if (plans[i].base != NULL && (best == NULL || is_better(inventory, target, &plans[i], best)))
+            best = &plans[i];
+    }
+    if (failure != NULL && (best == NULL || (is_newest(target) && hides_failure(inventory, best, failed)))) {
+        plan->rivals = plans[failed - inventory->series].rivals;
+        if (best != NULL) add_rival(plan, best->series, best->at.position);
+        return failure;
+    }
+    if (error_is(failure, ERROR_INVALID))
+        DOUBT(inventory, best, MOMENT, "the clock of %s was wrong about that time", failed->path);
+    error_free(failure);
+    for (const struct restore_plan *other = plans; best != NULL && other < plans + inventory->count;
+         other++) {
+        if (other->base == NULL || other == best || has_point(target)) continue;
+        if (are_rivals(inventory, target, best, other)) {
+            add_rival(plan, best->series, best->at.position);
+            add_rival(plan, other->series, other->at.position);
+            return refuse_rivals(best, other);
+        }
+        if (target.time != 0 && !confirms(inventory, target.time, best, other))
+            DOUBT(inventory, best, CLOCK,
+                  "clocks disagree: by the clock of %s, it is --point %s, with revision %" PRId64,
+                  other->series->path,
+                  point_text(
+                      (struct archive_point){series_point_id(other->series), .position = other->at.position})
+                      .text,
+                  other->at.position.revision);
+    }
+    if (best == NULL) return NULL;
+    *plan = *best;
+    plan->rivals.count = 0; /* a later base has led around any damage */
+    const char *fork = inventory->forks[best->series - inventory->series];
+    if (fork != NULL) NOTE(inventory, plan, MOMENT, "%s", fork);
+    return NULL;
+}
+
+/* ---- snapshot files ---- */
+
+static void use_snapshot(const struct series_file *file, struct restore_plan *plan)
+{
+    *plan = (struct restore_plan){.base = file, .at = {file->position, .time = file->time}};
+}
+
+static void find_snapshot(const struct series_file *files, size_t count, struct archive_target target,
+                          struct restore_plan *plan)
+{
+    for (size_t i = count; i-- > 0 && plan->base == NULL;)
+        if (has_point(target)
+                ? target.point.series == 0 && changes_compare(files[i].position, target.point.position) == 0
+                : target.revision != 0 && files[i].position.revision == target.revision)
+            use_snapshot(&files[i], plan);
+}
+
+static struct error *find_named_point(const struct inventory *inventory, const char *name,
+                                      struct restore_plan *plan)
+{
+    struct buf names = {0};
+    struct error *error = NULL;
+    for (size_t i = 0; i < inventory->named_count && error == NULL; i++) {
+        const struct named_point *named = &inventory->named[i];
+        buf_printf(&names, "%s%s", i == 0 ? "; the names are " : ", ", named->name);
+        if (strcmp(named->name, name) != 0) continue;
+        if (plan->base != NULL && plan->base->time != named->time)
+            error = error_new(ERROR_INVALID, "two points have this name; restore one as a file:\n  %s\n  %s",
+                              plan->base->path, named->path);
+        use_snapshot(&inventory->named_files[i], plan);
+    }
+    if (plan->base == NULL)
+        error = error_new(ERROR_NOT_FOUND,
+                          "that is neither a restore point, as printed by a restore, nor the name of one%s",
+                          buf_string(&names));
+    buf_deinit(&names);
+    return error;
+}
+
+/* The writers of a member's series have the ids of its cluster's members. */
+static bool continues(const struct inventory *inventory, const struct series_file *backup,
+                      const struct restore_plan *plan)
+{
+    const struct archive_series *series = plan->series;
+    return series != NULL && !series->is_from_api && series->change_count > 0 &&
+           changes_may_lead(plan->at.position, backup->position) &&
+           backup_has_member(inventory->fs, backup->path, series->changes[series->change_count - 1].writer);
+}
+
+/* A full backup takes the place of the archive if it is a later state of the same cluster. Its name has only seconds. */
+static void weigh_backups(const struct inventory *inventory, struct archive_target target,
+                          struct restore_plan *plan)
+{
+    const struct series_file *last = &inventory->backups[inventory->backup_count - 1];
+    bool is_later =
+        last->time > plan->at.time + RESTORE_PLAN_LAG ||
+        (last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time);
+    if (plan->base == NULL) {
+        use_snapshot(last, plan);
+    } else if (is_later && !target.leaves_out_backups && continues(inventory, last, plan)) {
+        const struct changes_mark end = plan->at;
+        use_snapshot(last, plan);
+        NOTE(inventory, plan, MOMENT,
+             "this is a full backup, because the archive ends earlier, with revision %" PRId64 " at %s",
+             end.position.revision, moment_text(end.time).text);
+    }
+}
+
+static struct error *check_rival_backups(const struct inventory *inventory, const struct series_file *chosen)
+{
+    for (const struct series_file *other = inventory->backups;
+         other < inventory->backups + inventory->backup_count; other++)
+        if (other->position.revision == chosen->position.revision &&
+            changes_digests_differ(other->digest, chosen->digest))
+            return error_new(ERROR_INVALID,
+                             "two histories have this revision; restore one of these as a file:\n  %s\n  %s",
+                             other->path, chosen->path);
+    return NULL;
+}
+
+/* ---- the whole ---- */
+
+static void describe_inventory(struct buf *text, const struct inventory *inventory,
+                               struct archive_target target)
+{
+    size_t shown = 0;
+    for (size_t i = inventory->count; i-- > 0 && shown < SERIES_SHOWN;) {
+        const struct series_file *base = inventory->series[i].bases;
+        if (inventory->series[i].base_count == 0) continue;
+        buf_printf(text, "%s\n  revisions %" PRId64 " to %" PRId64 ", from %s to %s",
+                   shown++ == 0 ? "; it has" : "", base->position.revision,
+                   inventory->ends[i].position.revision, moment_text(base->time).text,
+                   moment_text(inventory->ends[i].time).text);
+    }
+    if (shown > 0 && !has_point(target))
+        buf_append_string(text, "\nWithout a time or a revision, you get its last state.");
+    for (size_t i = inventory->backup_count; i-- > 0;) {
+        if (target.time != 0 && inventory->backups[i].time > target.time) continue;
+        buf_printf(text, "\nThe last full backup%s is %s.", target.time != 0 ? " before that time" : "",
+                   inventory->backups[i].path);
+        break;
+    }
+    for (size_t i = 0; i < inventory->named_count && i < SERIES_SHOWN; i++)
+        buf_printf(text, "\n--point %s has revision %" PRId64 ".", inventory->named[i].name,
+                   inventory->named[i].revision);
+}
+
+static struct error *refuse_target(const struct inventory *inventory, struct archive_target target)
+{
+    struct buf text = {0};
+    if (target.time != 0)
+        buf_printf(&text, "the archive does not cover the time %s", moment_text(target.time).text);
+    else if (target.revision != 0)
+        buf_printf(&text, "the archive does not have revision %" PRId64, target.revision);
+    else if (has_point(target))
+        buf_printf(&text,
+                   "these files do not contain the point %s: use the same files as for the first restore",
+                   point_text(target.point).text);
+    else
+        buf_append_string(&text, "the archive has no base snapshot to start from");
+    describe_inventory(&text, inventory, target);
+    struct error *error = error_new(ERROR_NOT_FOUND, "%s", buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+struct error *restore_plan_choose(const struct inventory *inventory, struct archive_target target,
+                                  struct restore_plan *plan)
+{
+    *plan = (struct restore_plan){0};
+    if (target.name != NULL) return find_named_point(inventory, target.name, plan);
+    TRY(choose_series(inventory, target, plan));
+    find_snapshot(inventory->backups, inventory->backup_count, target, plan);
+    if (has_point(target)) find_snapshot(inventory->named_files, inventory->named_count, target, plan);
+    if (is_newest(target) && inventory->backup_count > 0) weigh_backups(inventory, target, plan);
+    if (plan->base == NULL) return refuse_target(inventory, target);
+    if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(inventory, plan->base));
+    if (is_newest(target) || (target.doubts_history && !has_point(target)))
+        other_histories_find(inventory, plan, is_newest(target));
+    return NULL;
+}

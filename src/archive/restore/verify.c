@@ -1,0 +1,222 @@
+#include "archive/restore/verify.h"
+
+#include "archive/format/rows.h"
+#include "archive/format/series_replay.h"
+#include "archive/restore/inventory.h"
+#include "bolt/bolt.h"
+#include "member/restore.h"
+#include "mvcc/store.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct verification {
+    struct inventory inventory;
+    const struct archive_progress *progress;
+    struct archive_report *report;
+    uint64_t done, total; /* bytes */
+    /* Of the series that is being replayed. */
+    struct series_replay replay;
+    uint32_t *digests; /* of the newest row in each base */
+    size_t next_base;  /* the first that the replay has not passed */
+    const char *flaw;
+};
+
+/* Takes over the error. Returns false if there is one. A file that retention has removed meanwhile is no problem. */
+static bool check(struct verification *verification, struct error *error)
+{
+    struct archive_report *report = verification->report;
+    if (error == NULL) return true;
+    bool is_new = !error_is(error, ERROR_NOT_FOUND);
+    for (size_t i = 0; i < report->problem_count; i++)
+        is_new = is_new && strcmp(report->problems[i], error->text) != 0;
+    if (is_new)
+        report->problems[report->problem_count++] =
+            arena_printf(verification->inventory.arena, "%s", error->text);
+    error_free(error);
+    return false;
+}
+
+static struct error *count_file(struct verification *verification, const struct series_file *file,
+                                size_t *count)
+{
+    const struct archive_progress *progress = verification->progress;
+    uint64_t done = verification->done;
+    ++*count;
+    verification->done += series_size_of(verification->inventory.fs, file, 1);
+    if (progress->goes_on == NULL ||
+        progress->goes_on(progress->context, ARCHIVE_VERIFYING, done, verification->total))
+        return NULL;
+    return error_new(ERROR_CANCELED, "it was canceled");
+}
+
+/* ---- single files ---- */
+
+static struct error *read_snapshot(struct fs *fs, const char *path, struct changes_mark *mark)
+{
+    struct error *error = member_verify_snapshot(fs, path, false);
+    if (error == NULL) error = rows_read_file_mark(fs, path, mark);
+    return error == NULL ? NULL : error_wrap(error, "%s", path);
+}
+
+static struct error *read_base(struct fs *fs, const struct series_file *base, uint32_t *digest)
+{
+    struct changes_mark mark;
+    TRY(read_snapshot(fs, base->path, &mark));
+    *digest = mark.digest;
+    if (mark.position.revision == base->position.revision) return NULL;
+    return error_new(ERROR_CORRUPT, "%s has revision %" PRId64, base->path, mark.position.revision);
+}
+
+static bool accept_block(void *context, struct bytes entries, const struct changes_mark *mark)
+{
+    (void)context, (void)entries, (void)mark;
+    return true;
+}
+
+/* Keeps only the bases that are intact. */
+static struct error *read_files(struct verification *verification, struct archive_series *series)
+{
+    struct fs *fs = verification->inventory.fs;
+    verification->digests =
+        arena_zalloc(verification->inventory.arena,
+                     (series->base_count + verification->inventory.backup_count + 1) * sizeof(uint32_t));
+    for (size_t i = 0; i < series->base_count;) {
+        const struct series_file *base = &series->bases[i];
+        if (base->path != NULL && !base->is_full_backup)
+            TRY(count_file(verification, base, &verification->report->bases));
+        if (base->path == NULL || check(verification, read_base(fs, base, &verification->digests[i])))
+            i++;
+        else
+            inventory_drop(&verification->inventory, base);
+    }
+
+    for (size_t i = 0; i < series->change_count; i++) {
+        struct changes_file at = {0};
+        TRY(count_file(verification, &series->changes[i], &verification->report->change_files));
+        if (!series_is_leftover(series, i))
+            check(verification, series_read_file(fs, series, &series->changes[i], &at, accept_block, NULL));
+    }
+    return NULL;
+}
+
+/* ---- series ---- */
+
+static bool has_valid_rows(const struct changes_entry *entry)
+{
+    struct bytes rest = entry->operations;
+    struct mvcc_key_value row;
+    for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
+        if (operation.bucket == BUCKET_KEY &&
+            (!mvcc_key_value_parse(operation.value, &row) || row.key.size == 0))
+            return false;
+    return true;
+}
+
+static bool check_entry(void *context, const struct changes_entry *entry)
+{
+    struct verification *verification = context;
+    const struct series_replay *replay = &verification->replay;
+    const struct archive_series *series = replay->series;
+    for (size_t *i = &verification->next_base;
+         *i < series->base_count && series->bases[*i].position.revision <= replay->at.position.revision; ++*i)
+        if (changes_digests_differ(verification->digests[*i], replay->at.digest))
+            verification->flaw = "the changes do not match the base snapshot";
+    if (!has_valid_rows(entry)) verification->flaw = "a key is malformed";
+    verification->report->entries++;
+    return verification->flaw == NULL;
+}
+
+/* Returns the first base after the span. */
+static size_t find_span(struct verification *verification, const struct archive_series *series, size_t first)
+{
+    const struct changes_mark *at = &verification->replay.at;
+    const struct series_file *base = &series->bases[first];
+    verification->replay =
+        (struct series_replay){verification->inventory.fs, series, check_entry, .context = verification};
+    verification->next_base = first + 1;
+    verification->flaw = NULL;
+    check(verification, series_replay_run(&verification->replay, base));
+    if (verification->replay.stranger != NULL)
+        check(verification,
+              error_new(ERROR_CORRUPT, "%s has a different history from the other files in its directory",
+                        verification->replay.stranger));
+    if (verification->flaw != NULL)
+        check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
+                                      verification->flaw, at->position.revision));
+    verification->report->spans[verification->report->span_count++] = (struct archive_span){
+        .folder = series->path,
+        .cluster = series->cluster,
+        .first_revision = base->position.revision,
+        .last_revision = at->position.revision,
+        .first_time = base->time,
+        .last_time = at->time,
+    };
+    return series_replay_next_base(&verification->replay, first);
+}
+
+static struct error *check_series(struct verification *verification, struct archive_series *series)
+{
+    bool had_base = series->base_count > 0;
+    TRY(read_files(verification, series));
+    if (!had_base)
+        check(verification,
+              error_new(ERROR_CORRUPT, "%s has no base snapshot: it is still being written, or was removed",
+                        series->path));
+    for (size_t base = 0; base < series->base_count;) base = find_span(verification, series, base);
+    return NULL;
+}
+
+/* ---- the whole ---- */
+
+static int compare_spans(const void *first, const void *second)
+{
+    const struct archive_span *a = first, *b = second;
+    if (a->cluster != b->cluster) return a->cluster < b->cluster ? -1 : 1;
+    return (a->first_time > b->first_time) - (a->first_time < b->first_time);
+}
+
+static void find_gaps(struct archive_report *report)
+{
+    qsort(report->spans, report->span_count, sizeof(*report->spans), compare_spans);
+    const struct archive_span *furthest = report->spans;
+    for (struct archive_span *span = report->spans; span < report->spans + report->span_count; span++) {
+        if (span->cluster == furthest->cluster && span->first_time > furthest->last_time) {
+            span->gap_after_revision = furthest->last_revision;
+            span->gap_after_time = furthest->last_time;
+        }
+        if (span->cluster != furthest->cluster || span->last_time > furthest->last_time) furthest = span;
+    }
+}
+
+struct error *archive_verify(const struct archive_place *place, const struct archive_progress *progress,
+                             struct arena *arena, struct archive_report *report)
+{
+    struct verification verification = {.progress = progress, .report = report};
+    const struct inventory *inventory = &verification.inventory;
+    struct changes_mark mark;
+    *report = (struct archive_report){0};
+    TRY(inventory_read(place, arena, &verification.inventory));
+    size_t files = inventory->backup_count + inventory->named_count;
+    verification.total = series_size_of(inventory->fs, inventory->backups, inventory->backup_count);
+    for (const struct archive_series *series = inventory->series;
+         series < inventory->series + inventory->count; series++) {
+        files += series->base_count + series->change_count + inventory->backup_count;
+        verification.total += series_size_of(inventory->fs, series->bases, series->base_count) +
+                              series_size_of(inventory->fs, series->changes, series->change_count);
+    }
+    /* Each file has at most one problem of its own, and the replay from a base two more. */
+    report->problems = arena_alloc(arena, (3 * files + inventory->count + 1) * sizeof(*report->problems));
+    report->spans = arena_alloc(arena, (files + 1) * sizeof(*report->spans));
+    for (size_t i = 0; i < inventory->backup_count; i++) {
+        TRY(count_file(&verification, &inventory->backups[i], &report->backups));
+        check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));
+    }
+    report->named = inventory->named;
+    report->named_count = inventory->named_count;
+    for (size_t i = 0; i < inventory->named_count; i++)
+        check(&verification, read_snapshot(inventory->fs, inventory->named[i].path, &mark));
+    for (size_t i = 0; i < inventory->count; i++) TRY(check_series(&verification, &inventory->series[i]));
+    find_gaps(report);
+    return NULL;
+}

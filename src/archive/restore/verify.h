@@ -1,0 +1,35 @@
+/* verify: reads a whole archive, and says which moments can be restored from it and what is damaged. */
+#ifndef ARCHIVE_RESTORE_VERIFY_H
+#define ARCHIVE_RESTORE_VERIFY_H
+
+#include "archive/format/named_point.h"
+#include "archive/restore/restore.h"
+
+/* Every moment from the first to the last can be restored. */
+struct archive_span {
+    const char *folder;
+    uint64_t cluster;
+    int64_t first_revision, last_revision, first_time, last_time;
+    /* The end of what earlier spans of the cluster have, if this one begins later; otherwise 0. */
+    int64_t gap_after_revision, gap_after_time;
+};
+
+struct archive_report {
+    struct archive_span *spans; /* by cluster, then oldest first */
+    size_t span_count;
+    const struct named_point *named;
+    size_t named_count;
+    const char **problems; /* damaged and missing files */
+    size_t problem_count;
+    size_t backups, bases, change_files; /* that were read */
+    uint64_t entries;
+};
+
+/* Checks each full backup, named point and base as member_verify_snapshot does, each checksum of the changes, and that
+ * they lead from every base to the next, revision by revision. The report lies in `arena`. Problems are no
+ * error. */
+struct error *archive_verify(const struct archive_place *place, const struct archive_progress *progress,
+                             struct arena *arena, struct archive_report *report)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,21 @@
+/* redundant_backups: finds the full backups of a writer's cluster that hold nothing which other files lack. */
+#ifndef ARCHIVE_RETAIN_REDUNDANT_BACKUPS_H
+#define ARCHIVE_RETAIN_REDUNDANT_BACKUPS_H
+
+#include "archive/format/writer.h"
+
+struct redundant_backup {
+    const char *name, *path;
+    uint64_t bytes;
+    struct changes_mark mark;
+};
+
+/* Removes the oldest backup that has the same data as the next one; or that next one, if it is damaged. Returns false
+ * if there is no such pair. */
+bool redundant_backups_remove_duplicate(const struct writer_config *place);
+/* Lists the backups whose state the newest generation of `series` can restore, oldest first. The newest backup is never
+ * among them. Returns their number. */
+size_t redundant_backups_list_covered(const struct writer_config *place, const struct archive_series *series,
+                                      struct arena *arena, struct redundant_backup **backups);
+
+#endif

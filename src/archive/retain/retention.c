@@ -1,0 +1,381 @@
+#include "archive/retain/retention.h"
+
+#include "archive/retain/redundant_backups.h"
+#include "archive/retain/replaced_cluster.h"
+#include "archive/ship/shipping.h"
+#include "base/moment.h"
+#include "base/text.h"
+#include "member/backup.h"
+
+#include <stdlib.h>
+
+/* A generation; or the rest of a series after its older generations. */
+struct unit {
+    const struct archive_series *series;
+    const struct series_file *next_base; /* NULL: it is the rest */
+    struct series_file *files;           /* in the order in which they go */
+    size_t count;
+    uint64_t bytes;
+    int64_t from, until; /* by the calendar */
+    int64_t end_steady;  /* of its series */
+    enum retention_extent extent;
+    bool is_own;
+};
+
+struct survey {
+    const struct writer_config *place;
+    const struct retention_policy *policy;
+    struct arena *arena;
+    bool has_spared; /* some series must stay, and has no units */
+    /* The writer's series; its id is 0 if there is none yet. */
+    struct archive_series own;
+    struct changes_mark tail;
+    struct changes_position position; /* of the cluster */
+    struct unit *units;               /* oldest first, and the writer's last */
+    size_t count;
+};
+
+/* ---- the survey ---- */
+
+static struct unit *add_unit(struct survey *survey, struct unit unit)
+{
+    struct unit *units = arena_alloc(survey->arena, (survey->count + 1) * sizeof(*units));
+    if (survey->count > 0) memcpy(units, survey->units, survey->count * sizeof(*units));
+    survey->units = units;
+    unit.files = arena_alloc(survey->arena, (unit.series->change_count + 2) * sizeof(*unit.files));
+    units[survey->count] = unit;
+    return &units[survey->count++];
+}
+
+static void add_file(struct survey *survey, struct unit *unit, const struct series_file *file)
+{
+    if (file->path == NULL) return;
+    unit->files[unit->count++] = *file;
+    unit->bytes += series_size_of(survey->place->fs, file, 1);
+}
+
+/* The file with the tail stays in any case. */
+static bool ends_before(struct survey *survey, const struct archive_series *series, struct series_file *file,
+                        const struct series_file *base, const struct changes_mark *tail)
+{
+    struct series_end end = {0};
+    if (series_compare(file->position, file->steady, base->position, base->steady) >= 0) return false;
+    if (file->end.revision == INT64_MAX) error_free(series_read_end(survey->place->fs, series, file, &end));
+    if (file->end.revision != INT64_MAX)
+        end.mark = (struct changes_mark){file->end, .steady = file->end_steady};
+    return end.mark.steady != 0 &&
+           series_compare(end.mark.position, end.mark.steady, base->position, base->steady) < 0 &&
+           series_compare_marks(&end.mark, tail) < 0;
+}
+
+/* A crash in between leaves a series that is whole, only shorter: a generation loses its base first, and the rest of
+ * a series its newest changes. */
+static void add_units(struct survey *survey, const struct archive_series *series,
+                      const struct changes_mark *end, struct unit kind)
+{
+    bool *is_taken = arena_zalloc(survey->arena, series->change_count + 1);
+    kind.series = series;
+    kind.end_steady = end->steady;
+    for (const struct series_file *base = series->bases; base + 1 < series->bases + series->base_count;
+         base++) {
+        struct unit *unit = add_unit(survey, kind);
+        unit->next_base = base + 1;
+        unit->from = base->time;
+        unit->until = base[1].time;
+        add_file(survey, unit, base);
+        for (size_t i = 0; i < series->change_count; i++) {
+            if (is_taken[i] || !ends_before(survey, series, &series->changes[i], base + 1, end)) continue;
+            is_taken[i] = true;
+            add_file(survey, unit, &series->changes[i]);
+        }
+    }
+    struct unit *rest = add_unit(survey, kind);
+    rest->from = series->base_count > 0 ? series->bases[series->base_count - 1].time : end->time;
+    rest->until = end->time;
+    if (rest->is_own) rest->extent = RETENTION_NEWEST;
+    for (size_t i = series->change_count; i-- > 0;)
+        if (!is_taken[i]) add_file(survey, rest, &series->changes[i]);
+    if (series->base_count > 0) add_file(survey, rest, &series->bases[series->base_count - 1]);
+}
+
+static bool is_succeeded(const struct survey *survey, const struct archive_series *series, int64_t end_steady)
+{
+    const struct series_link *link = series_link_to(&survey->own, series);
+    return link != NULL && end_steady <= link->steady;
+}
+
+/* One that has gone on beside the writer's may lead to any later position. A client does not know the index at
+ * which its series ended, but the cluster's present one still shows a bumped revision. */
+static bool is_spared(const struct survey *survey, const struct archive_series *series,
+                      const struct changes_mark *end)
+{
+    const struct archive_series *own = &survey->own;
+    int64_t grace = survey->policy != NULL ? retention_grace(survey->policy) : RETENTION_SECOND_TRY;
+    bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
+    bool is_before =
+        !series->is_from_api && own->change_count > 0 && is_succeeded(survey, series, end->steady);
+    const struct changes_position last = {end->position.revision,
+                                          series->is_from_api ? 0 : end->position.index};
+    const struct series_link *link = series_link_to(own, series);
+    bool leads_here = series->cluster == survey->place->cluster &&
+                      !(link != NULL ? link->is_other_history : survey->place->has_other_history) &&
+                      changes_may_lead(last, is_before ? own->changes[0].position : survey->position);
+    /* A full backup may stand in for a missing base. */
+    bool has_data =
+        series->base_count > 0 ||
+        (series->change_count > 0 && changes_compare(series->changes[0].position, end->position) < 0);
+    return has_data && (end->position.revision > survey->position.revision || (is_young && !leads_here));
+}
+
+/* Whether the writer's cluster has taken the place of that of `series`. It has not while any series of that one goes on. */
+static bool is_predecessor(const struct survey *survey, const struct archive_series *series,
+                           const struct archive_series *all, size_t count)
+{
+    struct fs *fs = survey->place->fs;
+    while (all[count - 1].cluster != series->cluster) count--;
+
+    struct archive_series newest = all[count - 1];
+    struct changes_mark end = {0};
+    error_free(series_list_files(fs, survey->arena, &newest));
+    error_free(series_find_end(fs, &newest, &end));
+    return replaced_cluster_is_marked(fs, &newest, end.steady, survey->place->cluster);
+}
+
+static struct error *add_other(struct survey *survey, struct archive_series *series)
+{
+    struct changes_mark end;
+    TRY(series_list_files(survey->place->fs, survey->arena, series));
+    TRY(series_find_end(survey->place->fs, series, &end));
+
+    bool is_kin = series->cluster == survey->place->cluster ||
+                  replaced_cluster_is_marked(survey->place->fs, series, end.steady, survey->place->cluster);
+    if (is_kin && !is_spared(survey, series, &end))
+        add_units(survey, series, &end, (struct unit){.extent = RETENTION_OLD});
+    else
+        survey->has_spared = true;
+    return NULL;
+}
+
+static struct error *make_survey(struct survey *survey, const struct writer *writer, uint64_t series,
+                                 const struct changes_position *position)
+{
+    const struct writer_config *place = survey->place;
+    struct archive_series *all, *own = &survey->own;
+    size_t count;
+    TRY(series_list(place->fs, place->directory, survey->arena, &all, &count));
+
+    for (size_t i = 0; i < count; i++)
+        if (all[i].id == series && all[i].cluster == place->cluster) *own = all[i];
+    if (writer != NULL) *own = writer->series;
+    if (own->id != 0) TRY(series_list_files(place->fs, survey->arena, own));
+    if (writer != NULL) survey->tail = writer->tail;
+    if (writer == NULL) TRY(series_find_end(place->fs, own, &survey->tail));
+    survey->position = position != NULL ? *position : survey->tail.position;
+
+    bool keeps_former = survey->policy != NULL && survey->policy->keeps_former;
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].id == own->id) continue;
+        if (keeps_former || all[i].is_from_api != place->is_from_api ||
+            (all[i].cluster != place->cluster && !is_predecessor(survey, &all[i], all, count)))
+            survey->has_spared = true;
+        else
+            error_free(add_other(survey, &all[i])); /* what cannot be read stays */
+    }
+    if (own->id != 0) add_units(survey, own, &survey->tail, (struct unit){.is_own = true});
+    return NULL;
+}
+
+/* ---- removing ---- */
+
+/* An open file among the writer's old ones is damaged, or has a finished twin. In another series it waits to be
+ * finished. */
+static size_t count_unshipped(const struct survey *survey, const struct unit *unit)
+{
+    size_t count = 0;
+    for (size_t i = 0; survey->policy->awaits_shipping && i < unit->count; i++)
+        count += (unit->files[i].kind != SERIES_OPEN || !unit->is_own) &&
+                 !shipping_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
+    return count;
+}
+
+/* The full backups of a cluster whose place the writer's has taken outlive its series, and then expire in their turn. */
+static void hand_over_backups(const struct writer_config *place, const struct archive_series *series)
+{
+    if (series->change_count > 0)
+        backup_hand_over(place->fs, place->directory, series->changes[0].writer, place->id);
+}
+
+/* Another writer may be removing the same files. */
+static struct error *remove_unit(struct survey *survey, const struct unit *unit)
+{
+    struct fs *fs = survey->place->fs;
+    const struct archive_series *series = unit->series;
+    if (unit->next_base == NULL && series->cluster != survey->place->cluster && !series->is_from_api)
+        hand_over_backups(survey->place, series);
+
+    for (size_t i = 0; i < unit->count; i++) {
+        struct fs_file *file;
+        struct error *error = fs_open(fs, unit->files[i].path, FS_WRITE, &file);
+        if (error == NULL) error = fs_remove_large(fs, unit->files[i].path, file);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+        error_free(error);
+    }
+    return unit->next_base == NULL ? fs_remove_tree(fs, unit->series->path) : NULL;
+}
+
+/* A series that has gone on beside the writer's is a copy from another member. */
+static bool has_expired(const struct survey *survey, const struct unit *unit)
+{
+    int64_t limit = survey->tail.steady - survey->policy->age;
+    if (unit->is_own) return unit->next_base->steady <= limit;
+    return survey->own.bases[0].steady <= limit &&
+           (unit->end_steady <= limit || is_succeeded(survey, unit->series, unit->end_steady));
+}
+
+static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t *bytes)
+{
+    const struct archive_series *staying = NULL; /* its later generations need this one */
+    for (const struct unit *unit = survey->units; unit < survey->units + survey->count; unit++) {
+        if (unit->extent != RETENTION_OLD || unit->series == staying) continue;
+        bool is_replaced = proved != 0 && (!unit->is_own || unit->next_base->steady <= proved);
+        if (!is_replaced || (!has_expired(survey, unit) && *bytes <= survey->policy->bytes_max) ||
+            count_unshipped(survey, unit) > 0) {
+            staying = unit->series;
+            continue;
+        }
+        TRY(remove_unit(survey, unit));
+        *bytes -= unit->bytes;
+    }
+    return NULL;
+}
+
+static struct error *apply(struct survey *survey, const struct writer *writer, int64_t proved,
+                           struct retention_state *state)
+{
+    const struct archive_series *own = &survey->own;
+    TRY(make_survey(survey, writer, 0, NULL));
+    *state = (struct retention_state){0};
+    for (size_t i = 0; i < survey->count; i++) state->bytes += survey->units[i].bytes;
+    if (own->base_count == 0) return NULL;
+    const struct series_file *base = &own->bases[own->base_count - 1];
+    state->base_bytes = series_size_of(survey->place->fs, base, 1);
+    for (const struct series_file *file = own->changes; file < own->changes + own->change_count; file++)
+        if (changes_compare(file->position, base->position) >= 0)
+            state->new_bytes += series_size_of(survey->place->fs, file, 1);
+    return survey->policy == NULL ? NULL : remove_old(survey, proved, &state->bytes);
+}
+
+struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy,
+                              int64_t proved, struct retention_state *state)
+{
+    struct survey survey = {.place = &writer->config, .policy = policy, .arena = arena_new()};
+    struct error *error = apply(&survey, writer, proved, state);
+    arena_free(survey.arena);
+    return error;
+}
+
+/* ---- lack of space ---- */
+
+/* A disk that does not tell is given a try. */
+static uint64_t lacking(const struct retention_need *need)
+{
+    uint64_t free = UINT64_MAX;
+    struct error *error = fs_space(need->place->fs, need->place->directory, &free);
+    bool has_room = error != NULL || free >= need->bytes;
+    error_free(error);
+    if (has_room) return 0;
+    free += backup_unfinished_bytes(need->place->fs, need->place->directory);
+    return free >= need->bytes ? 0 : need->bytes - free;
+}
+
+/* Files take whole blocks. */
+static uint64_t room_of(const struct unit *unit)
+{
+    return unit->bytes + unit->count * 4096;
+}
+
+static void give_up(struct survey *survey, const struct unit *unit, struct retention_loss *loss)
+{
+    if (loss->from == 0 || unit->from < loss->from) loss->from = unit->from;
+    if (unit->until > loss->until) loss->until = unit->until;
+    loss->bytes += unit->bytes;
+    loss->span += unit->until > unit->from ? unit->until - unit->from : 0;
+    loss->unshipped += count_unshipped(survey, unit);
+    error_free(remove_unit(survey, unit));
+}
+
+static uint64_t room_up_to(const struct survey *survey, enum retention_extent extent)
+{
+    uint64_t room = 0;
+    for (size_t i = 0; i < survey->count; i++)
+        if (survey->units[i].extent <= extent) room += room_of(&survey->units[i]);
+    return room;
+}
+
+static bool has_sound_base(const struct survey *survey)
+{
+    const char *path = survey->own.bases[survey->own.base_count - 1].path;
+    struct error *error = path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false);
+    bool is_sound = error == NULL;
+    error_free(error);
+    return is_sound;
+}
+
+/* Saves the newest generation by removing full backups that it can restore, if that makes enough room. */
+static void remove_covered(struct survey *survey, const struct retention_need *need,
+                           struct retention_loss *loss)
+{
+    const struct writer_config *place = need->place;
+    uint64_t old = room_up_to(survey, RETENTION_OLD), room = old;
+    if (survey->own.id == 0 || need->policy->keeps_former || lacking(need) <= old) return;
+
+    struct redundant_backup *backups;
+    size_t count = redundant_backups_list_covered(place, &survey->own, survey->arena, &backups);
+    for (size_t i = 0; i < count; i++) room += backups[i].bytes;
+    if (count == 0 || room < lacking(need) || !has_sound_base(survey)) return;
+
+    for (size_t i = 0; i < count && lacking(need) > old; i++) {
+        loss->backups++;
+        backup_remove(place->fs, place->directory, backups[i].name);
+    }
+}
+
+bool retention_make_room(const struct retention_need *need, struct retention_loss *loss)
+{
+    while (lacking(need) > 0 && redundant_backups_remove_duplicate(need->place)) loss->backups++;
+    if (lacking(need) == 0) return true;
+
+    struct survey survey = {need->place, need->policy, .arena = arena_new()};
+    error_free(make_survey(&survey, need->writer, need->series, need->position));
+    for (const struct unit *unit = survey.units; unit < survey.units + survey.count; unit++)
+        if (unit->next_base == NULL) series_remove_parts(need->place->fs, unit->series);
+    if (need->extent == RETENTION_NEWEST) remove_covered(&survey, need, loss);
+
+    uint64_t lack = lacking(need);
+    bool is_enough = room_up_to(&survey, need->extent) >= lack;
+    for (size_t i = 0; is_enough && i < survey.count && lack > 0; i++) {
+        if (survey.units[i].extent > need->extent) continue;
+        give_up(&survey, &survey.units[i], loss);
+        lack = lacking(need);
+    }
+
+    loss->has_spared = lack > 0 && survey.has_spared;
+    arena_free(survey.arena);
+    return lack == 0;
+}
+
+struct error *retention_advise(const struct retention_loss *loss, struct error *error)
+{
+    if (!loss->has_spared || !error_is(error, ERROR_NO_SPACE)) return error;
+    return error_wrap(error, "the files of another cluster or an earlier history are never deleted for "
+                             "space; `etcdutl snapshot verify` lists their folders, which you can move away");
+}
+
+void retention_describe_loss(const struct retention_loss *loss, struct buf *out)
+{
+    text_humanize_bytes(out, loss->bytes);
+    buf_append_string(out, " were removed, and the archive's window shrank by ");
+    text_go_duration(out, (loss->span + SECOND / 2) / SECOND * SECOND);
+    buf_printf(out, ": it lost the restore points between %s and %s", moment_text(loss->from).text,
+               moment_text(loss->until).text);
+}

@@ -1,0 +1,83 @@
+/* retention: removes the oldest files of an archive, because of their age, their size, or a lack of space.
+ *
+ * It removes a *generation* at a time: a base, and the changes up to the next one. Ages are measured by the steady
+ * clock of the writer's series, so neither a wrong calendar nor a time without a writer makes anything expire.
+ *
+ * A series is *spared* if the cluster may have been restored from it, or may need to be: its log does not lead to the
+ * writer's. That lasts until the writer's series has run for a day or the policy's age, and the cluster has passed its
+ * revision. The files of another cluster or another kind of writer are never touched, unless the writer's cluster has
+ * taken that one's place (replaced_cluster.h).
+ *
+ *     what goes                      for its age                            for the size    for lack of space
+ *     one of two equal backups       member/backup.h                        no              first
+ *     another series                 once the writer's covers the period    yes             second
+ *     an older generation            if a later base is proved              the same        second
+ *     a backup that the series has   member/backup.h                        no              with RETENTION_NEWEST
+ *     the newest generation          no                                     no              if that is not enough
+ *     a spared series                no                                     no              no
+ *     what is not shipped yet        no                                     no              as above
+ */
+#ifndef ARCHIVE_RETAIN_RETENTION_H
+#define ARCHIVE_RETAIN_RETENTION_H
+
+#include "archive/format/writer.h"
+#include "base/duration.h"
+
+/* An operator has at least this long to find that a restore went to the wrong moment. */
+#define RETENTION_SECOND_TRY DAY
+
+struct retention_policy {
+    int64_t age;        /* every moment of so many nanoseconds ago stays restorable */
+    uint64_t bytes_max; /* unless the files take more than this */
+    bool awaits_shipping;
+    bool keeps_former; /* the cluster has lost its data, so all series but the writer's stay */
+};
+
+static inline int64_t retention_grace(const struct retention_policy *policy)
+{
+    return policy->age < RETENTION_SECOND_TRY ? policy->age : RETENTION_SECOND_TRY;
+}
+
+struct retention_state {
+    uint64_t bytes;                 /* of all series that are not spared */
+    uint64_t base_bytes, new_bytes; /* of the writer's newest base, and of the changes since */
+};
+
+/* Call it after writer_refresh. `proved` is the steady time of the newest base that has passed a trial. With a policy of
+ * NULL, it only measures. */
+struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy,
+                              int64_t proved, struct retention_state *state)
+    __attribute__((warn_unused_result));
+
+enum retention_extent { RETENTION_OLD, RETENTION_NEWEST };
+
+struct retention_need {
+    const struct writer_config *place;
+    /* Without a writer or a `series`, a new series is about to begin. */
+    const struct writer *writer;
+    const struct changes_position *position; /* of the cluster */
+    const struct retention_policy *policy;
+    uint64_t bytes; /* that must be free, apart from what unfinished full backups have taken so far */
+    enum retention_extent extent;
+    uint64_t series; /* the id of the one that another thread writes */
+};
+
+/* Begin with zeros. */
+struct retention_loss {
+    uint64_t bytes;
+    int64_t from, until,
+        span;         /* the first and the last moment that were given up, and how long all of them were */
+    size_t unshipped; /* files */
+    size_t backups;   /* full ones whose data other files have */
+    bool has_spared;  /* there is no room, and other clusters or histories take some */
+};
+
+/* Removes as little as it takes, and no restore point if that would not be enough. Returns whether there is room now. */
+bool retention_make_room(const struct retention_need *need, struct retention_loss *loss);
+/* Takes over an error that may be ERROR_NO_SPACE, and adds what the operator can do. Accepts NULL. */
+struct error *retention_advise(const struct retention_loss *loss, struct error *error)
+    __attribute__((warn_unused_result));
+/* Appends a sentence without a full stop. */
+void retention_describe_loss(const struct retention_loss *loss, struct buf *out);
+
+#endif

@@ -1,0 +1,26 @@
+/* shipper: the thread that gives finished files (shipping.h) to the operator's command (ship_command.h).
+ *
+ * It looks every second. After a failure it waits, twice as long each time, up to a minute. The directory may hang,
+ * so nobody waits long for the thread.
+ */
+#ifndef ARCHIVE_SHIP_SHIPPER_H
+#define ARCHIVE_SHIP_SHIPPER_H
+
+#include "archive/ship/ship_command.h"
+#include "base/metrics_writer.h"
+
+struct shipper;
+
+/* Runs on the thread when a trouble begins, and with NULL when it ends. */
+typedef void shipper_tell(void *context, const char *trouble);
+
+/* Takes over the command, and copies the directory. */
+struct error *shipper_new(struct ship_command *command, const char *directory, shipper_tell *tell,
+                          void *context, struct shipper **shipper) __attribute__((warn_unused_result));
+/* Ships what waits, for a few seconds at most. `tell` is not called afterwards. Accepts NULL. */
+void shipper_free(struct shipper *shipper);
+
+/* Any thread. Accepts NULL. */
+void shipper_write_metrics(struct shipper *shipper, struct metrics_writer *writer);
+
+#endif

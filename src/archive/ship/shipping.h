@@ -1,0 +1,53 @@
+/* shipping: which finished files of a directory (series.h) have left the host, and which is next.
+ *
+ * For each file that the operator's command has taken, there is an empty one in DIR/.shipped. Without that folder,
+ * everything is shipped again. Members that share the directory take turns.
+ *
+ * A command that succeeds proves nothing about the copy. Two more files there tell whether it was tested:
+ *
+ *     .trial      "1 SECONDS": when a restore from the copy last passed; "1 -1": the last one failed
+ *     .command    "1 CHECKSUM" of the command that ships. Another command needs another trial
+ */
+#ifndef ARCHIVE_SHIP_SHIPPING_H
+#define ARCHIVE_SHIP_SHIPPING_H
+
+#include "archive/format/folder_watch.h"
+#include "base/arena.h"
+
+#define SHIPPING_FOLDER ".shipped"
+
+/* `path` begins with `directory`. */
+bool shipping_is_done(struct fs *fs, const char *directory, const char *path);
+
+struct shipping_round {
+    struct fs *fs;
+    const char *directory;
+    /* Gets the name below the directory, and the number of files that wait, this one included. */
+    struct error *(*ship)(void *context, const char *name, size_t waiting);
+    void *context;
+    struct folder_watch *watch; /* kept between rounds, so that an idle one lists no files; may be NULL */
+    int64_t clock;              /* monotonic, for that */
+};
+
+/* Ships what waits: each series in the order of its log, bases first, and then full backups and named points. Stops
+ * at the first error, so that what has arrived has no holes. A file that is not whole is left out, and is an
+ * error at the end. Does nothing while another process is at it. */
+struct error *shipping_run(const struct shipping_round *round) __attribute__((warn_unused_result));
+
+/* The names below `directory` of the files that are marked as shipped. ERROR_NOT_FOUND: nobody ships it. */
+struct error *shipping_list_done(struct fs *fs, const char *directory, struct arena *arena,
+                                 const char ***names, size_t *count) __attribute__((warn_unused_result));
+
+/* ---- trials of the copy; a result is one of these, or the time at which it passed, in seconds since 1970 ---- */
+
+enum { SHIPPING_UNTRIED = 0, SHIPPING_TRIAL_FAILED = -1 };
+
+int64_t shipping_read_trial(struct fs *fs, const char *directory);
+struct error *shipping_write_trial(struct fs *fs, const char *directory, int64_t result)
+    __attribute__((warn_unused_result));
+bool shipping_knows_command(struct fs *fs, const char *directory);
+/* Forgets the trial unless this is the checksum of the command that has shipped so far. */
+struct error *shipping_use_command(struct fs *fs, const char *directory, uint32_t checksum)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,49 @@
+/* backlog: the entries that a member has applied, and that may not be in its archive yet. There is no I/O here. */
+#ifndef ARCHIVE_WRITE_BACKLOG_H
+#define ARCHIVE_WRITE_BACKLOG_H
+
+#include "archive/format/changes.h"
+
+/* Beyond this size, the entries are dropped. Their revisions can still be read from the database. */
+enum { BACKLOG_SIZE_MAX = 64 << 20 };
+
+/* Begin with zeros and backlog_begin_at. */
+struct backlog {
+    struct changes_mark from, to; /* the states before and after the entries; `to` has no digest */
+    /* These are private. */
+    struct buf bytes;
+    size_t head, tail;       /* the entries are between these; the operations of the next one follow */
+    uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
+    bool is_dropping;        /* the next entry */
+};
+
+void backlog_deinit(struct backlog *backlog);
+/* Drops all entries. */
+void backlog_begin_at(struct backlog *backlog, const struct changes_mark *mark);
+void backlog_add_operation(struct backlog *backlog, const struct changes_operation *operation);
+/* An entry without operations only moves `to`. */
+void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entry);
+/* Moves the entries of `newer` to the end of `backlog`. If they do not follow its own, they replace them. */
+void backlog_take(struct backlog *backlog, struct backlog *newer);
+
+static inline size_t backlog_size(const struct backlog *backlog)
+{
+    return backlog->tail - backlog->head;
+}
+
+/* How the tail of a series relates to a backlog. */
+enum backlog_fit {
+    BACKLOG_FITS,      /* the member has been in that state, and has all entries since */
+    BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
+    BACKLOG_TOO_EARLY, /* the member has not come so far */
+    BACKLOG_DIFFERS,   /* it has another history */
+};
+/* With `drops`, a backlog that fits then begins at the tail. */
+enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark *tail, bool drops);
+
+/* The first entries, of about `size` bytes, and the mark after them. They are borrowed until the next change. */
+struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark);
+/* Drops what backlog_peek has returned. */
+void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark);
+
+#endif

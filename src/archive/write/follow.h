@@ -1,0 +1,76 @@
+/* follow: writes a continuous archive (series.h) of any etcd since 3.4, through its API. It reads no clock and has no
+ * connection: its owner makes the calls, and passes on what the streams bring.
+ *
+ *     keys          a watch shows every change, and the rows are the same as in the members' databases
+ *     bases         Maintenance.Snapshot
+ *     leases        are asked for when a key first names one, and listed every few seconds
+ *     compactions   are noticed within a second, because a read of an old revision fails
+ *     users         the API hides passwords, so a change of users or roles makes a new base (from etcd 3.5 on)
+ *     checksums     HashKV, after each base and every ten minutes
+ *
+ * A *session* lasts as long as one watch on one connection, since the cluster may have been restored whenever that
+ * breaks. The next one continues the series only if the cluster repeats its last thousand revisions, as far as they are
+ * not compacted, and its last hash; without that hash, at least a hundred. If a compaction has left too few, all keys are
+ * compared. Otherwise it names the gap and begins a new series. After a failure it waits, twice as long each time.
+ * series_manager.h does the rest.
+ */
+#ifndef ARCHIVE_WRITE_FOLLOW_H
+#define ARCHIVE_WRITE_FOLLOW_H
+
+#include "archive/write/series_manager.h"
+
+#include "rpc.pb-c.h"
+
+/* The calls wait for their answers. ERROR_NOT_FOUND stands for a compacted revision. */
+struct follow_cluster {
+    void (*read_clocks)(void *context, int64_t *monotonic, int64_t *time);
+    /* A linearizable read at `at`; 0: the newest. */
+    struct error *(*poll)(void *context, int64_t at, int64_t *revision, uint64_t *cluster);
+    struct error *(*status)(void *context, uint64_t *database_size, uint64_t *raft_index);
+    struct error *(*hash)(void *context, int64_t revision, struct changes_checksum *checksum);
+    /* Reads all keys at the revision, for the hash of live_keys.h. */
+    struct error *(*hash_keys)(void *context, int64_t revision, uint32_t *hash);
+    /* The granted time to live; 0 or less: the lease is gone. */
+    struct error *(*lease_ttl)(void *context, int64_t id, int64_t *ttl);
+    struct error *(*list_leases)(void *context, struct arena *arena, int64_t **ids, size_t *count);
+    struct error *(*auth_status)(void *context, uint64_t *revision, bool *is_enabled);
+    /* Leaves the times that the cluster does not know at 0. */
+    void (*times_of)(void *context, const int64_t *revisions, size_t count, int64_t *times);
+    /* These begin streams, of all keys and of a snapshot. The watch must end when its connection does. */
+    void (*watch)(void *context, int64_t from);
+    void (*snapshot)(void *context);
+    /* Ends both. Nothing more of them may be passed on. */
+    void (*hang_up)(void *context);
+    /* A sentence for the operator. */
+    void (*tell)(void *context, const char *text);
+    void *context;
+};
+
+struct follow_config {
+    struct writer_config writer; /* without cluster and id */
+    struct retention_policy retention;
+    struct follow_cluster cluster;
+    struct archive_health *health; /* borrowed */
+    uint64_t seed;
+    bool has_inline_trials;
+};
+
+struct follow;
+
+struct follow *follow_new(const struct follow_config *config)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Writes what has arrived, and finishes the open file. */
+void follow_stop(struct follow *follow);
+void follow_free(struct follow *follow);
+
+#define FOLLOW_INTERVAL (500 * MILLISECOND)
+/* Call this at every interval. It returns an error only if following could not begin. */
+struct error *follow_step(struct follow *follow) __attribute__((warn_unused_result));
+
+void follow_take_events(struct follow *follow, const Etcdserverpb__WatchResponse *response);
+void follow_take_snapshot(struct follow *follow, struct bytes part);
+/* Both take over the error, which may be NULL. */
+void follow_end_watch(struct follow *follow, struct error *error);
+void follow_end_snapshot(struct follow *follow, struct error *error);
+
+#endif

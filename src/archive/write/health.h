@@ -1,0 +1,32 @@
+/* health: how an archive is doing, for /metrics. Its writer's thread sets it, and any thread reads it.
+ *
+ * The one measure is the age of the newest point that can really be restored: it has a base, no file is missing since,
+ * and no trial has failed on it. Ages come from the monotonic clock.
+ */
+#ifndef ARCHIVE_WRITE_HEALTH_H
+#define ARCHIVE_WRITE_HEALTH_H
+
+#include "base/metrics_writer.h"
+
+/* Begin with zeros, and set `fresh_at` to the time of the start. */
+struct archive_health {
+    metric_gauge is_restorable;
+    metric_gauge
+        fresh_at; /* monotonic: the cluster had the newest such point, or the last one that there was */
+    metric_gauge first_time, last_time, last_revision, bytes;
+    metric_gauge is_writing, has_failed;
+    metric_gauge proved_at, has_failed_trial; /* by the calendar */
+    metric_counter gaps, yields, unshipped_losses;
+};
+
+/* What the maker of full backups adds. */
+struct health_backups {
+    double age; /* of the newest, in seconds; INFINITY: there is none */
+    uint64_t yields, unshipped_losses;
+};
+
+/* Without `has_archive`, only what holds for full backups is written. */
+void health_write_metrics(struct archive_health *health, bool has_archive, int64_t clock,
+                          struct health_backups backups, struct metrics_writer *writer);
+
+#endif

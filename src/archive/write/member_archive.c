@@ -1,0 +1,494 @@
+#include "archive/write/member_archive.h"
+
+#include "archive/format/rows.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/rng.h"
+#include "bolt/bolt.h"
+#include "member/snapshot_file.h"
+
+#include <stdlib.h>
+
+/* Without changes, the writer notes this often that there were none. */
+#define MARK_INTERVAL SECOND
+/* How long the others wait for the writer to append a change. */
+#define TAKE_OVER_AFTER SECOND
+/* How long a member waits for another one to do better, before it takes a step that costs or loses something. */
+#define PATIENCE          (5 * MARK_INTERVAL / 2)
+#define CHECKSUM_INTERVAL (2 * SECOND)
+
+struct member_archive {
+    struct member_archive_config config;
+    struct series_manager *manager;
+    struct member_archive_view view;
+    struct backlog backlog;
+    struct rng rng;
+    struct writer *writer; /* NULL: the member has no series */
+    const char *why;       /* it has none */
+    int64_t lost_after;
+    bool fits; /* the tail is a state of this member, as of this step */
+    /* A newer series, which another member may be writing, and its tail when it was first seen. */
+    struct writer *candidate;
+    struct changes_mark candidate_tail;
+    struct changes_mark seen_tail;
+    /* Readings of the monotonic clock. */
+    int64_t moved_at;   /* the tail has moved, or there was nothing to add to it */
+    int64_t marked_at;  /* the tail has changed at all */
+    int64_t current_at; /* the member has become current; 0: it is not */
+    int64_t listed_at, checksummed_at;
+};
+
+static struct error *look_at_member(struct member_archive *archive)
+{
+    const struct member_archive_source *member = &archive->config.member;
+    if (!member->look(member->context, &archive->backlog, &archive->view))
+        return error_new(ERROR_CANCELED, "the member has stopped");
+    series_manager_keep_former(archive->manager, archive->view.keeps_former);
+    if (!archive->view.is_current)
+        archive->current_at = 0;
+    else if (archive->current_at == 0)
+        archive->current_at = archive->view.clock;
+    return NULL;
+}
+
+static struct series_manager_view manager_view_of(const struct member_archive *archive)
+{
+    const struct member_archive_view *view = &archive->view;
+    return (struct series_manager_view){view->clock,    view->time,    archive->backlog.to.position,
+                                        view->database, view->reserve, view->is_in_doubt};
+}
+
+static bool has_waited(const struct member_archive *archive, int64_t since, int64_t time)
+{
+    return archive->view.clock - since >= time;
+}
+
+static struct error *read_database(struct member_archive *archive,
+                                   struct error *(*read)(const struct backend_reader *, void *), void *job)
+{
+    return archive->config.member.read(archive->config.member.context, read, job);
+}
+
+static struct error *end_reading(struct member_archive *archive, struct error *error)
+{
+    archive->config.member.end_reading(archive->config.member.context);
+    return error;
+}
+
+/* ---- which series ---- */
+
+static void use_series(struct member_archive *archive, struct writer *writer)
+{
+    if (archive->writer != NULL) error_free(writer_finish(archive->writer));
+    writer_free(archive->writer);
+    series_manager_forget_series(archive->manager);
+    archive->writer = writer;
+    archive->config.series = writer == NULL ? 0 : writer->series.id;
+    archive->moved_at = archive->marked_at = archive->view.clock;
+    archive->seen_tail = writer == NULL ? (struct changes_mark){0} : writer->tail;
+}
+
+static void leave_series(struct member_archive *archive, const char *why, bool is_gap)
+{
+    archive->lost_after = is_gap ? archive->writer->tail.position.revision : 0;
+    archive->why = why;
+    use_series(archive, NULL);
+}
+
+static void drop_candidate(struct member_archive *archive)
+{
+    writer_free(archive->candidate);
+    archive->candidate = NULL;
+}
+
+static struct error *open_series(struct member_archive *archive, const struct archive_series *all,
+                                 size_t count)
+{
+    const struct writer_config *config = &archive->config.writer;
+    const struct archive_series *newest = NULL;
+    for (const struct archive_series *series = all; series < all + count; series++) {
+        if (series->cluster != config->cluster || series->is_from_api) continue;
+        newest = series->id == archive->config.series ? NULL : series;
+        if (newest != NULL || archive->writer != NULL) continue;
+        struct writer *remembered = NULL;
+        struct error *error = writer_open(config, series, archive->view.clock, &remembered);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && !error_is(error, ERROR_INVALID))
+            return error;
+        error_free(error);
+        use_series(archive, remembered);
+    }
+    if (archive->candidate != NULL && (newest == NULL || newest->id != archive->candidate->series.id))
+        drop_candidate(archive);
+    if (newest == NULL || archive->candidate != NULL) return NULL;
+    error_free(writer_open(config, newest, archive->view.clock, &archive->candidate));
+    if (archive->candidate != NULL) archive->candidate_tail = archive->candidate->tail;
+    return NULL;
+}
+
+static struct error *list_series(struct member_archive *archive)
+{
+    struct archive_series *all;
+    size_t count;
+    if (archive->writer != NULL && !has_waited(archive, archive->listed_at, MARK_INTERVAL)) return NULL;
+    struct arena *arena = arena_new();
+    struct error *error =
+        series_list(archive->config.writer.fs, archive->config.writer.directory, arena, &all, &count);
+    if (error == NULL) error = open_series(archive, all, count);
+    arena_free(arena);
+    archive->listed_at = archive->view.clock;
+    return error;
+}
+
+/* If two members have each begun a series, both go on with the newer one, once it has a base. */
+static void try_candidate(struct member_archive *archive)
+{
+    struct writer *candidate = archive->candidate;
+    struct error *error = candidate == NULL ? NULL : writer_refresh(candidate, archive->view.clock);
+    if (error != NULL) drop_candidate(archive);
+    error_free(error);
+    if (archive->candidate == NULL || series_compare_marks(&candidate->tail, &archive->candidate_tail) == 0 ||
+        (archive->writer != NULL && archive->writer->has_tail && candidate->series.base_count == 0) ||
+        backlog_fit(&archive->backlog, &candidate->tail, false) != BACKLOG_FITS)
+        return;
+    archive->candidate = NULL;
+    use_series(archive, candidate);
+    archive->config.member.has_series(archive->config.member.context, &candidate->series, NULL, 0);
+}
+
+/* ---- changes ---- */
+
+static struct error *append(struct member_archive *archive, struct bytes entries,
+                            const struct changes_mark *mark)
+{
+    struct writer *writer = archive->writer;
+    const struct series_manager_view view = manager_view_of(archive);
+    if (entries.size > 0) TRY(series_manager_room_for_changes(archive->manager, writer, &view, entries.size));
+    TRY(writer_append(writer, entries, mark));
+    archive->seen_tail = writer->tail;
+    archive->moved_at = archive->marked_at = archive->view.clock;
+    return NULL;
+}
+
+static struct error *read_checksum(const struct backend_reader *reader, void *job)
+{
+    struct changes_checksum *checksum = job;
+    struct changes_mark mark;
+    struct rows_sums sums;
+    int64_t compacted;
+    TRY(rows_read_mark(reader, &mark, &compacted));
+    if (changes_compare(mark.position, checksum->position) == 0) return NULL;
+    TRY(rows_read_sums(reader, &sums));
+    if (!sums.is_compacting) *checksum = (struct changes_checksum){mark.position, sums.shared};
+    return NULL;
+}
+
+/* The cluster had the tail until the first entry of the backlog, which this member's own clock has timed. */
+static void note_tail(struct member_archive *archive)
+{
+    struct changes_mark mark;
+    struct changes_entry first;
+    struct bytes entries = backlog_peek(&archive->backlog, 1, &mark);
+    int64_t until = changes_next_entry(&entries, &first) ? first.earliest : archive->view.time,
+            age = archive->view.time - until;
+    if (archive->view.is_current && archive->marked_at == archive->view.clock && until != 0 && age >= 0)
+        series_manager_note_tail(archive->manager, archive->writer, archive->view.clock - age);
+}
+
+/* The last entry may have come just after the clock was read. */
+static int64_t time_of_mark(const struct member_archive *archive, struct bytes entries, int64_t last)
+{
+    const struct member_archive_view *view = &archive->view;
+    if (!view->is_current || entries.size < backlog_size(&archive->backlog))
+        return entries.size > 0 ? last : archive->writer->tail.time;
+    return view->time < last && last - view->time < MARK_INTERVAL ? last : view->time;
+}
+
+static struct error *write_backlog(struct member_archive *archive)
+{
+    const struct member_archive_view *view = &archive->view;
+    bool is_first = archive->writer->has_tail || (view->is_leader && view->is_current);
+    bool has_entries = backlog_size(&archive->backlog) > 0;
+    if (!has_entries) archive->moved_at = view->clock;
+    bool is_due =
+        has_entries ? is_first || view->is_stopping || has_waited(archive, archive->moved_at, TAKE_OVER_AFTER)
+                    : (view->is_stopping && is_first) ||
+                          (view->is_current &&
+                           has_waited(archive, archive->marked_at, is_first ? MARK_INTERVAL : PATIENCE));
+    for (; is_due; is_due = backlog_size(&archive->backlog) > 0) {
+        struct changes_mark mark;
+        struct bytes entries = backlog_peek(&archive->backlog, writer_block_size(archive->writer), &mark);
+        mark.time = time_of_mark(archive, entries, mark.time);
+        TRY(append(archive, entries, &mark));
+        backlog_drop(&archive->backlog, entries, &mark);
+    }
+    return NULL;
+}
+
+/* Reading from the database what lies between the tail and the backlog. */
+struct catching_up {
+    struct member_archive *archive;
+    struct changes_mark mark, goal;
+    int64_t compacted;
+    uint32_t digest; /* of the tail's revision in the database */
+    struct buf entries;
+};
+
+static struct error *read_goal(const struct backend_reader *reader, void *job)
+{
+    struct catching_up *catching = job;
+    TRY(rows_read_mark(reader, &catching->goal, &catching->compacted));
+    return rows_read_digest(reader, catching->mark.position.revision, &catching->digest);
+}
+
+static struct error *read_block(const struct backend_reader *reader, void *job)
+{
+    struct catching_up *catching = job;
+    const struct member_archive_source *member = &catching->archive->config.member;
+    struct changes_mark *mark = &catching->mark;
+    buf_clear(&catching->entries);
+    while (catching->entries.size < writer_block_size(catching->archive->writer) &&
+           changes_compare(mark->position, catching->goal.position) < 0) {
+        struct revision_period period = {0, mark->time, mark->time};
+        if (mark->position.revision < catching->goal.position.revision) {
+            TRY(rows_add_revision(reader, &catching->entries, mark));
+            period = member->period_of(member->context, mark->position.revision);
+        } else {
+            TRY(rows_add_rest(reader, &catching->entries));
+            mark->position = catching->goal.position;
+        }
+        if (period.latest == 0) period.latest = catching->archive->view.time;
+        mark->time = period.latest;
+        changes_end_entry(&catching->entries, &(const struct changes_entry){mark->position, period.earliest,
+                                                                            .time = period.latest});
+    }
+    return NULL;
+}
+
+static struct error *catch_up(struct member_archive *archive, struct catching_up *catching)
+{
+    const struct changes_mark tail = catching->mark;
+    TRY(read_database(archive, read_goal, catching));
+    if (catching->compacted > tail.position.revision)
+        leave_series(archive, "the changes after its end were compacted before they could be written", true);
+    else if (changes_digests_differ(catching->digest, tail.digest) ||
+             (!changes_is_partial(tail.position) &&
+              !changes_may_lead(tail.position, archive->backlog.from.position)))
+        leave_series(archive, "it has a different history", false);
+    /* A database that has not reached the backlog yet will soon. */
+    if (archive->writer == NULL ||
+        changes_compare(catching->goal.position, archive->backlog.from.position) < 0)
+        return NULL;
+    while (changes_compare(catching->mark.position, catching->goal.position) < 0) {
+        struct error *error = read_database(archive, read_block, catching);
+        if (error_is(error, ERROR_NOT_FOUND))
+            leave_series(archive, "the database lacks the changes after its end", true);
+        if (error != NULL) return error;
+        TRY(append(archive, buf_bytes(&catching->entries), &catching->mark));
+    }
+    return NULL;
+}
+
+static struct error *look_at_series(struct member_archive *archive)
+{
+    const struct changes_mark *tail = &archive->writer->tail;
+    TRY(writer_refresh(archive->writer, archive->view.clock));
+    if (changes_compare(tail->position, archive->seen_tail.position) != 0)
+        archive->moved_at = archive->view.clock;
+    if (series_compare_marks(tail, &archive->seen_tail) != 0) archive->marked_at = archive->view.clock;
+    archive->seen_tail = *tail;
+    return NULL;
+}
+
+static struct error *take_checksum(struct member_archive *archive)
+{
+    if (!archive->writer->has_tail ||
+        (!archive->view.is_stopping && !has_waited(archive, archive->checksummed_at, CHECKSUM_INTERVAL)))
+        return NULL;
+    archive->checksummed_at = archive->view.clock;
+    return end_reading(archive, read_database(archive, read_checksum, &archive->writer->checksum));
+}
+
+static struct error *continue_series(struct member_archive *archive)
+{
+    struct error *error = look_at_series(archive);
+    if (error_is(error, ERROR_NOT_FOUND)) leave_series(archive, "it was removed", true);
+    if (error != NULL) return error;
+    enum backlog_fit fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
+    bool is_abandoned = has_waited(archive, archive->moved_at, PATIENCE);
+    if (fit == BACKLOG_TOO_LATE && (archive->writer->has_tail || is_abandoned)) {
+        struct catching_up catching = {.archive = archive, .mark = archive->writer->tail};
+        error = end_reading(archive, catch_up(archive, &catching));
+        buf_deinit(&catching.entries);
+        if (error != NULL || archive->writer == NULL) return error;
+        fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
+    }
+    if (fit == BACKLOG_FITS) {
+        error_free(take_checksum(archive)); /* the changes matter more */
+        TRY(write_backlog(archive));
+        archive->fits = true;
+    }
+    if (fit == BACKLOG_DIFFERS) leave_series(archive, "it has a different history", false);
+    if (fit == BACKLOG_TOO_EARLY && is_abandoned && archive->current_at != 0 &&
+        has_waited(archive, archive->current_at, PATIENCE))
+        leave_series(archive, "it has changes that the cluster has lost", false);
+    return NULL;
+}
+
+/* ---- bases ---- */
+
+struct base {
+    struct member_archive *archive;
+    struct changes_mark mark;
+    uint64_t size;
+    int64_t appended_at;
+    /* The part of the image that is being read. */
+    uint64_t offset;
+    void *data;
+    size_t part_size;
+};
+
+static struct error *read_base_mark(const struct backend_reader *reader, void *job)
+{
+    struct base *base = job;
+    int64_t compacted;
+    base->size = bolt_size(reader->tx);
+    return rows_read_mark(reader, &base->mark, &compacted);
+}
+
+static struct error *read_base_part(const struct backend_reader *reader, void *job)
+{
+    const struct base *base = job;
+    size_t read;
+    return bolt_image_read(reader->tx, base->offset, base->data, base->part_size, &read);
+}
+
+static struct error *read_image(void *context, uint64_t offset, void *data, size_t size)
+{
+    struct base *base = context;
+    base->offset = offset;
+    base->data = data;
+    base->part_size = size;
+    return read_database(base->archive, read_base_part, base);
+}
+
+/* Whatever else is wrong with the series is left to the next step. */
+static bool append_meanwhile(void *context)
+{
+    struct base *base = context;
+    struct member_archive *archive = base->archive;
+    struct error *error = look_at_member(archive);
+    bool goes_on = error == NULL && !archive->view.is_stopping && !archive->view.is_corrupt;
+    if (goes_on && has_waited(archive, base->appended_at, MEMBER_ARCHIVE_INTERVAL)) {
+        base->appended_at = archive->view.clock;
+        error = look_at_series(archive);
+        if (error == NULL && backlog_fit(&archive->backlog, &archive->writer->tail, true) == BACKLOG_FITS)
+            error = write_backlog(archive);
+        if (error == NULL && backlog_size(&archive->backlog) == 0) note_tail(archive);
+    }
+    error_free(error);
+    return goes_on;
+}
+
+/* The time is read afterwards, so that all changes in the base are earlier. */
+static struct error *begin_base(struct member_archive *archive, struct base *base)
+{
+    *base = (struct base){.archive = archive};
+    TRY(read_database(archive, read_base_mark, base));
+    TRY(look_at_member(archive));
+    const struct series_manager_view view = manager_view_of(archive);
+    base->mark.time = archive->view.time;
+    return series_manager_room_for_base(archive->manager, archive->writer, &view);
+}
+
+static struct error *write_base(struct member_archive *archive, struct base *base)
+{
+    const struct snapshot_source source = {base->size, read_image, append_meanwhile, base};
+    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
+    struct fs_file *file;
+    base->mark.steady = ++archive->writer->steady;
+    TRY(read_database(archive, read_checksum, &archive->writer->checksum));
+    TRY(writer_begin_base(archive->writer, &file));
+    struct error *error = end_reading(archive, snapshot_file_save(file, &source, digest));
+    return writer_end_base(archive->writer, file, error, &base->mark);
+}
+
+/* Takes over the error. */
+static void end_base(struct member_archive *archive, struct error *error)
+{
+    const struct series_manager_view view = manager_view_of(archive);
+    series_manager_end_base(archive->manager, &view, end_reading(archive, error));
+}
+
+static struct error *begin_series(struct member_archive *archive)
+{
+    struct base base = {.mark = {CHANGES_EMPTY, .time = archive->view.time}};
+    struct writer *writer;
+    bool needs_base = changes_compare(archive->backlog.from.position, CHANGES_EMPTY) != 0;
+    if (needs_base) TRY(begin_base(archive, &base));
+    TRY(writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &base.mark,
+                      archive->view.clock, &writer));
+    use_series(archive, writer);
+    archive->config.member.has_series(archive->config.member.context, &writer->series, archive->why,
+                                      archive->lost_after);
+    if (needs_base) end_base(archive, write_base(archive, &base));
+    return NULL;
+}
+
+static struct error *keep_series(struct member_archive *archive)
+{
+    const struct series_manager_view view = manager_view_of(archive);
+    struct error *error = series_manager_step(archive->manager, archive->writer, &view);
+    struct base base;
+    if (archive->fits) note_tail(archive);
+    if (!archive->view.is_current || !series_manager_is_base_due(archive->manager, &view, false))
+        return error;
+    struct error *failure = begin_base(archive, &base);
+    end_base(archive, failure != NULL ? failure : write_base(archive, &base));
+    return error;
+}
+
+/* ---- a step ---- */
+
+struct error *member_archive_step(struct member_archive *archive)
+{
+    const struct member_archive_view *view = &archive->view;
+    archive->fits = false;
+    TRY(look_at_member(archive));
+    if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm");
+    TRY(list_series(archive));
+    try_candidate(archive);
+    struct error *error = archive->writer == NULL ? NULL : continue_series(archive);
+    if (archive->writer == NULL && error == NULL && archive->current_at != 0 && !view->is_stopping &&
+        (view->is_leader || (has_waited(archive, archive->current_at, PATIENCE) &&
+                             has_waited(archive, archive->moved_at, PATIENCE))))
+        error = end_reading(archive, begin_series(archive));
+    if (archive->writer == NULL) return error;
+    /* Also after an error, because old files may take the space. */
+    struct error *second = view->is_stopping ? writer_finish(archive->writer) : keep_series(archive);
+    if (error == NULL) return second;
+    error_free(second);
+    return error;
+}
+
+struct member_archive *member_archive_new(const struct member_archive_config *config)
+{
+    struct member_archive *archive = mem_zalloc(1, sizeof(*archive));
+    archive->config = *config;
+    archive->why =
+        config->series == 0 ? "this member knows of no series that it could continue" : "it was removed";
+    rng_init(&archive->rng, config->seed);
+    archive->manager = series_manager_new(
+        &(const struct series_manager_config){&archive->config.writer, config->health, config->retention,
+                                              config->has_inline_trials, config->member.tell,
+                                              config->member.context});
+    return archive;
+}
+
+void member_archive_free(struct member_archive *archive)
+{
+    writer_free(archive->writer);
+    writer_free(archive->candidate);
+    backlog_deinit(&archive->backlog);
+    series_manager_free(archive->manager);
+    free(archive);
+}
