@@ -289,7 +289,8 @@ static void on_command_end(void *context, struct repl_outcome outcome)
                       (struct app_outcome){.status = outcome.status,
                                            .comparisons_failed = outcome.comparisons_failed,
                                            .can_undo = outcome.can_undo,
-                                           .is_dry = outcome.is_dry});
+                                           .is_dry = outcome.is_dry,
+                                           .hashes = outcome.hashes});
     if (dashboard->stored == NULL) collector_ask_lists(dashboard->core.collector);
     draw_soon(dashboard);
 }

@@ -2,15 +2,9 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/common_prefix.h"
 
 enum { PAGE = 64 };
-
-static size_t shared_size(struct bytes a, struct bytes b)
-{
-    size_t size = 0;
-    while (size < a.size && size < b.size && a.data[size] == b.data[size]) size++;
-    return size;
-}
 
 void completions_init(struct completions *completions, struct arena *arena, struct bytes typed)
 {
@@ -27,7 +21,55 @@ void completions_add(struct completions *completions, struct bytes word)
     struct bytes copy = bytes_of(arena_string(completions->arena, word), word.size);
     completions->words[completions->count++] = copy;
     completions->common =
-        completions->count == 1 ? copy : bytes_of(copy.data, shared_size(completions->common, copy));
+        completions->count == 1 ? copy : bytes_of(copy.data, common_prefix_size(completions->common, copy));
+}
+
+/* ---- The next word of a command ---- */
+
+/* The flag whose value is being typed, because the previous word is `--flag` or `-f`. */
+static const struct flag *open_flag(const struct flag_set *flags, const struct words *words)
+{
+    if (words->count == 0) return NULL;
+    const char *last = word_string(words, words->count - 1);
+    const struct flag_value *value = NULL;
+    if (last[0] == '-' && last[1] == '-')
+        value = flag_find(flags, last + 2);
+    else if (last[0] == '-' && last[1] != 0 && last[2] == 0)
+        value = flag_find_shorthand(flags, last[1]);
+    return value != NULL && value->flag->type != FLAG_BOOL ? value->flag : NULL;
+}
+
+static enum word_kind kind_of_next_word(const struct command *command, struct flag_set *flags,
+                                        const struct words *rest)
+{
+    struct words positional;
+    struct buf reason = {0};
+    enum flag_outcome outcome = flag_set_parse(flags, rest, &positional, &reason);
+    buf_deinit(&reason);
+    return outcome == FLAG_PARSED && positional.count < COMMAND_WORDS_MAX ? command->takes[positional.count]
+                                                                          : WORD_TEXT;
+}
+
+struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena)
+{
+    struct next_word next = {.kind = WORD_TEXT};
+    struct command_path path;
+    struct words rest;
+    struct bytes unknown;
+    if (!command_find(&command_root, before, arena, &path, &rest, &unknown)) return next;
+
+    struct flag_set *flags = arena_alloc(arena, sizeof(*flags));
+    command_flags(&path, arena, true, flags);
+    next.value_of = open_flag(flags, before);
+    if (next.value_of != NULL) return next;
+
+    if (bytes_starts_with(typed, BYTES_LITERAL("-")))
+        next.flags = flags;
+    else if (command_of(&path)->children != NULL)
+        next.child_of = command_of(&path);
+    else
+        next.kind = kind_of_next_word(command_of(&path), flags, &rest);
+    return next;
 }
 
 /* ---- Keys ---- */
@@ -113,7 +155,7 @@ void completions_take_keys(struct completions *completions, const Etcdserverpb__
         completions->searched = completions->part_end;
         completions->has_all_keys = key_is_open_end(completions->part_end);
     } else {
-        size_t shared = shared_size(completions->common, message_bytes(page->kvs[0]->key));
+        size_t shared = common_prefix_size(completions->common, message_bytes(page->kvs[0]->key));
         completions->has_all_keys = shared == completions->common.size;
         completions->common.size = shared;
     }

@@ -12,6 +12,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "client/access.h"
+#include "shell/base/command.h"
 
 #include "rpc.pb-c.h"
 
@@ -39,6 +40,17 @@ static inline void completions_add_string(struct completions *completions, const
 {
     completions_add(completions, bytes_from_string(word));
 }
+
+/* What may follow on an etcdctl command line. At most one field is set. */
+struct next_word {
+    const struct flag *value_of;    /* the value of this flag */
+    const struct flag_set *flags;   /* one of these flags */
+    const struct command *child_of; /* a subcommand of this group */
+    enum word_kind kind;            /* an argument of this kind; otherwise WORD_TEXT */
+};
+
+/* Classifies the partial word `typed`, which follows the words `before`. */
+struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena);
 
 /* Returns false if no more keys are needed. The request borrows from the arena, and is only for keys that
  * `access` allows; NULL allows all. */

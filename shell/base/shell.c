@@ -30,6 +30,8 @@ void shell_init(struct shell *shell, struct shell_streams streams, char **enviro
 
 void shell_deinit(struct shell *shell)
 {
+    free(shell->hashes.items);
+    shell->hashes = (struct endpoint_hashes){0};
     assert(shell->client == NULL && "a command's client goes with the command");
     shell->interruptible = NULL;
     blocking_free(shell->session);

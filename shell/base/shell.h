@@ -20,6 +20,7 @@
 
 #include "client/blocking.h"
 #include "shell/base/command.h"
+#include "shell/present/present_cluster.h"
 #include "shell/present/printer.h"
 
 #include <signal.h>
@@ -148,6 +149,7 @@ struct shell {
     const struct flag_value *own_endpoints; /* if the command's line has --endpoints; else NULL */
     bool has_timed_out;                     /* a call of this command got no answer, or found no leader */
     bool comparisons_failed;                /* the command was a transaction that took its second branch */
+    struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
 
     struct journal *journal; /* shell/transfer/journal.h, or NULL */
     struct dry_run *dry_run; /* shell/transfer/dry_run.h, or NULL */

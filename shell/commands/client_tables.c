@@ -4,92 +4,51 @@
 #include "base/duration.h"
 #include "base/visible.h"
 #include "shell/base/survey.h"
+#include "shell/present/text_table.h"
 #include "tools/triage/load_text.h"
 
 #include <inttypes.h>
 
-enum { COLUMNS_MAX = 20 };
-
-/* Its first row has the titles. */
-struct table {
-    struct arena *arena;
-    struct buf cells; /* const char * */
-    struct buf text;  /* of the next cell */
-    size_t columns;
-    bool is_right[COLUMNS_MAX];
-};
-
-static void end_cell(struct table *table)
+/* Clients choose most of these texts, so each cell is escaped and kept on one line. An empty cell shows "-". */
+static void end_cell(struct text_table *table)
 {
-    struct buf visible = {0};
     for (size_t i = 0; i < table->text.size; i++)
         if (table->text.data[i] == '\n' || table->text.data[i] == '\t') table->text.data[i] = ' ';
-    visible_line(&visible, table->text.size > 0 ? buf_bytes(&table->text) : BYTES_LITERAL("-"));
-    const char *cell = arena_string(table->arena, buf_bytes(&visible));
-    buf_append(&table->cells, &cell, sizeof(cell));
+    struct bytes raw = arena_copy(table->arena, buf_bytes(&table->text));
     buf_clear(&table->text);
-    buf_deinit(&visible);
+    visible_line(&table->text, raw.size > 0 ? raw : BYTES_LITERAL("-"));
+    text_table_end_cell(table);
 }
 
-static void add(struct table *table, const char *text)
+static void add(struct text_table *table, const char *text)
 {
     buf_append_string(&table->text, text);
     end_cell(table);
 }
 
-static void add_measures(struct table *table, const Cetcdpb__Load *load)
+static void add_measures(struct text_table *table, const Cetcdpb__Load *load)
 {
     for (enum measure_id id = 0; id < MEASURES_IN_TABLES; id++) add(table, load_text(load, id).text);
 }
 
-static void add_title(struct table *table, const char *title, bool is_right)
+/* Like text_table_of, but the title "*" stands for the columns that add_measures fills. */
+static struct text_table table_of(const char *const *titles)
 {
-    table->is_right[table->columns++] = is_right;
-    add(table, title);
-}
-
-/* A title that begins with ">" is aligned to the right, and "*" stands for all measures. NULL ends them. */
-static struct table table_of(const char *const *titles)
-{
-    struct table table = {.arena = arena_new()};
+    struct text_table table = TEXT_TABLE(NULL);
     for (; *titles != NULL; titles++) {
         for (size_t i = 0; **titles == '*' && i < MEASURES_IN_TABLES; i++)
-            add_title(&table, measures[i].title, true);
-        if (**titles != '*') add_title(&table, *titles + (**titles == '>'), **titles == '>');
+            text_table_add_title(&table, arena_printf(table.arena, ">%s", measures[i].title));
+        if (**titles != '*') text_table_add_title(&table, *titles);
     }
     return table;
 }
 
 #define TABLE_OF(...) table_of((const char *const[]){__VA_ARGS__, NULL})
 
-static void write_aligned(struct buf *out, const struct table *table, const char *const *cells, size_t count)
+static void print(struct print_target *target, struct text_table *table)
 {
-    size_t widths[COLUMNS_MAX] = {0};
-    for (size_t i = 0; i < count; i++) {
-        size_t width = print_text_width(bytes_from_string(cells[i]));
-        if (width > widths[i % table->columns]) widths[i % table->columns] = width;
-    }
-    for (size_t i = 0; i < count; i++) {
-        size_t column = i % table->columns;
-        int space = (int)(widths[column] - print_text_width(bytes_from_string(cells[i])));
-        bool is_last = column + 1 == table->columns, is_right = table->is_right[column];
-        buf_printf(out, "%*s%s%*s%s", is_right ? space : 0, "", cells[i], is_right || is_last ? 0 : space, "",
-                   is_last ? "\n" : "  ");
-    }
-}
-
-/* Frees the table. */
-static void print(struct print_target *target, struct table *table)
-{
-    const char *const *cells = (const void *)table->cells.data;
-    size_t count = table->cells.size / sizeof(*cells);
-    if (target->style.format == OUTPUT_TABLE || target->style.expanded)
-        print_table(target, table->columns, cells, cells + table->columns, count / table->columns - 1);
-    else
-        write_aligned(target->out, table, cells, count);
-    buf_deinit(&table->cells);
-    buf_deinit(&table->text);
-    arena_free(table->arena);
+    bool is_boxed = target->style.format == OUTPUT_TABLE || target->style.expanded;
+    text_table_print(table, target, is_boxed ? TEXT_TABLE_BOXED : TEXT_TABLE_ALIGNED);
 }
 
 /* ---- clients ---- */
@@ -97,7 +56,7 @@ static void print(struct print_target *target, struct table *table)
 static void print_clients(struct print_target *target, const void *response, const void *detail)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
+    struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
     (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
@@ -116,7 +75,7 @@ static void print_clients(struct print_target *target, const void *response, con
 static void print_connections(struct print_target *target, const void *response, const void *survey)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct table table = TABLE_OF("ADDRESS", "MEMBER", ">AGE", "*", "ID", "USER", "AGENT");
+    struct text_table table = TABLE_OF("ADDRESS", "MEMBER", ">AGE", "*", "ID", "USER", "AGENT");
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
         for (size_t k = 0; k < client->n_connections; k++) {
@@ -135,7 +94,7 @@ static void print_connections(struct print_target *target, const void *response,
 
 static void print_kinds(struct print_target *target, Cetcdpb__RequestKind *const *kinds, size_t count)
 {
-    struct table table = TABLE_OF("*", ">CALLS", "REQUEST");
+    struct text_table table = TABLE_OF("*", ">CALLS", "REQUEST");
     for (size_t i = 0; i < count; i++) {
         add_measures(&table, kinds[i]->load);
         add(&table, units_count((double)kinds[i]->load->total->calls).text);
@@ -154,7 +113,7 @@ static void print_request_kinds(struct print_target *target, const void *respons
 
 static void print_watchers(struct print_target *target, const Cetcdpb__Client *client)
 {
-    struct table table = TABLE_OF(">BEHIND", "WATCHED KEYS");
+    struct text_table table = TABLE_OF(">BEHIND", "WATCHED KEYS");
     for (size_t i = 0; i < client->n_watchers; i++) {
         add(&table, units_count((double)client->watchers[i]->backlog_revisions).text);
         summary_write_keys(&table.text, client->watchers[i]->key, client->watchers[i]->range_end, "*");
@@ -165,7 +124,7 @@ static void print_watchers(struct print_target *target, const Cetcdpb__Client *c
 
 static void print_leases(struct print_target *target, const Cetcdpb__Client *client)
 {
-    struct table table = TABLE_OF("LEASE");
+    struct text_table table = TABLE_OF("LEASE");
     for (size_t i = 0; i < client->n_leases; i++)
         add(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)client->leases[i]));
     print(target, &table);
@@ -211,7 +170,8 @@ static void print_client(struct print_target *target, const void *response, cons
 static void print_slow_log(struct print_target *target, const void *response, const void *survey)
 {
     const Cetcdpb__SlowLogResponse *log = response;
-    struct table table = TABLE_OF("ENDED", ">TOOK", "MEMBER", "REQUEST", ">IN", ">OUT", "STEPS", "CLIENT");
+    struct text_table table =
+        TABLE_OF("ENDED", ">TOOK", "MEMBER", "REQUEST", ">IN", ">OUT", "STEPS", "CLIENT");
     for (size_t i = 0; i < log->n_requests; i++) {
         const Cetcdpb__SlowRequest *request = log->requests[i];
         add(&table, units_clock(request->ended_unix_nanoseconds).text);
@@ -232,7 +192,7 @@ static void print_slow_log(struct print_target *target, const void *response, co
 static void print_locks(struct print_target *target, const void *response, const void *detail)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct table table = TABLE_OF("LOCK", ">WAITERS", ">LONGEST", ">HELD", "LEASE", "ID", "HOLDER");
+    struct text_table table = TABLE_OF("LOCK", ">WAITERS", ">LONGEST", ">HELD", "LEASE", "ID", "HOLDER");
     (void)detail;
     for (size_t i = 0; i < list->n_locks; i++) {
         const Cetcdpb__Lock *lock = list->locks[i];

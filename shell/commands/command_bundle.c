@@ -2,7 +2,7 @@
 #include "base/duration.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "shell/base/archive.h"
+#include "shell/base/tar.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
 #include "tools/host/member_log.h"
@@ -16,7 +16,7 @@
 enum { LOG_LIMIT = 32 * 1024 * 1024 }; /* of each member on this host */
 
 struct packing {
-    struct archive *archive;
+    struct tar *tar;
     const char *page; /* name of the file for the page that is being requested */
     int64_t now;      /* seconds since 1970 */
     int64_t since;    /* nanoseconds since 1970 */
@@ -40,7 +40,7 @@ static void pack_page(void *context, const struct model_member *member, struct b
              packing->page);
     struct buf content = {0};
     secret_mask_text(&content, error == NULL ? page : bytes_from_string(error));
-    archive_add(packing->archive, name, buf_bytes(&content), packing->now);
+    tar_add(packing->tar, name, buf_bytes(&content), packing->now);
     buf_deinit(&content);
 }
 
@@ -55,11 +55,11 @@ static void pack(struct examination *examination, const struct report_program *p
     struct buf text = {0}, json = {0};
     report_text(model, program, &text);
     report_json(model, &json);
-    archive_add(packing->archive, BUNDLE_FOLDER "report.txt", buf_bytes(&text), packing->now);
-    archive_add(packing->archive, BUNDLE_FOLDER BUNDLE_REPORT, buf_bytes(&json), packing->now);
+    tar_add(packing->tar, BUNDLE_FOLDER "report.txt", buf_bytes(&text), packing->now);
+    tar_add(packing->tar, BUNDLE_FOLDER BUNDLE_REPORT, buf_bytes(&json), packing->now);
     buf_clear(&text);
     report_facts(model, &text);
-    archive_add(packing->archive, BUNDLE_FOLDER "facts.tsv", buf_bytes(&text), packing->now);
+    tar_add(packing->tar, BUNDLE_FOLDER "facts.tsv", buf_bytes(&text), packing->now);
     buf_deinit(&text);
     buf_deinit(&json);
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
@@ -80,7 +80,7 @@ static void pack_local(const struct host *host, const struct host_member *member
     postmortem_describe(member, &text);
     buf_printf(&text, "log: %s\n", log.count > 0 ? log.source : log.problem);
     snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/facts.txt", folder);
-    archive_add(packing->archive, name, buf_bytes(&text), packing->now);
+    tar_add(packing->tar, name, buf_bytes(&text), packing->now);
 
     /* The end of the log is always there, even if the member has been down for longer. */
     buf_clear(&text);
@@ -88,7 +88,7 @@ static void pack_local(const struct host *host, const struct host_member *member
                     log.count > 0 && log.lines[0].wall < packing->since ? log.lines[0].wall : packing->since,
                     LOG_LIMIT, &text);
     snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/log.txt", folder);
-    archive_add(packing->archive, name, buf_bytes(&text), packing->now);
+    tar_add(packing->tar, name, buf_bytes(&text), packing->now);
     buf_deinit(&text);
     member_log_deinit(&log);
 }
@@ -109,7 +109,7 @@ static void pack_past(struct inspection *inspection, const struct packing *packi
     struct buf content = {0};
     incident_read_cluster(incident, inspection->examination, host);
     timeline_report_text(incident_timeline(incident), true, &content);
-    archive_add(packing->archive, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), packing->now);
+    tar_add(packing->tar, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), packing->now);
     for (size_t i = 0; i < flights_count(flights); i++) {
         char name[100];
         snprintf(name, sizeof(name), BUNDLE_FOLDER "recorders/%zu-%" PRIx64 BUNDLE_FLIGHT, i + 1,
@@ -119,7 +119,7 @@ static void pack_past(struct inspection *inspection, const struct packing *packi
         flights_export(flights, i, &binary);
         text_base64(&content, buf_bytes(&binary));
         buf_deinit(&binary);
-        archive_add(packing->archive, name, buf_bytes(&content), packing->now);
+        tar_add(packing->tar, name, buf_bytes(&content), packing->now);
     }
     buf_deinit(&content);
     incident_free(incident);
@@ -138,12 +138,12 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = inspection_open(&inspection, shell, line);
     if (status != SHELL_OK) return status;
 
-    struct error *error = archive_open(path, &packing.archive);
+    struct error *error = tar_open(path, &packing.tar);
     if (error == NULL) {
         inspection_look(&inspection);
         pack(inspection.examination, &inspection.program, &packing);
         pack_past(&inspection, &packing);
-        error = archive_close(packing.archive);
+        error = tar_close(packing.tar);
     }
     inspection_close(&inspection);
 

@@ -1,4 +1,5 @@
 /* endpoint health, status and hashkv. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "shell/base/at.h"
@@ -7,6 +8,7 @@
 #include "shell/present/present_cluster.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static const struct flag endpoint_flags[] = {
@@ -63,6 +65,17 @@ static const struct flag hash_flags[] = {
     {0},
 };
 
+static void store_hashes(struct endpoint_hashes *hashes, const struct endpoint_answers *answers)
+{
+    hashes->count = 0;
+    for (size_t i = 0; i < answers->count; i++) {
+        const Etcdserverpb__HashKVResponse *response = (const void *)answers->items[i].response;
+        struct endpoint_hash hash = {.hash = response->hash, .revision = response->hash_revision};
+        snprintf(hash.endpoint, sizeof(hash.endpoint), "%s", answers->items[i].endpoint);
+        ARRAY_ADD(hashes->items, hashes->count, hash);
+    }
+}
+
 static int run_hash(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
@@ -72,6 +85,7 @@ static int run_hash(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = visit_all(shell, line, CLIENT_HASH_KV, &request.base, "hash", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};
+    store_hashes(&shell->hashes, &answers);
     status = shell_show(shell, &present_endpoint_hash_kv, &answers, NULL);
     if (status != SHELL_OK || visits.last_error == NULL) return status;
     return shell_fail(shell, SHELL_FAILED, "%s", visits.last_error);

@@ -28,6 +28,17 @@ struct endpoint_answers {
 };
 extern const struct presentation present_endpoint_status, present_endpoint_hash_kv;
 
+/* The result of `endpoint hashkv`, for a program that runs the command through the library. */
+struct endpoint_hash {
+    char endpoint[160];
+    uint32_t hash;
+    int64_t revision;
+};
+struct endpoint_hashes {
+    struct endpoint_hash *items;
+    size_t count;
+};
+
 struct endpoint_health {
     const char *endpoint;
     bool healthy;

@@ -59,53 +59,19 @@ static void offer_flags(struct completions *completions, const struct flag_set *
     }
 }
 
-/* The flag whose value is being typed, because the previous word is `--flag` or `-f`. */
-static const struct flag *open_flag(const struct flag_set *flags, const struct words *words)
-{
-    if (words->count == 0) return NULL;
-    const char *last = word_string(words, words->count - 1);
-    const struct flag_value *value = NULL;
-    if (last[0] == '-' && last[1] == '-')
-        value = flag_find(flags, last + 2);
-    else if (last[0] == '-' && last[1] != 0 && last[2] == 0)
-        value = flag_find_shorthand(flags, last[1]);
-    return value != NULL && value->flag->type != FLAG_BOOL ? value->flag : NULL;
-}
-
-static enum word_kind kind_of_next_word(const struct command *command, struct flag_set *flags,
-                                        const struct words *rest)
-{
-    struct words positional;
-    struct buf reason = {0};
-    enum flag_outcome outcome = flag_set_parse(flags, rest, &positional, &reason);
-    buf_deinit(&reason);
-    return outcome == FLAG_PARSED && positional.count < COMMAND_WORDS_MAX ? command->takes[positional.count]
-                                                                          : WORD_TEXT;
-}
-
 /* Adds the candidates for the next word of a command. Returns WORD_FILE if readline should complete file
  * names. */
 static enum word_kind offer_for_command(struct completions *completions, const struct words *words)
 {
-    struct command_path path;
-    struct words rest;
-    struct bytes unknown;
-    struct flag_set flags;
-    if (!command_find(&command_root, words, completions->arena, &path, &rest, &unknown)) return WORD_TEXT;
-    command_flags(&path, completions->arena, true, &flags);
-    const struct flag *flag = open_flag(&flags, words);
-    enum word_kind kind = WORD_TEXT;
-    if (flag != NULL) {
-        offer_choices(completions, "", flag->choices);
-        kind = kind_of_flag(flag);
-    } else if (completions->typed.size > 0 && completions->typed.data[0] == '-') {
-        offer_flags(completions, &flags);
-    } else if (command_of(&path)->children != NULL) {
-        offer_children(completions, command_of(&path));
-    } else {
-        kind = kind_of_next_word(command_of(&path), &flags, &rest);
-    }
+    struct next_word next = completions_next_word(words, completions->typed, completions->arena);
+    enum word_kind kind = next.value_of != NULL ? kind_of_flag(next.value_of) : next.kind;
+    if (next.value_of != NULL) offer_choices(completions, "", next.value_of->choices);
+    if (next.flags != NULL) offer_flags(completions, next.flags);
+    if (next.child_of != NULL) offer_children(completions, next.child_of);
     if (kind == WORD_COMMAND) {
+        struct command_path path;
+        struct words rest;
+        struct bytes unknown;
         struct words names = {words->items + 1, words->count - 1};
         if (command_find(&command_root, &names, completions->arena, &path, &rest, &unknown))
             offer_children(completions, command_of(&path));

@@ -175,6 +175,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
     struct shell *shell = repl->shell;
     repl->line = *line;
     repl->has_missed_cluster = shell->comparisons_failed = false;
+    shell->hashes.count = 0;
     repl_take_streams(repl);
     if (line->columns == 0) shell->streams.confirm = NULL;
     journal_name(shell->journal, "");
@@ -188,5 +189,6 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
                                  .comparisons_failed = shell->comparisons_failed,
                                  .can_undo = journal_has_last_command(shell->journal),
                                  .is_dry = repl->is_dry,
-                                 .quits = repl->quits};
+                                 .quits = repl->quits,
+                                 .hashes = &shell->hashes};
 }

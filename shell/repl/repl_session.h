@@ -11,6 +11,7 @@
 
 #define REPL_READ_ONLY "commands that can make changes are disabled by --read-only"
 
+struct endpoint_hashes;
 struct repl;
 
 /* All functions are optional. */
@@ -56,6 +57,7 @@ struct repl_line {
 struct repl_outcome {
     int status;
     bool comparisons_failed, can_undo, is_dry, quits;
+    const struct endpoint_hashes *hashes; /* from `endpoint hashkv`; valid until the next line runs */
 };
 
 struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line);

@@ -520,10 +520,10 @@ static void a_recording_keeps_why_a_member_was_silent(void **state)
     remove(path);
 }
 
-static void expect_verdict(const char *output, const char *part)
+static void expect_verdict(struct endpoint_hash *hashes, size_t count, const char *part)
 {
     struct buf verdict = {0};
-    hash_verdict(bytes_from_string(output), &verdict);
+    hash_verdict(&(struct endpoint_hashes){hashes, count}, &verdict);
     assert_non_null(strstr(buf_string(&verdict), part));
     buf_deinit(&verdict);
 }
@@ -531,12 +531,14 @@ static void expect_verdict(const char *output, const char *part)
 static void hashes_show_which_member_differs(void **state)
 {
     (void)state;
-    expect_verdict("http://a:1, 7, 56\nhttp://b:1, 7, 56\nhttp://c:1, 7, 56\n",
-                   "All 3 members have the same data");
-    expect_verdict("http://a:1, 7, 56\nhttp://b:1, 8, 56\nhttp://c:1, 7, 56\n", "\nhttp://b:1 DIFFERS");
-    expect_verdict("http://a:1, 7, 56\nhttp://b:1, 8, 56\n", "http://a:1 has different data");
-    expect_verdict("http://a:1, 7, 56\nhttp://b:1, 8, 57\n", "different revisions");
-    expect_verdict("nonsense", "");
+    struct endpoint_hash hashes[] = {{"http://a:1", 7, 56}, {"http://b:1", 7, 56}, {"http://c:1", 7, 56}};
+    expect_verdict(hashes, 3, "All 3 members have the same data");
+    hashes[1].hash = 8;
+    expect_verdict(hashes, 3, "\nhttp://b:1 DIFFERS");
+    expect_verdict(hashes, 2, "http://a:1 has different data");
+    hashes[1].revision = 57;
+    expect_verdict(hashes, 2, "different revisions");
+    expect_verdict(NULL, 0, "");
 }
 
 /* ---- Raft ---- */

@@ -13,6 +13,7 @@
 
 struct app_job;
 struct contexts;
+struct endpoint_hashes;
 struct flights;
 struct timeline;
 
@@ -81,6 +82,7 @@ struct app_edges {
 struct app_outcome {
     int status;
     bool comparisons_failed, can_undo, is_dry;
+    const struct endpoint_hashes *hashes; /* from `endpoint hashkv`; may be NULL */
     /* Set by the app: */
     bool is_declined;    /* by the user */
     struct bytes output; /* since its last question */
@@ -204,9 +206,9 @@ void app_remember_command(struct app *app, const char *line);
 void app_begin_command(struct app *app, struct bytes text);
 /* Appends a word to a command line, in quotes if it needs them. */
 void app_append_word(struct buf *line, struct bytes word);
-/* Like app_command; `judge` may append what the output means. */
+/* Like app_command; `judge` appends what the hashes that the command has read mean. */
 void app_command_judged(struct app *app, const char *line,
-                        void (*judge)(struct bytes output, struct buf *verdict));
+                        void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict));
 /* The user's watch streams. app_watch opens the stream for this range, and makes it if there is none. */
 void app_watch(struct app *app, struct bytes key, struct bytes range_end);
 /* Returns NULL after showing why the line is invalid. */

@@ -31,7 +31,7 @@ static const char *kept(struct arena *arena, const char *text)
 }
 
 static void start(struct app *app, const struct app_job *job, bool has_page,
-                  void (*judge)(struct bytes output, struct buf *verdict))
+                  void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict))
 {
     struct run *run = &app->run;
     if (app_refuses_in_past(app, "a command")) return;
@@ -70,7 +70,7 @@ void app_command(struct app *app, const char *line)
 }
 
 void app_command_judged(struct app *app, const char *line,
-                        void (*judge)(struct bytes output, struct buf *verdict))
+                        void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict))
 {
     start(app, &(struct app_job){.line = line, .is_for_programs = true}, true, judge);
 }
@@ -309,8 +309,8 @@ static void end_page(struct app *app, const struct app_outcome *outcome)
         buf_printf(&text, "(exit status %d)\n", outcome->status);
     else if (outcome->output.size == 0)
         buf_append_string(&text, "(no output)\n");
-    else if (app->run.judge != NULL)
-        app->run.judge(outcome->output, &text);
+    else if (app->run.judge != NULL && outcome->hashes != NULL)
+        app->run.judge(outcome->hashes, &text);
     view_pager_append(pager_of(app), buf_bytes(&text));
     buf_deinit(&text);
 }

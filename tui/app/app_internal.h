@@ -52,8 +52,8 @@ struct form {
 struct run {
     struct app_job job; /* in the arena */
     struct arena *arena;
-    struct view *view;                                       /* that has started it */
-    void (*judge)(struct bytes output, struct buf *verdict); /* interprets the output; or NULL */
+    struct view *view;                                                        /* that has started it */
+    void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict); /* may be NULL */
     bool is_running, is_stopped, is_declined;
     bool has_page;     /* it is no job */
     bool borrows_page; /* for a question */

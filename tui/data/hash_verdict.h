@@ -4,8 +4,9 @@
 #define TUI_DATA_HASH_VERDICT_H
 
 #include "base/buf.h"
+#include "shell/present/present_cluster.h"
 
-/* `output` has a line "ENDPOINT, HASH, REVISION" for each member. */
-void hash_verdict(struct bytes output, struct buf *verdict);
+/* Appends the verdict, unless there are fewer than two members to compare. */
+void hash_verdict(const struct endpoint_hashes *members, struct buf *verdict);
 
 #endif

@@ -1,4 +1,4 @@
-#include "shell/base/archive.h"
+#include "shell/base/tar.h"
 
 #include "base/memory.h"
 #include "base/visible.h"
@@ -22,33 +22,32 @@ struct header {
 };
 _Static_assert(sizeof(struct header) == RECORD, "a header is one record");
 
-struct archive {
+struct tar {
     struct replacement target;
     gzFile file;
     bool failed;
 };
 
-struct error *archive_open(const char *path, struct archive **result)
+struct error *tar_open(const char *path, struct tar **result)
 {
     struct replacement target;
     TRY(replacement_open(&target, path, REPLACEMENT_PRIVATE | REPLACEMENT_FIRST));
-    struct archive *archive = mem_zalloc(1, sizeof(*archive));
+    struct tar *tar = mem_zalloc(1, sizeof(*tar));
     int descriptor = fcntl(fileno(target.stream), F_DUPFD_CLOEXEC, 0); /* zlib closes it */
-    archive->target = target;
-    archive->file = gzdopen(descriptor, "wb");
-    archive->failed = archive->file == NULL;
-    if (archive->failed && descriptor >= 0) close(descriptor);
-    *result = archive;
+    tar->target = target;
+    tar->file = gzdopen(descriptor, "wb");
+    tar->failed = tar->file == NULL;
+    if (tar->failed && descriptor >= 0) close(descriptor);
+    *result = tar;
     return NULL;
 }
 
-static void put(struct archive *archive, const void *data, size_t size)
+static void put(struct tar *tar, const void *data, size_t size)
 {
-    if (!archive->failed && size > 0)
-        archive->failed = gzwrite(archive->file, data, (unsigned)size) != (int)size;
+    if (!tar->failed && size > 0) tar->failed = gzwrite(tar->file, data, (unsigned)size) != (int)size;
 }
 
-void archive_add(struct archive *archive, const char *name, struct bytes text, int64_t modified)
+void tar_add(struct tar *tar, const char *name, struct bytes text, int64_t modified)
 {
     struct buf content = {0};
     (fnmatch("*.json", name, 0) == 0 ? visible_json : visible_text)(&content, text);
@@ -65,21 +64,20 @@ void archive_add(struct archive *archive, const char *name, struct bytes text, i
     unsigned sum = 0;
     for (size_t i = 0; i < sizeof(header); i++) sum += ((const unsigned char *)&header)[i];
     snprintf(header.checksum, sizeof(header.checksum), "%06o", sum);
-    put(archive, &header, sizeof(header));
-    put(archive, content.data, content.size);
-    put(archive, zeros, (RECORD - content.size % RECORD) % RECORD);
+    put(tar, &header, sizeof(header));
+    put(tar, content.data, content.size);
+    put(tar, zeros, (RECORD - content.size % RECORD) % RECORD);
     buf_deinit(&content);
 }
 
-struct error *archive_close(struct archive *archive)
+struct error *tar_close(struct tar *tar)
 {
     static const char end[2 * RECORD];
     struct error *error = NULL;
-    put(archive, end, sizeof(end));
-    if (archive->file != NULL && gzclose(archive->file) != Z_OK) archive->failed = true;
-    if (archive->failed)
-        error = error_new(ERROR_IO, "%s could not be written", archive->target.destination.path);
-    error = replacement_close(&archive->target, error);
-    free(archive);
+    put(tar, end, sizeof(end));
+    if (tar->file != NULL && gzclose(tar->file) != Z_OK) tar->failed = true;
+    if (tar->failed) error = error_new(ERROR_IO, "%s could not be written", tar->target.destination.path);
+    error = replacement_close(&tar->target, error);
+    free(tar);
     return error;
 }

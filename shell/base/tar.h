@@ -1,0 +1,20 @@
+/* tar: writes several texts into one file that `tar -xzf` unpacks. */
+#ifndef SHELL_BASE_TAR_H
+#define SHELL_BASE_TAR_H
+
+#include "base/bytes.h"
+#include "base/error.h"
+
+#include <stdint.h>
+
+struct tar;
+
+/* Creates the file, which must not exist. Only its owner can read it. */
+struct error *tar_open(const char *path, struct tar **tar) __attribute__((warn_unused_result));
+/* Names are relative paths of at most 99 bytes; longer ones are cut off. `modified` is in seconds since
+ * 1970. The text passes through base/visible.h. */
+void tar_add(struct tar *tar, const char *name, struct bytes text, int64_t modified);
+/* Only now does the file get its name, unless anything could not be written. */
+struct error *tar_close(struct tar *tar) __attribute__((warn_unused_result));
+
+#endif
