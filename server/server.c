@@ -158,7 +158,7 @@ static void configure_node(struct server *server)
         .pre_vote = options->pre_vote,
         .shortcuts = true,
         .fast_election = options->fast_election,
-        .asks_witnesses = true,
+        .asks_peer_views = true,
         .calls_roll = true,
         .snapshot_count = options->snapshot_count,
         .lease_checkpoint_interval = options->gates[GATE_LEASE_CHECKPOINT] ? LEASE_CHECKPOINT_INTERVAL : 0,

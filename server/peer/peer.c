@@ -109,7 +109,7 @@ static void step_batch(struct engine *engine, struct node *node, struct engine_t
         error_free(node_message(node, &batch->messages.items[i]));
     raft_messages_deinit(&batch->messages);
     for (size_t i = 0; i < batch->share_count; i++)
-        batch->shares[i].needs_witness = node_needs_witness(node, batch->shares[i].id);
+        batch->shares[i].needs_witness = node_needs_peer_view(node, batch->shares[i].id);
     batch->counted.run = count_back;
     loop_post(batch->peers->config.loop, &batch->counted);
 }

@@ -379,7 +379,7 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 
 /* ---- peer_witness.c ---- */
 
-/* Asks the member, unless that is under way, and passes the answer to node_witness. */
+/* Asks the member, unless that is under way, and passes the answer to node_learn_peer_view. */
 void peer_witness_ask(struct peer *peer);
 void peer_witness_stop(struct peer *peer);
 /* The origin in a response to GET /members; 0: it has none. */

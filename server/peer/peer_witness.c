@@ -20,19 +20,19 @@ struct answer {
     struct engine_task task;
     uint64_t id;
     bool is_silent;
-    struct node_testimony testimony;
+    struct node_peer_view testimony;
 };
 
 static void tell_node(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct answer *answer = CONTAINER(task, struct answer, task);
     (void)engine;
-    node_witness(node, answer->id, answer->is_silent ? NULL : &answer->testimony);
+    node_learn_peer_view(node, answer->id, answer->is_silent ? NULL : &answer->testimony);
     free(answer);
 }
 
 /* `testimony` is NULL if the member did not answer. */
-static void report(const struct peer *peer, const struct node_testimony *testimony)
+static void report(const struct peer *peer, const struct node_peer_view *testimony)
 {
     if (peer->peers->closed) return;
     struct answer *answer = mem_alloc(sizeof(*answer));
@@ -57,7 +57,7 @@ static void fail(struct peer *peer, const char *why)
                             "asking whether this member has run before"
                           : "failed to ask a peer whether this member has run before",
                  LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
-    report(peer, gives_up ? &(const struct node_testimony){.is_unasked = true} : NULL);
+    report(peer, gives_up ? &(const struct node_peer_view){.is_unasked = true} : NULL);
 }
 
 int64_t peer_witness_origin(const struct http_header *headers, size_t count)
@@ -81,7 +81,7 @@ static void on_response(struct http1_client_request *request, int status, const 
 
 static void succeed(struct peer *peer, struct bytes body)
 {
-    struct node_testimony testimony = {.origin = peer->witness.origin};
+    struct node_peer_view testimony = {.origin = peer->witness.origin};
     struct cluster_member *members = NULL;
     size_t count = 0;
     error_free(cluster_members_parse(body, &members, &count));

@@ -78,7 +78,7 @@ void node_fence_init(struct node *node, const struct node_recovery *recovery)
 void node_fence_deinit(struct node *node)
 {
     error_free(node->fence.reason);
-    raft_ids_deinit(&node->fence.witnesses);
+    raft_ids_deinit(&node->fence.agreeing_peers);
     raft_ids_deinit(&node->fence.ignored);
     raft_messages_deinit(&node->fence.held);
 }
@@ -141,7 +141,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
     if (node_log_refuses(node, message) || !node_gate_admits_message(node, message)) return NULL;
     if (node->stand_in.is_in_step && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
-    if (node_needs_witness(node, message->from)) {
+    if (node_needs_peer_view(node, message->from)) {
         hold(node, message);
         return NULL;
     }
@@ -154,16 +154,16 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
 /* ---- witnesses ---- */
 
-bool node_needs_witness(const struct node *node, uint64_t id)
+bool node_needs_peer_view(const struct node *node, uint64_t id)
 {
     bool was_restored = node->fence.origin > 1;
-    return node->config.asks_witnesses && (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
-           !raft_ids_contain(&node->fence.witnesses, id);
+    return node->config.asks_peer_views && (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
+           !raft_ids_contain(&node->fence.agreeing_peers, id);
 }
 
-static bool has_other_origin(const struct node *node, const struct node_testimony *testimony)
+static bool has_other_origin(const struct node *node, const struct node_peer_view *view)
 {
-    return testimony->origin != 0 && node->fence.origin != 0 && testimony->origin != node->fence.origin;
+    return view->origin != 0 && node->fence.origin != 0 && view->origin != node->fence.origin;
 }
 
 /* Either of the two may be the odd one. A leader is not, and neither is a member with a past: a majority has
@@ -184,51 +184,51 @@ static void meet_other_origin(struct node *node, const struct raft_message *mess
                  LOG_INT("local-first-revision", node->fence.origin));
 }
 
-/* `testimony` is NULL if the sender did not answer. */
+/* `view` is NULL if the sender did not answer. */
 static void release(struct node *node, const struct raft_message *message,
-                    const struct node_testimony *testimony)
+                    const struct node_peer_view *view)
 {
-    if (testimony == NULL || node->fence.reason != NULL) return;
-    if (!has_other_origin(node, testimony))
+    if (view == NULL || node->fence.reason != NULL) return;
+    if (!has_other_origin(node, view))
         error_free(node_message(node, message));
     else if (is_from_stranger(node, message)) /* its past proves nothing: it has elected itself */
         meet_stranger(node, message);
     else
-        meet_other_origin(node, message, testimony->origin);
+        meet_other_origin(node, message, view->origin);
 }
 
 /* The witness knows this member as started, although no leader has written to its log. An empty log fits any history,
  * and the first entries of a founder fit that of a cluster which began with the same data. A restored snapshot may
  * not, even if its revision is the same. */
-static void meet_past(struct node *node, const struct node_testimony *testimony)
+static void meet_past(struct node *node, const struct node_peer_view *view)
 {
     /* If a leader shows that it has lost entries after all, it begins to heal, and asks the witnesses again. */
     if (node->fence.may_be_published && !node_is_healing(node)) return;
 
     bool is_founder =
-        node->snapshot_index == 0 && testimony->origin != 0 && testimony->origin == node->fence.origin;
+        node->snapshot_index == 0 && view->origin != 0 && view->origin == node->fence.origin;
     if (raft_memory_storage_last_index(node->log) > 0 && !is_founder)
         fence(node, cluster_refuse_published(node->config.member_id));
     else if (!node_is_healing(node))
         node_healing_begin(node, "the log is empty, but the member has already been bootstrapped");
 }
 
-void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
+void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *view)
 {
     struct raft_messages held = node->fence.held;
     node->fence.held = (struct raft_messages){0};
     /* The peer may have moved, which only its messages can tell. */
-    static const struct node_testimony nothing_against_it = {0};
-    if (testimony == NULL && node_has_past(node) && !node_healing_asks(node)) testimony = &nothing_against_it;
-    if (testimony != NULL && node->fence.reason == NULL && !has_other_origin(node, testimony)) {
+    static const struct node_peer_view nothing_against_it = {0};
+    if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &nothing_against_it;
+    if (view != NULL && node->fence.reason == NULL && !has_other_origin(node, view)) {
         /* With a past, it may have published itself since the question was sent. */
-        if (testimony->has_started && !node_has_past(node)) meet_past(node, testimony);
-        node_healing_witness(node, id, testimony);
-        raft_ids_insert(&node->fence.witnesses, id);
+        if (view->has_started && !node_has_past(node)) meet_past(node, view);
+        node_healing_learn_view(node, id, view);
+        raft_ids_insert(&node->fence.agreeing_peers, id);
     }
     for (size_t i = 0; i < held.count; i++) {
         if (held.items[i].from == id)
-            release(node, &held.items[i], testimony);
+            release(node, &held.items[i], view);
         else
             raft_messages_append(&node->fence.held, raft_message_take(&held.items[i]));
     }

@@ -72,13 +72,13 @@ void node_healing_deinit(struct node *node)
     healing->peer_count = 0;
 }
 
-void node_healing_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
+void node_healing_learn_view(struct node *node, uint64_t id, const struct node_peer_view *view)
 {
     struct node_healing_peer *peer = node_healing_asks(node) ? find_or_add_peer(node, id) : NULL;
     if (peer == NULL) return;
-    peer->is_unasked = testimony->is_unasked;
+    peer->is_unasked = view->is_unasked;
     peer->voters.count = 0;
-    for (size_t i = 0; i < testimony->voter_count; i++) raft_ids_insert(&peer->voters, testimony->voters[i]);
+    for (size_t i = 0; i < view->voter_count; i++) raft_ids_insert(&peer->voters, view->voters[i]);
 }
 
 static struct raft_position own_end(const struct node *node)
@@ -136,7 +136,7 @@ static void ask_anew(struct node *node)
 {
     struct node_healing *healing = &node->healing;
     node_healing_deinit(node);
-    node->fence.witnesses.count = 0;
+    node->fence.agreeing_peers.count = 0;
     healing->stage = NODE_ASKING;
     healing->leader = RAFT_NONE;
     healing->first_term = 0;
@@ -316,7 +316,7 @@ static void lose_patience(struct node *node)
         return;
     }
     warn_of_waiting(node);
-    node->fence.witnesses.count = 0;
+    node->fence.agreeing_peers.count = 0;
 }
 
 /* The log is written in order, so the fence goes only after the entries, the term and the spent vote are durable. */

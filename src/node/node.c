@@ -363,6 +363,16 @@ const struct raft *node_raft(const struct node *node)
     return node->raft;
 }
 
+struct raft *node_mutable_raft(struct node *node)
+{
+    return node->raft;
+}
+
+uint64_t node_member_id(const struct node *node)
+{
+    return node->config.member_id;
+}
+
 void node_set_election_timeout(struct node *node, uint32_t ticks)
 {
     raft_set_randomized_election_timeout(node->raft, ticks);

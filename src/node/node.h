@@ -258,13 +258,13 @@ struct node_config {
     /* For the simulator: as etcd does, it renews leases without asking a majority, and publishes itself before it
      * has stored anything. */
     bool imitates_etcd;
-    bool asks_witnesses;            /* the caller attends to node_needs_witness; otherwise it is never true */
-    uint64_t snapshot_count;        /* applied entries between two snapshots on disk */
-    uint64_t catch_up_entries;      /* applied entries kept in memory for slow followers */
-    int64_t backend_batch_interval; /* nanoseconds */
-    uint64_t backend_batch_limit;   /* operations */
-    uint64_t small_batch_bytes;     /* batches that take less memory are further apart on average, */
-    int64_t small_batch_delay;      /* by so many nanoseconds */
+    bool asks_peer_views;      /* the caller attends to node_needs_peer_view; otherwise it is never true */
+    uint64_t snapshot_count;   /* applied entries between two snapshots on disk */
+    uint64_t catch_up_entries; /* applied entries kept in memory for slow followers */
+    int64_t backend_batch_interval;  /* nanoseconds */
+    uint64_t backend_batch_limit;    /* operations */
+    uint64_t small_batch_bytes;      /* batches that take less memory are further apart on average, */
+    int64_t small_batch_delay;       /* by so many nanoseconds */
     int64_t watch_progress_interval; /* nanoseconds */
     /* How often the leader writes the remaining time of leases to the log, in nanoseconds, so that a new
      * leader does not extend them to their full time again; 0: never. The remaining time is also stored in
@@ -384,7 +384,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
     __attribute__((warn_unused_result));
 
 /* What another member knows of this one's past. */
-struct node_testimony {
+struct node_peer_view {
     bool is_unasked;                      /* it cannot be reached at its address, and the rest is empty */
     bool has_started;                     /* it lists this member as published */
     int64_t origin;                       /* its own node_recovery.origin */
@@ -394,9 +394,9 @@ struct node_testimony {
 /* Whether messages from this member wait until it has been asked. That is so while this member's log has no
  * entry from a leader: its directory may have been emptied. It is also so if it was restored from a snapshot
  * (fence.c), or is finding out what it has lost (healing.c). Call this after passing in that member's messages. */
-bool node_needs_witness(const struct node *node, uint64_t id);
+bool node_needs_peer_view(const struct node *node, uint64_t id);
 /* Its answer; NULL: there was none. Without an entry from a leader, its waiting messages are then dropped. */
-void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
+void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *view);
 
 /* Whether this member has found that it forgot what it had promised, and has not made up for that yet. Meanwhile, pass
  * messages in and out only if the others reach this very process at the member's address: a copy must neither heal nor
@@ -525,7 +525,7 @@ void node_collect(struct node *node, struct node_ready *ready);
 /* ---- standing in: on another thread, while raft is lent ---- */
 
 /* Begins a step, and tells raft the time. Until its end, only node_message (without RAFT_SNAP),
- * node_needs_witness, node_witness, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
+ * node_needs_peer_view, node_learn_peer_view, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
  * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
 /* Returns true if the request renews a lease, and is answered with for_leader. The leader may not have this

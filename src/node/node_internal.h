@@ -52,6 +52,7 @@
 #include "mvcc/kv.h"
 #include "mvcc/kv_check.h"
 #include "node/gate.h"
+#include "node/hook_points.h"
 #include "node/node.h"
 #include "node/observer.h"
 #include "raft/memory_storage.h"
@@ -163,10 +164,10 @@ enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
 struct node_fence {
     struct error *reason; /* NULL: the member takes part */
     int64_t origin;
-    bool may_be_published;     /* as in node_recovery */
-    struct raft_ids witnesses; /* members that know nothing against it */
-    struct raft_messages held; /* from the others */
-    struct raft_ids ignored;   /* members that were removed before it started */
+    bool may_be_published;          /* as in node_recovery */
+    struct raft_ids agreeing_peers; /* members that know nothing against it */
+    struct raft_messages held;      /* from the others */
+    struct raft_ids ignored;        /* members that were removed before it started */
 };
 
 /* What another member has said since this one began to heal. */
@@ -682,8 +683,6 @@ void node_fence_init(struct node *node, const struct node_recovery *recovery);
 void node_fence_deinit(struct node *node);
 /* Returns ERROR_FENCED, with the reason, if the member must take no part. */
 struct error *node_check_fence(const struct node *node) __attribute__((warn_unused_result));
-/* Whether an entry from a leader is durable here. */
-bool node_has_past(const struct node *node);
 
 /* ---- healing.c ---- */
 /* The member has found that it has lost what `evidence` says. */
@@ -694,7 +693,7 @@ void node_healing_deinit(struct node *node);
 /* Whether it does not know yet what it may have promised. Then messages go to node_healing_hear, and not to raft. */
 bool node_healing_asks(const struct node *node);
 void node_healing_hear(struct node *node, const struct raft_message *message);
-void node_healing_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
+void node_healing_learn_view(struct node *node, uint64_t id, const struct node_peer_view *view);
 /* The part of beginning that the stand-in cannot do. */
 void node_healing_start_over(struct node *node);
 /* A write with NODE_FENCE_RAISE is durable. */
@@ -703,15 +702,11 @@ void node_healing_fenced(struct node *node);
 void node_heal(struct node *node);
 
 /* ---- members.c ---- */
-struct error *node_apply_conf_change(struct node *node, const struct raft_entry *entry)
-    __attribute__((warn_unused_result));
 /* Applies the form in which members of 3.4 and 3.5 log cluster versions and member attributes. */
 struct error *node_apply_v2_request(struct node *node, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
 void node_set_attributes(struct node *node, const struct raft_entry *entry, uint64_t id, const char *name,
                          const struct cluster_urls *client_urls);
-/* Proposes this member's name and client addresses until they are applied. */
-void node_publish(struct node *node);
 void node_member_list(struct node *node, struct node_request *request);
 /* Appends the members as fields of a response. */
 void node_write_members(struct node *node, struct buf *out, uint32_t field);
@@ -777,7 +772,6 @@ void node_log_version(struct node *node);
 /* The leader's part in agreeing on a cluster version. */
 void node_check_version_soon(struct node *node);              /* a downgrade began or ended: check sooner */
 void node_downgrade_changes(struct node *node, bool enabled); /* call before the change is stored */
-void node_agree_on_version(struct node *node);
 
 /* ---- orders.c ---- */
 void node_move_leader(struct node *node, struct node_request *request);

@@ -375,31 +375,31 @@ static bool is_from_removed(const struct place *place, const struct sim_packet *
                               sim_member_id(place->cluster->places[packet->from].member));
 }
 
-static void ask_witness(struct sim_cluster *cluster, struct sim_member *asker, uint64_t id)
+static void ask_peer_view(struct sim_cluster *cluster, struct sim_member *asker, uint64_t id)
 {
     struct node *node = sim_member_node(asker);
     size_t number = sim_cluster_find(cluster, id);
-    if (!node_needs_witness(node, id)) return;
+    if (!node_needs_peer_view(node, id)) return;
     if (number == cluster->options.members || !sim_cluster_is_up(cluster, number)) {
-        node_witness(node, id, NULL);
+        node_learn_peer_view(node, id, NULL);
         return;
     }
-    struct sim_member *witness = cluster->places[number].member;
-    const struct cluster *known = node_cluster(sim_member_node(witness));
-    struct node_testimony testimony = {.origin = sim_member_origin(witness)};
+    struct sim_member *peer = cluster->places[number].member;
+    const struct cluster *known = node_cluster(sim_member_node(peer));
+    struct node_peer_view view = {.origin = sim_member_origin(peer)};
     for (size_t i = 0; i < cluster_member_count(known); i++) {
         const struct cluster_member *listed = cluster_member_at(known, i);
-        if (listed->id == sim_member_id(asker)) testimony.has_started = cluster_member_is_published(listed);
-        if (!listed->is_learner) testimony.voters[testimony.voter_count++] = listed->id;
+        if (listed->id == sim_member_id(asker)) view.has_started = cluster_member_is_published(listed);
+        if (!listed->is_learner) view.voters[view.voter_count++] = listed->id;
     }
-    node_witness(node, id, &testimony);
+    node_learn_peer_view(node, id, &view);
 }
 
 void sim_cluster_pass(struct sim_cluster *cluster, struct sim_member *receiver,
                       const struct raft_message *message)
 {
     sim_member_message(receiver, message);
-    ask_witness(cluster, receiver, message->from);
+    ask_peer_view(cluster, receiver, message->from);
 }
 
 static void receive(struct place *place, const struct sim_packet *packet, const struct raft_message *message)
@@ -417,7 +417,7 @@ static void receive(struct place *place, const struct sim_packet *packet, const 
                                      .text = error == NULL ? NULL : error->text,
                                      .is_damaged = error_is(error, ERROR_CORRUPT) && !packet->is_cut_short});
     report(cluster, packet, error == NULL);
-    ask_witness(cluster, place->member, message->from);
+    ask_peer_view(cluster, place->member, message->from);
     error_free(error);
 }
 

@@ -153,7 +153,7 @@ struct sim_network *sim_cluster_network(struct sim_cluster *cluster);
  * such message. */
 bool sim_cluster_drop(struct sim_cluster *cluster, uint64_t number);
 
-/* Passes a message to a process that is up, which need not be one of the cluster's. If it needs a witness, the
+/* Passes a message to a process that is up, which need not be one of the cluster's. If it needs the sender's view, the
  * sender answers at once, unless it is down. */
 void sim_cluster_pass(struct sim_cluster *cluster, struct sim_member *receiver,
                       const struct raft_message *message);

@@ -214,7 +214,7 @@ static void configure(struct sim_member *member, struct node_config *config)
         .election_ticks = 10,
         .pre_vote = !member->no_pre_vote,
         .no_check_quorum = member->no_check_quorum,
-        .asks_witnesses = true,
+        .asks_peer_views = true,
         .snapshot_count = member->options.snapshot_count != 0 ? member->options.snapshot_count : 10000,
         .catch_up_entries = member->options.catch_up_entries != 0 ? member->options.catch_up_entries : 50,
         .backend_batch_interval = 100 * MILLISECOND,

@@ -112,8 +112,8 @@ static void step(struct leader *leader)
     size_t count = leader->answer_count;
     leader->answer_count = 0;
     for (size_t i = 0; i < count; i++) {
-        node_witness(sim_member_node(leader->member), leader->answers[i].from,
-                     &(const struct node_testimony){0});
+        node_learn_peer_view(sim_member_node(leader->member), leader->answers[i].from,
+                             &(const struct node_peer_view){0});
         sim_member_message(leader->member, &leader->answers[i]);
         raft_message_deinit(&leader->answers[i]);
     }

@@ -151,6 +151,8 @@ def main():
                 target = find(included, room)
                 if target and os.path.dirname(target) not in [room, *uses]:
                     wrong.append(f"{path}:{number}: {room} must not include {included}")
+                elif target and room != "src/node" and re.fullmatch(r"src/node/\w+_internal\.h", target):
+                    wrong.append(f"{path}:{number}: {included} is private to src/node")
     found = subprocess.run(["find", "src", "server", "shell", "tui", "-name", "*.[ch]"], capture_output=True, text=True, check=True)
     unknown = {os.path.dirname(path) for path in found.stdout.split()} - set(rooms)
     wrong += [f"rooms.py: {folder} has no row" for folder in sorted(unknown)]

@@ -1,7 +1,7 @@
 #include "tui/lab/stage/hooks.h"
 
 #include "cluster/cluster.h"
-#include "node/node_internal.h"
+#include "node/hook_points.h"
 #include "tui/lab/stage/decision.h"
 #include "tui/lab/stage/joint.h"
 #include "tui/lab/stage/wrap.h"
@@ -19,7 +19,7 @@ HOOK(raft_step_leader);
 HOOK(raft_tick);
 HOOK(node_publish);
 HOOK(node_agree_on_version);
-HOOK(node_witness);
+HOOK(node_learn_peer_view);
 HOOK(node_apply_conf_change);
 HOOK(cluster_replay_entry);
 
@@ -192,8 +192,8 @@ enum raft_result hook_raft_step_leader(struct raft *raft, const struct raft_mess
 struct error *hook_node_apply_conf_change(struct node *node, const struct raft_entry *entry)
 {
     bool is_joint = hooks != NULL && entry->type == RAFT_ENTRY_CONF_CHANGE_V2;
-    TRY(is_joint ? joint_apply(node->raft, entry) : real_node_apply_conf_change(node, entry));
-    if (hooks != NULL) joint_remember(hooks->joints, node->raft, entry);
+    TRY(is_joint ? joint_apply(node_mutable_raft(node), entry) : real_node_apply_conf_change(node, entry));
+    if (hooks != NULL) joint_remember(hooks->joints, node_mutable_raft(node), entry);
     return NULL;
 }
 
@@ -224,8 +224,8 @@ void hook_node_publish(struct node *node)
     if (hooks == NULL || !hooks->is_without_bookkeeping) {
         real_node_publish(node);
     } else if (node_has_past(node)) {
-        raft_ids_insert(&hooks->started, node->config.member_id);
-        raft_ids_remove(&hooks->wiped, node->config.member_id);
+        raft_ids_insert(&hooks->started, node_member_id(node));
+        raft_ids_remove(&hooks->wiped, node_member_id(node));
     }
 }
 
@@ -235,11 +235,11 @@ void hook_node_agree_on_version(struct node *node)
 }
 
 /* Without bookkeeping the others must still recognise a member that has lost its disk. */
-void hook_node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
+void hook_node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *testimony)
 {
-    struct node_testimony told = testimony != NULL ? *testimony : (struct node_testimony){0};
-    if (hooks != NULL && raft_ids_contain(&hooks->started, node->config.member_id) &&
+    struct node_peer_view told = testimony != NULL ? *testimony : (struct node_peer_view){0};
+    if (hooks != NULL && raft_ids_contain(&hooks->started, node_member_id(node)) &&
         !raft_ids_contain(&hooks->wiped, id))
         told.has_started = true;
-    real_node_witness(node, id, testimony != NULL ? &told : NULL);
+    real_node_learn_peer_view(node, id, testimony != NULL ? &told : NULL);
 }
