@@ -19,7 +19,7 @@ UNIT_TESTS =
 SOURCE_TESTS =
 # Programs that only pytest starts.
 SCRIPT_HELPERS =
-# Programs with known bugs. They take long to build, so check-quick does without them.
+# Programs with known bugs. They take long to build, so only `make analyze` and `make check` do.
 WITH_KNOWN_BUGS =
 # Benches and tools, built by hand or by the target that uses them.
 TOOLS =
@@ -79,7 +79,7 @@ CLEANFILES += $(EXTRA_PROGRAMS)
 # `make format` runs clang-format. compile_commands.json gives the compiler flags to editors and clang-tidy.
 .PHONY: format compile_commands.json
 format:
-	cd $(srcdir) && PATH=$$PATH:$$PWD/build-check/tools/only && formatter=$$(command -v clang-format-14 || command -v clang-format) && \
+	cd $(srcdir) && PATH=$$PWD/build-tools/bin:$$PATH && formatter=$$(command -v clang-format-14 || command -v clang-format) && \
 	  find src server shell tui tests -name '*.[ch]' -exec $$formatter -i {} +
 compile_commands.json:
 	$(srcdir)/tests/source/compile_commands.py $(abs_srcdir) "$(COMPILE)" >$@

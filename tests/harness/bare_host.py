@@ -1,13 +1,12 @@
 """A host as bare as can be, behind a real sshd: its root file system has busybox, /dev, /proc and what was copied with scp.
 
 There is no /etc, /tmp, /lib or home. sshd has its own port on loopback, keys and accounts, in namespaces for mounts and
-processes. `./quickstart check` unpacks sshd and busybox into build-ssh/.
+processes. `./quickstart check` unpacks sshd and busybox into build-tools/.
 """
 import pytest
 
-from .programs import SOURCE, installed, need_root, run
+from .programs import UNPACKED, installed, need_root, run
 
-UNPACKED = SOURCE / "build-ssh"
 ACCOUNTS = """root:*:0:0::/root:/bin/sh
 guest:*:4711:4711::/home/guest:/bin/sh
 sshd:*:4712:4712::/run/sshd:/bin/false

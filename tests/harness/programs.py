@@ -3,7 +3,7 @@
     BUILD_DIR    our build; by default the current folder if it is one, else build-check/ or build/ in the source tree
     RELEASE_DIR  a build without sanitizers, for tests of memory and system calls; by default build/
     ETCD34_BIN, ETCD35_BIN, ETCD36_BIN, ETCD37_BIN
-                 folders with the programs of etcd; 3.4 is Debian's in /usr/bin, and tests/get-etcd puts 3.5 in its place
+                 folders with the programs of etcd; by default, the 3.4 and 3.5 that `./quickstart check` unpacks
 """
 import functools
 import os
@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
+UNPACKED = SOURCE / "build-tools/debian"  # the packages that quickstart does not install
+os.environ["PATH"] = f"{SOURCE}/build-tools/bin:{os.environ['PATH']}:/usr/sbin"
 
 
 def _build(variable, *usual):
@@ -129,6 +131,6 @@ OURS = Release("ours", lambda: built("etcd").parent, ours=True)
 OPTIMIZED = Release("optimized", _optimized, ours=True)
 PORTABLE = Release("portable", _portable, ours=True)
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, LAST_RELEASE = map(_earlier, ("a36cc9e", "58d8b03", "ea46e15d", "095f0506"))
-ETCD34 = _real("3.4", "/usr/bin")
+ETCD34 = _real("3.4", UNPACKED / "usr/bin")
 ETCD35 = _real("3.5", SOURCE / "build-etcd-3.5")
 ETCD36, ETCD37 = _real("3.6", in_check=False), _real("3.7", in_check=False)

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from harness.programs import installed, run
 
+pytestmark = pytest.mark.analysis
+
 HERE = Path(__file__).parent
 MEGABYTES = 4000
 SOAK = {"soak": True, "optimization": "-O2"}

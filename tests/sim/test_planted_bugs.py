@@ -4,6 +4,8 @@ import re
 import pytest
 from harness.programs import SOURCE, built, run
 
+pytestmark = pytest.mark.analysis
+
 BUGS = [pytest.param(simulator, patch, id=patch.stem)
         for simulator, folder in (("planted-simulator", "planted"), ("planted-auth-simulator", "planted_auth"),
                                   ("planted-archive-simulator", "planted_archive"))

@@ -2,7 +2,7 @@
 # Every C file is as clang-format leaves it.
 set -euo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-PATH=$PATH:$PWD/build-check/tools/only # where quickstart installs it
+PATH=$PWD/build-tools/bin:$PATH # where quickstart installs it
 formatter=$(command -v clang-format-14 || command -v clang-format || true)
 if [ -z "$formatter" ]; then
     echo "format: clang-format is missing: skipped"

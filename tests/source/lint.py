@@ -124,6 +124,7 @@ def lint_all(due):
 
 
 def main():
+    os.environ["PATH"] = f"{SOURCE}/build-tools/bin:{os.environ['PATH']}"  # where quickstart installs ruff
     files, older, flags = source_files(), older_files(), build_flags()
     chosen = sys.argv[1:] or files
     wrong = [f"{OLDER}: there is no {name}: remove the line, or follow the move" for name in sorted(older - set(files))]

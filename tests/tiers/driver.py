@@ -32,6 +32,21 @@ def program_cases(name, status, seconds, output):
         yield "SKIP", f"{name}::{case}", 0, said
 
 
+def run_pytest(name, command, output):
+    """Copies pytest's output into the log, and shows each failure and each twentieth of the run. Returns its exit status."""
+    shown = 0
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=output, text=True, errors="replace") as child:
+        for line in child.stdout:
+            print(line, end="", file=output, flush=True)
+            progress = re.search(r"\[ *(\d+)%\]", line)
+            if progress and re.search(r" (FAILED|ERROR) ", line):
+                print(line, end="", flush=True)
+            if progress and int(progress[1]) >= shown + 5:
+                shown = int(progress[1])
+                print(f"{name}: {shown} %", flush=True)
+    return child.returncode
+
+
 def run(options):
     log, report = Path(options.log_file), Path(options.log_file).with_suffix(".xml")
     is_pytest = options.test_name.startswith("tests/tiers/")
@@ -42,8 +57,11 @@ def run(options):
     with open("tests/tiers.lock", "w") as lock, open(log, "w") as output:
         fcntl.flock(lock, fcntl.LOCK_EX if is_timed else fcntl.LOCK_SH)
         begun = time.monotonic()
-        status = subprocess.call(command if is_pytest or is_timed else ["nice", "-n", "19", *command],
-                                 stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        if is_pytest:
+            status = run_pytest(options.test_name, command, output)
+        else:
+            status = subprocess.call(command if is_timed else ["nice", "-n", "19", *command],
+                                     stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         seconds = time.monotonic() - begun
     cases = list(pytest_cases(report)) if report.exists() else []
     if not cases or status != 0 and not any(result == "FAIL" for result, *_ in cases):

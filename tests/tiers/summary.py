@@ -44,10 +44,12 @@ def main():
     for test in dict.fromkeys(case.test for case in cases if case.result == "FAIL"):
         print_failure(test)
     print()
-    for result in "SKIP", "FAIL":
-        for case in cases:
-            if case.result == result:
-                print(f"{result}: {case.name}: {case.reason}")
+    skips = collections.Counter((case.name.partition("::")[0], case.reason) for case in cases if case.result == "SKIP")
+    for (name, reason), count in sorted(skips.items()):
+        print(f"SKIP: {count} in {name}: {reason}")
+    for case in cases:
+        if case.result == "FAIL":
+            print(f"FAIL: {case.name}: {case.reason}")
     counts = collections.Counter(case.result for case in cases)
     print(f"{counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped")
     return 1 if counts["FAIL"] else 0

@@ -40,6 +40,7 @@ def test_a_lesson_plays_to_its_end_with_the_known_frames(lab, lesson, pytestconf
     assert played == known.read_text(encoding="utf-8")
 
 
+@pytest.mark.analysis
 def test_figure_8_goes_wrong_without_rafts_rule_for_earlier_terms():
     check = built("tests/tui/planted-etcdtop"), "lab", "--check", "--lesson", LESSONS[5]
     run(*check, env={"LC_ALL": "C.UTF-8"})
