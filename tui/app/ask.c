@@ -69,42 +69,63 @@ static void inquiry_free(struct inquiry *inquiry)
     free(inquiry);
 }
 
-static struct client_call_options within(int64_t seconds)
+/* Copies the fields of a Range or LeaseTimeToLive response into the answer. Other responses are passed on whole. */
+static void unpack_response(struct key_answer *answer, const ProtobufCMessage *response)
 {
-    return (struct client_call_options){.deadline = client_now() + seconds * SECOND, .is_automatic = true};
+    if (answer->kind >= KEY_REQUEST_CALL) {
+        answer->message = response;
+    } else if (answer->kind == KEY_REQUEST_LEASE) {
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease = (const void *)response;
+        answer->lease = lease->id;
+        answer->left = lease->ttl;
+        answer->granted = lease->grantedttl;
+        answer->keys = lease->keys;
+        answer->key_count = lease->n_keys;
+    } else {
+        const Etcdserverpb__RangeResponse *range = (const void *)response;
+        answer->kvs = range->kvs;
+        answer->kv_count = range->n_kvs;
+        answer->more = range->more;
+        answer->count = range->count;
+        answer->revision = range->header == NULL ? 0 : range->header->revision;
+    }
 }
 
-/* The part of the answer that all calls have in common. */
-static struct key_answer answer_to(const struct inquiry *inquiry, const struct client_reply *reply)
-{
-    struct key_answer answer = {.id = inquiry->id, .kind = inquiry->asked_for, .now = clock_monotonic()};
-    if (!inquiry->asker->closed) collector_note_reply(inquiry->asker->collector, inquiry->rpc, reply);
-    if (reply->error == NULL) return answer;
-
-    answer.error = failure_words(reply->error);
-    answer.code = reply->error->code;
-    answer.is_refused = client_error_is_refusal(reply->error);
-    answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
-    return answer;
-}
-
-/* ---- Keys ---- */
-
-static void on_keys(void *context, struct client_reply *reply)
+static void on_reply(void *context, struct client_reply *reply)
 {
     struct inquiry *inquiry = context;
     struct asker *asker = inquiry->asker;
-    struct key_answer answer = answer_to(inquiry, reply);
-    const Etcdserverpb__RangeResponse *response = (const void *)reply->response;
-    if (response != NULL) {
-        answer.kvs = response->kvs;
-        answer.kv_count = response->n_kvs;
-        answer.more = response->more;
-        answer.count = response->count;
-        answer.revision = response->header == NULL ? 0 : response->header->revision;
+    struct key_answer answer = {.id = inquiry->id,
+                                .kind = inquiry->asked_for,
+                                .now = clock_monotonic(),
+                                .member = inquiry->member,
+                                .name = buf_bytes(&inquiry->body)};
+    if (!asker->closed) collector_note_reply(asker->collector, inquiry->rpc, reply);
+
+    if (reply->response != NULL) unpack_response(&answer, reply->response);
+    if (reply->error != NULL) {
+        answer.error = failure_words(reply->error);
+        answer.code = reply->error->code;
+        answer.is_refused = client_error_is_refusal(reply->error);
+        answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
     }
-    inquiry_free(inquiry);
+
     if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
+    inquiry_free(inquiry);
+}
+
+/* Starts the call at `endpoint`, or at any member if that is NULL. */
+static void call(struct inquiry *inquiry, enum client_rpc rpc, const ProtobufCMessage *message,
+                 int64_t timeout_seconds, const char *endpoint)
+{
+    const struct client_call_options options = {.deadline = client_now() + timeout_seconds * SECOND,
+                                                .is_automatic = true,
+                                                .endpoint = endpoint};
+    inquiry->rpc = rpc;
+    if (inquiry->asked_for == KEY_REQUEST_AUTH)
+        auth_status_ask(inquiry->asker->client, options.deadline, on_reply, inquiry);
+    else
+        client_call(inquiry->asker->client, rpc, message, &options, on_reply, inquiry);
 }
 
 static void ask_range(struct asker *asker, const struct key_request *request)
@@ -118,38 +139,15 @@ static void ask_range(struct asker *asker, const struct key_request *request)
     range.count_only = request->kind == KEY_REQUEST_COUNT;
     /* Without a leader, the member's own data is the best available. */
     range.serializable = asker->model->leader == 0;
-    struct inquiry *inquiry = inquiry_new(asker, request);
-    struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
-    inquiry->rpc = CLIENT_RANGE;
-    client_call(asker->client, inquiry->rpc, &range.base, &options, on_keys, inquiry);
-}
-
-static void on_lease(void *context, struct client_reply *reply)
-{
-    struct inquiry *inquiry = context;
-    struct asker *asker = inquiry->asker;
-    struct key_answer answer = answer_to(inquiry, reply);
-    const Etcdserverpb__LeaseTimeToLiveResponse *response = (const void *)reply->response;
-    if (response != NULL) {
-        answer.lease = response->id;
-        answer.left = response->ttl;
-        answer.granted = response->grantedttl;
-        answer.keys = response->keys;
-        answer.key_count = response->n_keys;
-    }
-    inquiry_free(inquiry);
-    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
+    call(inquiry_new(asker, request), CLIENT_RANGE, &range.base, ASK_KEYS_TIMEOUT_SECONDS, NULL);
 }
 
 static void ask_lease(struct asker *asker, const struct key_request *request)
 {
     Etcdserverpb__LeaseTimeToLiveRequest lease = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    struct inquiry *inquiry = inquiry_new(asker, request);
-    struct client_call_options options = within(COLLECT_TIMEOUT_SECONDS);
     lease.id = request->lease;
     lease.keys = true;
-    inquiry->rpc = CLIENT_LEASE_TIME_TO_LIVE;
-    client_call(asker->client, inquiry->rpc, &lease.base, &options, on_lease, inquiry);
+    call(inquiry_new(asker, request), CLIENT_LEASE_TIME_TO_LIVE, &lease.base, COLLECT_TIMEOUT_SECONDS, NULL);
 }
 
 static void on_page_done(struct http1_client_request *request, const struct error *error)
@@ -175,20 +173,6 @@ static void ask_page(struct asker *asker, const struct key_request *request)
     if (!collector_get(asker->collector, member, target, &handler, inquiry)) inquiry_free(inquiry);
 }
 
-static void on_auth(void *context, struct client_reply *reply)
-{
-    struct inquiry *inquiry = context;
-    struct asker *asker = inquiry->asker;
-    struct key_answer answer = answer_to(inquiry, reply);
-    struct buf name = inquiry->body;
-    inquiry->body = (struct buf){0};
-    answer.name = buf_bytes(&name);
-    answer.message = reply->response;
-    inquiry_free(inquiry);
-    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
-    buf_deinit(&name);
-}
-
 static void ask_auth(struct asker *asker, const struct key_request *request)
 {
     Etcdserverpb__AuthUserListRequest users = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
@@ -206,25 +190,9 @@ static void ask_auth(struct asker *asker, const struct key_request *request)
         [KEY_REQUEST_ROLE] = {CLIENT_ROLE_GET, &role.base},
     };
     struct inquiry *inquiry = inquiry_new(asker, request);
-    struct client_call_options options = within(COLLECT_TIMEOUT_SECONDS);
-    inquiry->rpc = rows[request->kind].rpc;
     buf_append_bytes(&inquiry->body, request->key);
     user.name = role.role = (char *)(uintptr_t)buf_string(&inquiry->body);
-    if (request->kind == KEY_REQUEST_AUTH)
-        auth_status_ask(asker->client, options.deadline, on_auth, inquiry);
-    else
-        client_call(asker->client, inquiry->rpc, rows[request->kind].message, &options, on_auth, inquiry);
-}
-
-static void on_call(void *context, struct client_reply *reply)
-{
-    struct inquiry *inquiry = context;
-    struct asker *asker = inquiry->asker;
-    struct key_answer answer = answer_to(inquiry, reply);
-    answer.member = inquiry->member;
-    answer.message = reply->response;
-    inquiry_free(inquiry);
-    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
+    call(inquiry, rows[request->kind].rpc, rows[request->kind].message, COLLECT_TIMEOUT_SECONDS, NULL);
 }
 
 static void ask_call(struct asker *asker, const struct key_request *request)
@@ -233,11 +201,10 @@ static void ask_call(struct asker *asker, const struct key_request *request)
     enum { LONG_CALL_SECONDS = 120 };
     if (member == NULL && request->member != 0) return;
     struct inquiry *inquiry = inquiry_new(asker, request);
-    struct client_call_options options = within(member != NULL ? COLLECT_TIMEOUT_SECONDS : LONG_CALL_SECONDS);
     inquiry->member = request->member;
-    options.endpoint = member != NULL ? member->endpoint : NULL;
-    inquiry->rpc = (enum client_rpc)request->method;
-    client_call(asker->client, inquiry->rpc, request->message, &options, on_call, inquiry);
+    call(inquiry, (enum client_rpc)request->method, request->message,
+         member != NULL ? COLLECT_TIMEOUT_SECONDS : LONG_CALL_SECONDS,
+         member != NULL ? member->endpoint : NULL);
 }
 
 void asker_ask(struct asker *asker, const struct key_request *request)

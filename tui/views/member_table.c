@@ -19,12 +19,6 @@ struct cell {
 
 #define SAY(cell, ...) snprintf((cell)->text, sizeof((cell)->text), __VA_ARGS__)
 
-static void say_unknown(struct cell *cell)
-{
-    SAY(cell, "?");
-    cell->style = STYLE_DIM;
-}
-
 static bool is_leader(const struct model *model, const struct model_member *member)
 {
     return member->has_id && member->id == model->leader && model->leader != 0;
@@ -36,21 +30,6 @@ struct source {
     const struct glyphs *glyphs;
     bool is_report; /* scripts count its fields */
 };
-
-typedef void cell_fn(const struct source *from, struct cell *cell);
-
-static void cell_name(const struct source *from, struct cell *cell)
-{
-    cell->style = panel_member_style(from->model, from->member);
-    SAY(cell, "%s",
-        from->member->name[0] != 0 || from->member->has_id ? model_member_label(from->member).text : "?");
-}
-
-static void cell_endpoint(const struct source *from, struct cell *cell)
-{
-    const char *scheme = strstr(from->member->endpoint, "://");
-    SAY(cell, "%s", scheme == NULL ? from->member->endpoint : scheme + 3);
-}
 
 /* A silent member's row shows here, once, how old its last answer is. */
 static void cell_role(const struct source *from, struct cell *cell)
@@ -75,204 +54,6 @@ static void cell_role(const struct source *from, struct cell *cell)
     } else {
         SAY(cell, "  %s", state);
     }
-}
-
-static void cell_version(const struct source *from, struct cell *cell)
-{
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", from->member->version);
-}
-
-static void cell_lag(const struct source *from, struct cell *cell)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else if (is_leader(from->model, from->member))
-        SAY(cell, "%s", from->glyphs->none);
-    else
-        SAY(cell, "%s", units_count(from->member->lag).text);
-}
-
-static void cell_round_trip(const struct source *from, struct cell *cell)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", units_seconds((double)from->member->round_trip / 1e9).text);
-}
-
-/* Writes a number from /metrics: a dash if nothing was observed, "?" if the page was not read. */
-static void say_metric(const struct source *from, struct cell *cell, double value, struct unit_text text)
-{
-    cell->is_live = true;
-    if (!from->member->has_metrics)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", isnan(value) ? from->glyphs->none : text.text);
-}
-
-static void cell_read(const struct source *from, struct cell *cell)
-{
-    const struct experience *experience = &from->member->experience;
-    cell->is_live = true;
-    if (!from->member->is_fresh) {
-        say_unknown(cell);
-    } else if (experience->cannot_read) {
-        SAY(cell, "fails");
-        cell->style = STYLE_BAD;
-    } else {
-        SAY(cell, "%s",
-            isnan(experience->read_last) ? from->glyphs->none : units_seconds(experience->read_last).text);
-        if (experience->reads_are_bad) cell->style = STYLE_WARNING;
-    }
-}
-
-static void cell_write(const struct source *from, struct cell *cell)
-{
-    const struct experience *experience = &from->member->experience;
-    say_metric(from, cell, experience->write_p99, units_seconds(experience->write_p99));
-    if (experience->writes_are_slow) cell->style = STYLE_WARNING;
-    if (!experience->writes_are_stuck) return;
-    SAY(cell, "stuck");
-    cell->style = STYLE_BAD;
-}
-
-static void cell_errors(const struct source *from, struct cell *cell)
-{
-    const struct experience *experience = &from->member->experience;
-    say_metric(from, cell, experience->failed_share, units_percent(experience->failed_share));
-    if (experience->calls_fail) cell->style = STYLE_BAD;
-}
-
-static void cell_fsync(const struct source *from, struct cell *cell)
-{
-    say_metric(from, cell, from->member->fsync, units_seconds(from->member->fsync));
-    if (!from->member->has_metrics || !(from->member->fsync_typical > MODEL_FSYNC_SLOW)) return;
-    cell->style = STYLE_WARNING;
-    strncat(cell->text, "!", sizeof(cell->text) - strlen(cell->text) - 1);
-}
-
-static void cell_db(const struct source *from, struct cell *cell)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", units_bytes((double)from->member->db_size).text);
-}
-
-/* The bar before the number is drawn separately. */
-static void cell_use(const struct source *from, struct cell *cell)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", units_percent(from->member->quota_used).text);
-    if (from->member->quota_used >= MODEL_QUOTA_HIGH) cell->style = STYLE_WARNING;
-}
-
-static void cell_id(const struct source *from, struct cell *cell)
-{
-    if (from->member->has_id)
-        SAY(cell, "%" PRIx64, from->member->id);
-    else
-        SAY(cell, "?");
-}
-
-static void cell_peer(const struct source *from, struct cell *cell)
-{
-    const char *scheme = strstr(from->member->peer_url, "://");
-    SAY(cell, "%s",
-        from->member->peer_url[0] == 0 ? "?"
-        : scheme == NULL               ? from->member->peer_url
-                                       : scheme + 3);
-}
-
-static void say_grouped(const struct source *from, struct cell *cell, uint64_t value)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", units_grouped((int64_t)value).text);
-}
-
-static void cell_term(const struct source *from, struct cell *cell)
-{
-    say_grouped(from, cell, from->member->term);
-}
-
-static void cell_applied(const struct source *from, struct cell *cell)
-{
-    say_grouped(from, cell, from->member->applied);
-}
-
-static void cell_index(const struct source *from, struct cell *cell)
-{
-    say_grouped(from, cell, from->member->index);
-}
-
-static void cell_in_use(const struct source *from, struct cell *cell)
-{
-    cell->is_live = true;
-    if (!from->member->is_fresh)
-        say_unknown(cell);
-    else
-        SAY(cell, "%s", units_bytes((double)from->member->db_in_use).text);
-}
-
-static void cell_files(const struct source *from, struct cell *cell)
-{
-    double value = model_scrape(from->member, 0)->open_files;
-    say_metric(from, cell, value, units_count(value));
-}
-
-static void cell_slow(const struct source *from, struct cell *cell)
-{
-    double value = model_scrape(from->member, 0)->slow_applies;
-    say_metric(from, cell, value, units_count(value));
-}
-
-static void say_rate(const struct source *from, struct cell *cell, double rate)
-{
-    say_metric(from, cell, rate, from->is_report ? units_count(rate) : units_whole(rate));
-}
-
-static void cell_puts(const struct source *from, struct cell *cell)
-{
-    say_rate(from, cell, from->member->put_rate);
-}
-
-static void cell_ranges(const struct source *from, struct cell *cell)
-{
-    say_rate(from, cell, from->member->range_rate);
-}
-
-static void cell_commit(const struct source *from, struct cell *cell)
-{
-    say_metric(from, cell, from->member->commit, units_seconds(from->member->commit));
-}
-
-static void cell_memory(const struct source *from, struct cell *cell)
-{
-    double value = model_scrape(from->member, 0)->resident;
-    say_metric(from, cell, value, units_bytes(value));
-}
-
-static void cell_cpu(const struct source *from, struct cell *cell)
-{
-    say_metric(from, cell, from->member->cpu, units_percent(from->member->cpu));
-}
-
-static void cell_watchers(const struct source *from, struct cell *cell)
-{
-    double value = model_scrape(from->member, 0)->watchers;
-    say_metric(from, cell, value, units_count(value));
 }
 
 enum {
@@ -334,18 +115,139 @@ const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     {"CPU", 4, 0, TABLE_RIGHT, 11},
 };
 
-static cell_fn *const cells[MEMBER_TABLE_COLUMNS] = {
-    cell_name,    cell_endpoint, cell_role,     cell_version, cell_lag,  cell_read, cell_write,
-    cell_errors,  cell_fsync,    cell_db,       cell_use,     cell_id,   cell_peer, cell_round_trip,
-    cell_applied, cell_index,    cell_in_use,   cell_files,   cell_slow, cell_term, cell_puts,
-    cell_ranges,  cell_commit,   cell_watchers, cell_memory,  cell_cpu,
+/* The value of a numeric column, for sorting and for the cell. NAN: nothing was observed. */
+static double number_in(const struct model_member *member, size_t column)
+{
+    const struct scrape *scrape = model_scrape(member, 0);
+    const double numbers[] = {[COLUMN_LAG] = member->lag,
+                              [COLUMN_READ] = member->experience.read_last,
+                              [COLUMN_WRITE] = member->experience.write_p99,
+                              [COLUMN_ERRORS] = member->experience.failed_share,
+                              [COLUMN_RTT] = (double)member->round_trip / 1e9,
+                              [COLUMN_FSYNC] = member->fsync,
+                              [COLUMN_DB] = (double)member->db_size,
+                              [COLUMN_USE] = member->quota_used,
+                              [COLUMN_APPLIED] = (double)member->applied,
+                              [COLUMN_INDEX] = (double)member->index,
+                              [COLUMN_IN_USE] = (double)member->db_in_use,
+                              [COLUMN_FILES] = scrape->open_files,
+                              [COLUMN_SLOW] = scrape->slow_applies,
+                              [COLUMN_TERM] = (double)member->term,
+                              [COLUMN_PUTS] = member->put_rate,
+                              [COLUMN_RANGES] = member->range_rate,
+                              [COLUMN_COMMIT] = member->commit,
+                              [COLUMN_WATCH] = scrape->watchers,
+                              [COLUMN_RSS] = scrape->resident,
+                              [COLUMN_CPU] = member->cpu};
+    _Static_assert(sizeof(numbers) / sizeof(numbers[0]) == MEMBER_TABLE_COLUMNS, "one number per column");
+    return numbers[column];
+}
+
+/* How each numeric column is written, and whether it comes from /metrics or from the member's status. */
+static const struct {
+    struct unit_text (*format)(double value);
+    bool is_metric;
+} number_formats[MEMBER_TABLE_COLUMNS] = {
+    [COLUMN_LAG] = {units_count, false},    [COLUMN_READ] = {units_seconds, false},
+    [COLUMN_WRITE] = {units_seconds, true}, [COLUMN_ERRORS] = {units_percent, true},
+    [COLUMN_FSYNC] = {units_seconds, true}, [COLUMN_DB] = {units_bytes, false},
+    [COLUMN_USE] = {units_percent, false},  [COLUMN_RTT] = {units_seconds, false},
+    [COLUMN_IN_USE] = {units_bytes, false}, [COLUMN_FILES] = {units_count, true},
+    [COLUMN_SLOW] = {units_count, true},    [COLUMN_PUTS] = {units_whole, true},
+    [COLUMN_RANGES] = {units_whole, true},  [COLUMN_COMMIT] = {units_seconds, true},
+    [COLUMN_WATCH] = {units_count, true},   [COLUMN_RSS] = {units_bytes, true},
+    [COLUMN_CPU] = {units_percent, true},
 };
+
+static struct unit_text number_text(const struct source *from, size_t column)
+{
+    /* Terms and indexes show every digit, which a double may not hold. */
+    if (column == COLUMN_TERM) return units_grouped((int64_t)from->member->term);
+    if (column == COLUMN_APPLIED) return units_grouped((int64_t)from->member->applied);
+    if (column == COLUMN_INDEX) return units_grouped((int64_t)from->member->index);
+
+    double number = number_in(from->member, column);
+    bool is_rate = column == COLUMN_PUTS || column == COLUMN_RANGES;
+    return is_rate && from->is_report ? units_count(number) : number_formats[column].format(number);
+}
+
+/* Writes a number, a dash if there is nothing to measure, or "?" if the member has not answered. */
+static void cell_number(const struct source *from, size_t column, struct cell *cell)
+{
+    bool is_metric = number_formats[column].is_metric;
+    bool is_known = is_metric ? from->member->has_metrics : from->member->is_fresh;
+    bool is_absent = column == COLUMN_LAG
+                         ? is_leader(from->model, from->member)
+                         : (is_metric || column == COLUMN_READ) && isnan(number_in(from->member, column));
+    SAY(cell, "%s", !is_known ? "?" : is_absent ? from->glyphs->none : number_text(from, column).text);
+    cell->style = is_known ? STYLE_NORMAL : STYLE_DIM;
+    cell->is_live = true;
+}
+
+/* Colours a number that shows a problem, or replaces it with a word. */
+static void mark_problem(const struct model_member *member, size_t column, struct cell *cell)
+{
+    const struct experience *experience = &member->experience;
+    if (column == COLUMN_READ && member->is_fresh) {
+        if (experience->reads_are_bad) cell->style = STYLE_WARNING;
+        if (experience->cannot_read) *cell = (struct cell){"fails", STYLE_BAD, .is_live = true};
+    } else if (column == COLUMN_WRITE) {
+        if (experience->writes_are_slow) cell->style = STYLE_WARNING;
+        if (experience->writes_are_stuck) *cell = (struct cell){"stuck", STYLE_BAD, .is_live = true};
+    } else if (column == COLUMN_ERRORS && experience->calls_fail) {
+        cell->style = STYLE_BAD;
+    } else if (column == COLUMN_FSYNC && member->has_metrics && member->fsync_typical > MODEL_FSYNC_SLOW) {
+        cell->style = STYLE_WARNING;
+        strncat(cell->text, "!", sizeof(cell->text) - strlen(cell->text) - 1);
+    } else if (column == COLUMN_USE && member->quota_used >= MODEL_QUOTA_HIGH) {
+        cell->style = STYLE_WARNING;
+    }
+}
+
+static const char *without_scheme(const char *url)
+{
+    const char *scheme = strstr(url, "://");
+    return scheme == NULL ? url : scheme + 3;
+}
+
+/* The text and style of one cell. The bar in the column USE is drawn separately. */
+static struct cell cell_of(const struct source *from, size_t column)
+{
+    const struct model_member *member = from->member;
+    struct cell cell = {"?", .style = STYLE_NORMAL};
+
+    switch (column) {
+    case COLUMN_NAME:
+        cell.style = panel_member_style(from->model, member);
+        if (member->name[0] != 0 || member->has_id) SAY(&cell, "%s", model_member_label(member).text);
+        break;
+    case COLUMN_ENDPOINT:
+        SAY(&cell, "%s", without_scheme(member->endpoint));
+        break;
+    case COLUMN_PEER:
+        if (member->peer_url[0] != 0) SAY(&cell, "%s", without_scheme(member->peer_url));
+        break;
+    case COLUMN_ROLE:
+        cell_role(from, &cell);
+        break;
+    case COLUMN_VERSION:
+        cell.style = member->is_fresh ? STYLE_NORMAL : STYLE_DIM;
+        if (member->is_fresh) SAY(&cell, "%s", member->version);
+        break;
+    case COLUMN_ID:
+        if (member->has_id) SAY(&cell, "%" PRIx64, member->id);
+        break;
+    default:
+        cell_number(from, column, &cell);
+        mark_problem(member, column, &cell);
+    }
+    return cell;
+}
 
 static int widest(const struct model *model, const struct canvas *canvas, size_t column, int least)
 {
     for (size_t i = 0; i < model->member_count; i++) {
-        struct cell cell = {.style = STYLE_NORMAL};
-        cells[column](&(struct source){model, model->members[i], canvas->glyphs, false}, &cell);
+        struct cell cell = cell_of(&(struct source){model, model->members[i], canvas->glyphs, false}, column);
         int own = canvas_text_width(canvas, bytes_from_string(cell.text));
         if (own > least) least = own;
     }
@@ -402,34 +304,11 @@ struct sheet_value member_table_value(const void *context, size_t item, size_t c
 {
     const struct model *model = context;
     const struct model_member *member = model->members[item];
-    const struct scrape *scrape = model_scrape(member, 0);
     struct sheet_value value = {.number = NAN};
-    const double numbers[] = {[COLUMN_LAG] = member->lag,
-                              [COLUMN_READ] = member->experience.read_last,
-                              [COLUMN_WRITE] = member->experience.write_p99,
-                              [COLUMN_ERRORS] = member->experience.failed_share,
-                              [COLUMN_RTT] = (double)member->round_trip,
-                              [COLUMN_FSYNC] = member->fsync,
-                              [COLUMN_DB] = (double)member->db_size,
-                              [COLUMN_USE] = member->quota_used,
-                              [COLUMN_APPLIED] = (double)member->applied,
-                              [COLUMN_INDEX] = (double)member->index,
-                              [COLUMN_IN_USE] = (double)member->db_in_use,
-                              [COLUMN_FILES] = scrape->open_files,
-                              [COLUMN_SLOW] = scrape->slow_applies,
-                              [COLUMN_TERM] = (double)member->term,
-                              [COLUMN_PUTS] = member->put_rate,
-                              [COLUMN_RANGES] = member->range_rate,
-                              [COLUMN_COMMIT] = member->commit,
-                              [COLUMN_WATCH] = scrape->watchers,
-                              [COLUMN_RSS] = scrape->resident,
-                              [COLUMN_CPU] = member->cpu};
-    _Static_assert(sizeof(numbers) / sizeof(numbers[0]) == MEMBER_TABLE_COLUMNS, "one number per column");
     if (member_table_columns[column].align == TABLE_RIGHT) {
-        value.number = member->is_fresh ? numbers[column] : NAN;
+        value.number = member->is_fresh ? number_in(member, column) : NAN;
     } else {
-        struct cell cell = {.style = STYLE_NORMAL};
-        cells[column](&(struct source){model, member, glyphs_get(true), true}, &cell);
+        struct cell cell = cell_of(&(struct source){model, member, glyphs_get(true), true}, column);
         snprintf(value.text, sizeof(value.text), "%.63s", cell.text);
     }
     return value;
@@ -441,8 +320,7 @@ void member_table_draw(const struct model *model, const struct model_member *mem
     const struct source source = {model, member, canvas->glyphs, is_report};
     for (size_t place = 0; place < layout->count; place++) {
         size_t column = layout->shown[place].column;
-        struct cell cell = {.style = STYLE_NORMAL};
-        cells[column](&source, &cell);
+        struct cell cell = cell_of(&source, column);
         int x = layout->shown[place].x, width = layout->shown[place].width;
         if (column == COLUMN_NAME) /* the names of hosts differ at their end */
             canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
