@@ -67,21 +67,26 @@ struct view *app_view(struct app *app, const struct view_type *type)
     return app->views[index_of(type)];
 }
 
+enum view_source { VIEW_LIVE = 1, VIEW_PAST = 2, VIEW_STORED = 4 };
+
+static bool works_with(const struct view_type *type, enum view_source source)
+{
+    static const unsigned sources_of[VIEW_COUNT] = {
+#define VIEW(table, sources) (sources),
+#include "tui/app/views.def"
+#undef VIEW
+    };
+    return (sources_of[index_of(type)] & source) != 0;
+}
+
 bool app_can_show(const struct app *app, const struct view_type *type)
 {
-    static const struct view_type *const of_stored[] = {&view_keys,     &view_leases,  &view_auth,
-                                                        &view_stream,   &view_watches, &view_deleted,
-                                                        &view_contexts, &view_value,   &view_pager,
-                                                        &view_help};
-    if (app_is_past(app)) return !app_needs_present(type);
-    bool can = app->stored == NULL;
-    for (size_t i = 0; i < sizeof(of_stored) / sizeof(of_stored[0]); i++) can |= of_stored[i] == type;
-    return can;
+    return works_with(type, app_is_past(app) ? VIEW_PAST : app->stored != NULL ? VIEW_STORED : VIEW_LIVE);
 }
 
 void app_open(struct app *app, const struct view_type *type)
 {
-    if (app_needs_present(type) && app_refuses_in_past(app, "that view")) return;
+    if (!works_with(type, VIEW_PAST) && app_refuses_in_past(app, "that view")) return;
     if (!app_can_show(app, type)) {
         app_message(app, MODEL_NOTE, "the view %s needs a running cluster, but this is stored data",
                     type->name);

@@ -104,16 +104,6 @@ static void add_button(struct app *app, const struct binding *binding, const cha
     *room -= width + BUTTON_GAP;
 }
 
-/* The view's own binding of the key, or else the common one. */
-static const struct binding *binding_of(const struct app *app, uint32_t key)
-{
-    const struct view_type *type = app_current(app)->type;
-    size_t count;
-    const struct binding *common = app_common_bindings(&count),
-                         *own = app_find_binding(type->bindings, type->binding_count, key);
-    return own != NULL ? own : app_find_binding(common, count, key);
-}
-
 static void add_key(struct app *app, const struct binding *binding, int *room)
 {
     if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || app_is_off(app, binding)) return;
@@ -139,16 +129,17 @@ static void layout_buttons(struct app *app)
     int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3,
         room = app->width - 1 - x + BUTTON_GAP;
     for (size_t i = 0; i < sizeof(at_right) / sizeof(at_right[0]); i++)
-        add_key(app, binding_of(app, at_right[i]), &room);
+        add_key(app, app_binding_of(app, at_right[i]), &room);
     size_t right = app->button_count;
     if (view->type->filter_text != NULL && !view->type->only_searches &&
-        view->type->filter_text(view)[0] != 0 && binding_of(app, INPUT_ESCAPE) != binding_of(app, 'q'))
-        add_button(app, binding_of(app, INPUT_ESCAPE), "show all", &room);
+        view->type->filter_text(view)[0] != 0 &&
+        app_binding_of(app, INPUT_ESCAPE) != app_binding_of(app, 'q'))
+        add_button(app, app_binding_of(app, INPUT_ESCAPE), "show all", &room);
     for (size_t i = 0; i < sizeof(of_lists) / sizeof(of_lists[0]); i++)
-        add_key(app, binding_of(app, of_lists[i]), &room);
+        add_key(app, app_binding_of(app, of_lists[i]), &room);
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
     for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
-        add_key(app, binding_of(app, at_last[i]), &room);
+        add_key(app, app_binding_of(app, at_last[i]), &room);
     int end = app->width - 1;
     for (size_t i = 0; i < app->button_count; i++) {
         struct button *button = &app->buttons[i];

@@ -289,10 +289,7 @@ static void handle_key(struct app *app, uint32_t key)
 {
     struct view *view = app_current(app);
     if (view->type->take_key != NULL && view->type->take_key(view, app, key)) return;
-    size_t count;
-    const struct binding *common = app_common_bindings(&count);
-    const struct binding *binding = app_find_binding(view->type->bindings, view->type->binding_count, key);
-    if (binding == NULL) binding = app_find_binding(common, count, key);
+    const struct binding *binding = app_binding_of(app, key);
     if (binding != NULL)
         app_run_binding(app, binding);
     else if (view_of_key(key) != NULL)

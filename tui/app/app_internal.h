@@ -144,6 +144,8 @@ const struct view_type *app_current_tab(const struct app *app);
 const struct binding *app_common_bindings(size_t *count);
 /* NULL: the key has no binding. */
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key);
+/* The visible view's binding of the key, or else the common one, or NULL. */
+const struct binding *app_binding_of(const struct app *app, uint32_t key);
 /* Whether --read-only disables the binding. */
 bool app_is_off(const struct app *app, const struct binding *binding);
 bool app_lacks_root_for(const struct app *app, const struct binding *binding);
@@ -164,8 +166,6 @@ void app_enter_line(struct app *app, const char *line);
 void app_command_answered(struct app *app, bool goes_on);
 
 bool app_is_past(const struct app *app);
-/* Whether the view has nothing that a flight recorder keeps. */
-bool app_needs_present(const struct view_type *type);
 /* In the past, says that `what` is not available, and returns true. */
 bool app_refuses_in_past(struct app *app, const char *what);
 /* Negative: back. */

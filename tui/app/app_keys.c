@@ -325,6 +325,13 @@ const struct binding *app_find_binding(const struct binding *bindings, size_t co
     return NULL;
 }
 
+const struct binding *app_binding_of(const struct app *app, uint32_t key)
+{
+    const struct view_type *type = app_current(app)->type;
+    const struct binding *own = app_find_binding(type->bindings, type->binding_count, key);
+    return own != NULL ? own : app_find_binding(common, COMMON, key);
+}
+
 bool app_lacks_root_for(const struct app *app, const struct binding *binding)
 {
     return app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0;

@@ -70,10 +70,9 @@ static enum rank rank_of_name(const char *name, const char *typed)
 
 static void add_view(struct menu *menu, const struct view_type *type, const char *typed)
 {
-    const char *const others[] = {type->aliases[0], type->aliases[1]};
     enum rank rank = rank_of_name(type->name, typed);
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-        if (rank_of_name(others[i], typed) < rank) rank = rank_of_name(others[i], typed);
+    for (size_t i = 0; i < sizeof(type->aliases) / sizeof(type->aliases[0]); i++)
+        if (rank_of_name(type->aliases[i], typed) < rank) rank = rank_of_name(type->aliases[i], typed);
     if (rank > RANK_HELP && has_words(type->help, typed)) rank = RANK_HELP;
     add(menu, (struct menu_item){.view = type, .name = type->name, .help = type->help, .rank = rank});
 }

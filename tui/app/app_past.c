@@ -16,17 +16,6 @@ const struct model *app_present(const struct app *app)
     return app->present;
 }
 
-bool app_needs_present(const struct view_type *type)
-{
-    static const struct view_type *const types[] = {&view_keys,     &view_sizes,       &view_auth,
-                                                    &view_metrics,  &view_log,         &view_slow_log,
-                                                    &view_contexts, &view_client,      &view_deleted,
-                                                    &view_value,    &view_transaction, &view_stream};
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
-        if (types[i] == type) return true;
-    return false;
-}
-
 bool app_refuses_in_past(struct app *app, const char *what)
 {
     if (app->edges.has_no_present)

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/moment.h"
+#include "base/thread.h"
 #include "net/loop.h"
 #include "shell/base/advice.h"
 #include "shell/commands/commands.h"
@@ -318,7 +319,7 @@ void runner_start(struct runner *runner, const struct repl_line *line)
     runner->stopping = runner->ended = false;
     repl_forget_interrupt();
     runner->is_running =
-        runner->repl != NULL && pthread_create(&runner->thread, NULL, run_thread, runner) == 0;
+        runner->repl != NULL && thread_start(&runner->thread, "command", run_thread, runner) == 0;
     if (!runner->is_running) {
         runner->handler.on_output(runner->handler.context,
                                   BYTES_LITERAL(

@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
-#include "tui/app/app.h"
+#include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/screen/bar.h"
 
@@ -17,14 +17,18 @@ enum {
 };
 
 const struct view_type *const view_types[VIEW_COUNT] = {
-#define VIEW(table) &(table),
+#define VIEW(table, sources) &(table),
 #include "tui/app/views.def"
 #undef VIEW
 };
 
 struct view *view_new(const struct view_type *type, struct app *app)
 {
-    assert(type->completeness != NULL);
+    assert(type->completeness != NULL && type->layout != NULL && type->draw != NULL);
+    assert(type->size >= (type->write != NULL ? sizeof(struct sheet) : sizeof(struct view)));
+    assert(type->is_unlisted || type->help != NULL);
+    assert(!type->is_in_bar || type->shown != NULL);
+
     struct view *view = mem_zalloc(1, type->size);
     view->type = type;
     view->filter = mem_strdup("");

@@ -140,12 +140,12 @@ struct view_type {
 #define VIEW_BINDINGS(array) .bindings = (array), .binding_count = sizeof(array) / sizeof((array)[0])
 #define VIEW_FILTER          .filter = view_set_filter, .filter_text = view_filter_text
 
-#define VIEW(table) extern const struct view_type table;
+#define VIEW(table, sources) extern const struct view_type table;
 #include "tui/app/views.def"
 #undef VIEW
 
 enum {
-#define VIEW(table) table##_index,
+#define VIEW(table, sources) table##_index,
 #include "tui/app/views.def"
 #undef VIEW
     VIEW_COUNT

@@ -1,10 +1,11 @@
 #include "tui/data/key_request.h"
 
+#include "api/keys.h"
+
 void key_request_prefix_end(struct bytes prefix, struct buf *end)
 {
     buf_clear(end);
-    buf_append_bytes(end, prefix);
-    while (end->size > 0 && end->data[end->size - 1] == 0xff) end->size--;
+    buf_append(end, prefix.data, key_prefix_end_size(prefix));
     if (end->size == 0)
         buf_append_byte(end, 0); /* up to the last key */
     else

@@ -1,6 +1,7 @@
 #include "tui/data/keyspace.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tools/triage/units.h"
@@ -190,10 +191,7 @@ int64_t keyspace_revision(const struct keyspace *keyspace)
 
 static void add_row(struct keyspace *keyspace, struct key_node *node, enum key_row_kind kind, unsigned depth)
 {
-    if (keyspace->row_count == keyspace->row_capacity) {
-        keyspace->row_capacity = keyspace->row_capacity == 0 ? 256 : keyspace->row_capacity * 2;
-        keyspace->rows = mem_realloc(keyspace->rows, keyspace->row_capacity * sizeof(*keyspace->rows));
-    }
+    ARRAY_RESERVE(keyspace->rows, keyspace->row_capacity, keyspace->row_count + 1);
     keyspace->rows[keyspace->row_count++] = (struct key_row){.node = node, .kind = kind, .depth = depth};
 }
 
@@ -559,10 +557,7 @@ static size_t child_size(const struct keyspace *keyspace, const struct key_node 
 
 static void insert_child(struct key_node *node, size_t at, struct key_node *child)
 {
-    if (node->child_count == node->child_capacity) {
-        node->child_capacity = node->child_capacity == 0 ? 16 : node->child_capacity * 2;
-        node->children = mem_realloc(node->children, node->child_capacity * sizeof(*node->children));
-    }
+    ARRAY_RESERVE(node->children, node->child_capacity, node->child_count + 1);
     memmove(&node->children[at + 1], &node->children[at], (node->child_count - at) * sizeof(*node->children));
     node->children[at] = child;
     node->child_count++;

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/thread.h"
 #include "tools/host/survey.h"
 #include "tools/triage/collect/collect.h"
 
@@ -170,7 +171,7 @@ void local_look(struct local *local, const struct model *model, size_t log)
     local->wanted = log;
     local->is_busy = local->is_reading = true;
     pthread_t thread;
-    if (pthread_create(&thread, NULL, read_host, local) == 0)
+    if (thread_start(&thread, "host-reader", read_host, local) == 0)
         pthread_detach(thread);
     else
         local->is_busy = local->is_reading = false;

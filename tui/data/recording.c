@@ -1,6 +1,7 @@
 #include "tui/data/recording.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "fs/replacement.h"
@@ -204,7 +205,7 @@ struct step {
 struct recording {
     struct arena *arena; /* holds the memory of the steps */
     struct step *steps;
-    size_t count, capacity;
+    size_t count;
     size_t *refreshes; /* steps */
     size_t refresh_count;
     int64_t interval;
@@ -305,18 +306,6 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
     return good && has_content;
 }
 
-static void add_step(struct recording *recording, const struct step *step)
-{
-    if (recording->count == recording->capacity) {
-        recording->capacity = recording->capacity == 0 ? 1024 : recording->capacity * 2;
-        recording->steps = mem_realloc(recording->steps, recording->capacity * sizeof(*recording->steps));
-        recording->refreshes =
-            mem_realloc(recording->refreshes, recording->capacity * sizeof(*recording->refreshes));
-    }
-    if (step->is_refresh) recording->refreshes[recording->refresh_count++] = recording->count;
-    recording->steps[recording->count++] = *step;
-}
-
 /* Returns false if this is not a recording. Invalid data after a valid beginning ends the recording there. */
 static bool read_file(struct recording *recording, struct bytes text)
 {
@@ -332,7 +321,8 @@ static bool read_file(struct recording *recording, struct bytes text)
     while (wire_next(&reader, &field) && field.type == WIRE_LENGTH) {
         struct step step = {.is_refresh = false};
         if (!read_step(recording, &pages, field.bytes, &step)) break;
-        add_step(recording, &step);
+        if (step.is_refresh) ARRAY_ADD(recording->refreshes, recording->refresh_count, recording->count);
+        ARRAY_ADD(recording->steps, recording->count, step);
     }
     pages_deinit(&pages);
     return recording->refresh_count > 0;

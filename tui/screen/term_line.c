@@ -26,11 +26,11 @@ static int column_of(const struct term_line *line, size_t span, int width)
 void term_line_draw(const struct term_line *line, struct canvas *canvas, int x, int y, int width)
 {
     if (line->count == 0 || width < 8) return;
-    int end = width - (int)strlen(" now"), term_end = 0, name_end = 0;
+    int end = width - (int)strlen(" now");
     canvas_fill(canvas, x, y + 1, end, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_text(canvas, x + end + 1, y + 1, STYLE_DIM, "now");
     /* The newest terms matter most: if there is no room for all labels, older ones are left out. */
-    term_end = name_end = end + 1;
+    int term_end = end + 1, name_end = end + 1;
     for (size_t i = line->count; i-- > 0;) {
         int at = column_of(line, i, end);
         char term[24];

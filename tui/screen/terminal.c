@@ -100,7 +100,7 @@ static void listen_to_keys(struct terminal *terminal)
 
 static void on_job_end(struct foreground_job *job, int status)
 {
-    struct terminal *terminal = (struct terminal *)(void *)((char *)job - offsetof(struct terminal, job));
+    struct terminal *terminal = CONTAINER(job, struct terminal, job);
     if (terminal->ends) {
         end(terminal, terminal->end_status);
         return;

@@ -1,6 +1,7 @@
 /* The last lines in the log of a member on this host, with repeats folded. The selected one is shown whole. */
+#include "base/duration.h"
 #include "base/memory.h"
-#include "tui/app/app.h"
+#include "tui/app/sheet.h"
 #include "tui/data/local.h"
 
 #include <stdio.h>
@@ -87,9 +88,8 @@ static enum model_severity severity_of(const struct member_log_line *line)
 /* The time of day is enough only for a day. */
 static struct unit_text time_of(const struct model *model, int64_t wall)
 {
-    const int64_t day = INT64_C(86400000000000);
     struct unit_text text = {""};
-    if (wall != 0 && model->wall - wall < day) return units_clock(wall);
+    if (wall != 0 && model->wall - wall < 24 * HOUR) return units_clock(wall);
     if (wall != 0) snprintf(text.text, sizeof(text.text), "%.8s ago", units_age(model->wall - wall).text);
     return text;
 }
@@ -287,13 +287,7 @@ static const struct binding bindings[] = {
     {{'F'}, "F", "fold", "toggle folding of repeated lines", BINDING_BOTTOM, run_fold},
     {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, run_next},
     LIST_COPY("copy the selected line", run_copy),
-    {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, view_leave},
-    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "a line up", 0, view_up},
-    {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "a line down", 0, view_down},
-    {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, view_page_up},
-    {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
-    {{INPUT_HOME, 'g'}, "Home g", "start", "the oldest line", 0, view_first},
-    {{INPUT_END, 'G'}, "End G", "end", "the newest line, and follow", 0, view_last},
+    SHEET_BINDINGS,
 };
 
 static void deinit(struct view *view)

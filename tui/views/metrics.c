@@ -1,5 +1,6 @@
 /* All metrics of one member with their rate of change, and a filter. The buckets of histograms are left out;
  * their sums and counts are shown. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tools/triage/collect/metrics_text.h"
 #include "tools/triage/units.h"
@@ -99,7 +100,8 @@ static void answer(struct view *view, const struct key_answer *answer)
     metrics->outdated_id = answer->id;
     fetched_take(&metrics->fetch, answer);
     if (answer->error != NULL) return;
-    struct buf samples = {0};
+    metrics->samples = NULL;
+    metrics->count = 0;
     struct bytes text = answer->page;
     struct metrics_line line;
     size_t at = 0;
@@ -112,10 +114,8 @@ static void answer(struct view *view, const struct key_answer *answer)
             sample.history = old->history;
             old->history = NULL;
         }
-        buf_append(&samples, &sample, sizeof(sample));
+        ARRAY_ADD(metrics->samples, metrics->count, sample);
     }
-    metrics->count = samples.size / sizeof(struct sample);
-    metrics->samples = (struct sample *)(void *)buf_take(&samples, NULL);
     drop(before.samples, before.count);
 }
 

@@ -1,4 +1,5 @@
 /* Text that is longer than the screen: help pages and the output of commands. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/app/app.h"
 
@@ -12,9 +13,9 @@ struct pager {
     char *title; /* NULL until the first text starts */
     struct buf text;
     size_t *starts; /* offsets of all lines */
-    size_t line_count, line_capacity;
+    size_t line_count;
     size_t *shown; /* numbers of the lines that match the filter */
-    size_t shown_count;
+    size_t shown_count, shown_capacity;
     size_t top, height;
     size_t side; /* number of columns scrolled to the right */
     bool follow;
@@ -46,12 +47,8 @@ static void choose_lines(struct pager *pager)
 
 static void add_line(struct pager *pager, size_t start)
 {
-    if (pager->line_count == pager->line_capacity) {
-        pager->line_capacity = pager->line_capacity == 0 ? 256 : pager->line_capacity * 2;
-        pager->starts = mem_realloc(pager->starts, pager->line_capacity * sizeof(*pager->starts));
-        pager->shown = mem_realloc(pager->shown, pager->line_capacity * sizeof(*pager->shown));
-    }
-    pager->starts[pager->line_count++] = start;
+    ARRAY_ADD(pager->starts, pager->line_count, start);
+    ARRAY_RESERVE(pager->shown, pager->shown_capacity, pager->line_count);
 }
 
 void view_pager_start(struct view *view, const char *title, bool follow)

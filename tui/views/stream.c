@@ -340,21 +340,15 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
     if (event == NULL || event->kind == STREAM_GAP) return;
     canvas_left(canvas, x, y - 1, width, STYLE_DIM, " Right opens ");
     canvas_middle(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&event->key));
-    char text[160];
-    int size = snprintf(text, sizeof(text), "revision %s", units_grouped(event->after.mod_revision).text);
-    if (event->after.version > 0)
-        size +=
-            snprintf(text + size, sizeof(text) - (size_t)size, "  version %" PRId64, event->after.version);
-    if (event->lease != 0)
-        size +=
-            snprintf(text + size, sizeof(text) - (size_t)size, "  lease %" PRIx64, (uint64_t)event->lease);
-    if (event->kind == STREAM_LEASE_ENDED)
-        size += snprintf(text + size, sizeof(text) - (size_t)size, ", which has ended");
-    if (event->kind == STREAM_GONE)
-        size += snprintf(text + size, sizeof(text) - (size_t)size, "  deleted or expired");
-    if (stream_event_is_cut(event))
-        snprintf(text + size, sizeof(text) - (size_t)size, "  (the start of the value; Right shows all)");
-    int used = canvas_put(canvas, x, y, width, STYLE_DIM, bytes_from_string(text));
+    struct buf text = {0};
+    buf_printf(&text, "revision %s", units_grouped(event->after.mod_revision).text);
+    if (event->after.version > 0) buf_printf(&text, "  version %" PRId64, event->after.version);
+    if (event->lease != 0) buf_printf(&text, "  lease %" PRIx64, (uint64_t)event->lease);
+    if (event->kind == STREAM_LEASE_ENDED) buf_append_string(&text, ", which has ended");
+    if (event->kind == STREAM_GONE) buf_append_string(&text, "  deleted or expired");
+    if (stream_event_is_cut(event)) buf_append_string(&text, "  (the start of the value; Right shows all)");
+    int used = canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&text));
+    buf_deinit(&text);
     draw_author(own, canvas, x + used, y++, width - used, "  by ", event);
     const struct value_look look = {width, value_options_of(own, pane), canvas->glyphs};
     struct text_box box = {.count = 0};

@@ -1,9 +1,14 @@
 #include "tui/views/text_box.h"
 
+#include "base/array.h"
+
+#include <stdlib.h>
+
 void text_box_deinit(struct text_box *box)
 {
     coloured_deinit(&box->text);
-    buf_deinit(&box->starts);
+    free(box->starts);
+    box->starts = NULL;
 }
 
 static struct bytes between(const struct text_box *box, size_t start, size_t end)
@@ -14,14 +19,13 @@ static struct bytes between(const struct text_box *box, size_t start, size_t end
 void text_box_split(struct text_box *box, const struct glyphs *glyphs, int columns)
 {
     const struct buf *text = &box->text.text;
-    buf_clear(&box->starts);
+    box->count = 0;
     for (size_t at = 0, end = 0; at < text->size;) {
-        buf_append(&box->starts, &(uint32_t){(uint32_t)at}, sizeof(uint32_t));
+        ARRAY_ADD(box->starts, box->count, (uint32_t)at);
         while (end < text->size && text->data[end] != '\n') end++;
         at += columns > 0 ? canvas_fitting_size(glyphs, between(box, at, end), columns) : end - at;
         if (at == end) at = ++end;
     }
-    box->count = box->starts.size / sizeof(uint32_t);
     if (columns > 0) box->left = 0;
 }
 
@@ -40,10 +44,7 @@ void text_box_scroll(struct text_box *box, long rows)
 
 size_t text_box_offset(const struct text_box *box, size_t row)
 {
-    uint32_t start;
-    if (row >= box->count) return box->text.text.size;
-    memcpy(&start, box->starts.data + row * sizeof(start), sizeof(start));
-    return start;
+    return row < box->count ? box->starts[row] : box->text.text.size;
 }
 
 struct bytes text_box_row(const struct text_box *box, size_t row)

@@ -11,7 +11,7 @@ enum { TEXT_BOX_MATCH = 0x40, TEXT_BOX_CURRENT = 0x80 };
 /* Zero-initialised is empty. */
 struct text_box {
     struct coloured text;
-    struct buf starts;         /* the offset of each row, as a uint32_t */
+    uint32_t *starts;          /* the offset of each row in the text */
     size_t count, top, height; /* rows */
     int left;                  /* columns that are scrolled out of sight */
 };

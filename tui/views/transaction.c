@@ -345,7 +345,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     struct coloured hint = {0};
     txn_layout_hint(&hint, editor);
     if (hint.text.size == 0) coloured_printf(&hint, COLOUR_DIM, "Enter sends it");
-    canvas_fill(canvas, 0, y, canvas->width, STYLE_BORDER, canvas->glyphs->horizontal);
+    view_draw_rule(canvas, y);
     draw_coloured(canvas, y + 1, &hint);
     coloured_deinit(&hint);
 }

@@ -1,5 +1,6 @@
 #include "tui/views/viewer.h"
 
+#include "base/array.h"
 #include "base/moment.h"
 #include "shell/present/value_text.h"
 #include "tui/app/sheet.h"
@@ -8,6 +9,7 @@
 #include "tui/views/text_box.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { FACTS_ROW = 2, TEXT_ROW = 4, MARGIN = 1 };
 
@@ -28,7 +30,7 @@ struct viewer {
     } made_of;
 
     /* What n and N go to: the matches of the search or, without one, the changes in a diff. */
-    struct buf stops; /* of struct filter_match */
+    struct filter_match *stops;
     size_t stop_count, stop;
     bool is_search_new;
 };
@@ -65,13 +67,6 @@ void viewer_copy(struct app *app, struct bytes key, const struct key_version *ve
 
 /* ---- Searching ---- */
 
-static struct filter_match stop_at(const struct viewer *viewer, size_t index)
-{
-    struct filter_match stop;
-    memcpy(&stop, viewer->stops.data + index * sizeof(stop), sizeof(stop));
-    return stop;
-}
-
 static void mark(struct viewer *viewer, struct filter_match span, uint8_t marks)
 {
     uint8_t *colours = viewer->box.text.colours.data;
@@ -80,8 +75,7 @@ static void mark(struct viewer *viewer, struct filter_match span, uint8_t marks)
 
 static void add_stop(struct viewer *viewer, struct filter_match stop)
 {
-    buf_append(&viewer->stops, &stop, sizeof(stop));
-    viewer->stop_count++;
+    ARRAY_ADD(viewer->stops, viewer->stop_count, stop);
     mark(viewer, stop, TEXT_BOX_MATCH);
 }
 
@@ -103,19 +97,18 @@ static void find_changes(struct viewer *viewer)
 
 static void go_to_stop(struct viewer *viewer, size_t index, bool scrolls)
 {
-    mark(viewer, stop_at(viewer, viewer->stop), TEXT_BOX_MATCH);
+    mark(viewer, viewer->stops[viewer->stop], TEXT_BOX_MATCH);
     viewer->stop = index;
-    mark(viewer, stop_at(viewer, index), TEXT_BOX_CURRENT);
+    mark(viewer, viewer->stops[index], TEXT_BOX_CURRENT);
     if (scrolls)
-        text_box_reveal(&viewer->box, stop_at(viewer, index).start, viewer->look.glyphs,
-                        viewer->look.columns);
+        text_box_reveal(&viewer->box, viewer->stops[index].start, viewer->look.glyphs, viewer->look.columns);
 }
 
 /* The number of stops above a row. */
 static size_t stops_above(const struct viewer *viewer, size_t row)
 {
     size_t count = 0, offset = text_box_offset(&viewer->box, row);
-    while (count < viewer->stop_count && stop_at(viewer, count).start < offset) count++;
+    while (count < viewer->stop_count && viewer->stops[count].start < offset) count++;
     return count;
 }
 
@@ -124,7 +117,6 @@ static void find_stops(struct viewer *viewer, bool scrolls)
     struct bytes text = buf_bytes(&viewer->box.text.text);
     struct filter *sought = filter_new_phrase(viewer->view.filter);
     mark(viewer, (struct filter_match){0, text.size}, 0);
-    buf_clear(&viewer->stops);
     viewer->stop_count = viewer->stop = 0;
 
     for (struct filter_match match = {0, 0}; filter_find(sought, text, match.end, &match);)
@@ -570,7 +562,7 @@ static void deinit(struct view *view)
     version_cursor_deinit(&viewer->cursor);
     text_box_deinit(&viewer->box);
     buf_deinit(&viewer->label);
-    buf_deinit(&viewer->stops);
+    free(viewer->stops);
 }
 
 const struct view_type view_value = {
