@@ -143,10 +143,6 @@ static void offer_flags(struct app *app, struct candidates *candidates, struct a
 static void offer(struct app *app, struct candidates *candidates, struct arena *arena,
                   const struct words *words)
 {
-    struct command_path path;
-    struct words rest, positional;
-    struct flag_set flags;
-    struct bytes unknown;
     if (words->count == 1 && strcmp(word_string(words, 0), "theme") == 0)
         for (const struct theme *theme = themes; theme->name != NULL; theme++)
             candidates_offer(candidates, theme->name);
@@ -154,25 +150,12 @@ static void offer(struct app *app, struct candidates *candidates, struct arena *
         offer_choices(candidates, arena, repl_meta_choices(word_string(words, 0)));
         offer_kind(app, candidates, arena, repl_meta_takes(word_string(words, 0)));
     }
-    if (!command_find(&command_root, words, arena, &path, &rest, &unknown)) return;
-    const struct command *command = command_of(&path);
-    command_flags(&path, arena, true, &flags);
-    const char *last = rest.count == 0 ? "" : word_string(&rest, rest.count - 1);
-    const struct flag_value *open = last[0] != '-' || last[1] == 0 ? NULL
-                                    : last[1] == '-'               ? flag_find(&flags, last + 2)
-                                    : last[2] == 0                 ? flag_find_shorthand(&flags, last[1])
-                                                                   : NULL;
-    struct buf reason = {0};
-    if (open != NULL && open->flag->type != FLAG_BOOL)
-        offer_value(app, candidates, arena, open->flag);
-    else if (bytes_starts_with(candidates->partial, BYTES_LITERAL("-")))
-        offer_flags(app, candidates, arena, &flags);
-    else if (command->children != NULL)
-        offer_names(candidates, command);
-    else if (flag_set_parse(&flags, &rest, &positional, &reason) == FLAG_PARSED &&
-             positional.count < COMMAND_WORDS_MAX)
-        offer_kind(app, candidates, arena, command->takes[positional.count]);
-    buf_deinit(&reason);
+
+    struct next_word next = completions_next_word(words, candidates->partial, arena);
+    if (next.value_of != NULL) offer_value(app, candidates, arena, next.value_of);
+    if (next.flags != NULL) offer_flags(app, candidates, arena, next.flags);
+    if (next.child_of != NULL) offer_names(candidates, next.child_of);
+    offer_kind(app, candidates, arena, next.kind);
 }
 
 void app_complete(struct app *app)

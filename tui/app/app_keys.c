@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/wrap.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -351,18 +352,6 @@ bool app_only_moves(const struct binding *binding)
 
 /* ---- The help page ---- */
 
-/* Appends the text after the indent, wrapped at 80 columns. */
-static void append_wrapped(struct buf *out, const char *text)
-{
-    while (strlen(text) > HELP_WIDTH) {
-        size_t size = HELP_WIDTH;
-        while (size > 1 && text[size] != ' ') size--;
-        buf_printf(out, "%.*s\n%*s", (int)size, text, HELP_INDENT, "");
-        text += size + 1;
-    }
-    buf_append_string(out, text);
-}
-
 static void append_bindings(const struct app *app, const struct binding *bindings, size_t count,
                             struct buf *out)
 {
@@ -373,7 +362,7 @@ static void append_bindings(const struct app *app, const struct binding *binding
             buf_printf(out, "  %-*s", HELP_INDENT - 2, bindings[i].shown);
         else
             buf_printf(out, "  :%-*s", HELP_INDENT - 3, bindings[i].label);
-        append_wrapped(out, bindings[i].help);
+        wrap_append(out, bindings[i].help, HELP_INDENT, (struct wrap){.columns = HELP_WIDTH});
         if (app_is_off(app, &bindings[i]))
             buf_append_string(out, app_lacks_root_for(app, &bindings[i]) ? " (off: needs root)"
                                    : app_is_past(app)                    ? " (off: in the past)"

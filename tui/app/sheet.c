@@ -1,6 +1,7 @@
 #include "tui/app/sheet.h"
 
 #include "base/memory.h"
+#include "base/wrap.h"
 #include "tools/triage/units.h"
 #include "tui/app/settings.h"
 #include "tui/screen/sparkline.h"
@@ -140,16 +141,14 @@ void page_lines(struct page *page, int indent, struct bytes text)
 void page_paragraph(struct page *page, const char *label, enum style style, const char *text)
 {
     int x = PARAGRAPH_X;
-    size_t columns = page->width > x + 20 ? (size_t)(page->width - x - 1) : 20;
+    int columns = page->width > x + 20 ? page->width - x - 1 : 20;
     for (bool is_first = true; text[0] != 0; is_first = false) {
-        size_t size = canvas_line_size(text, columns);
+        struct bytes line = wrap_next(&text, (struct wrap){.columns = columns});
         int y = page_line(page);
         if (y >= 0) {
             if (is_first) canvas_left(page->canvas, page->x + 4, y, x - 5, STYLE_DIM, label);
-            canvas_put(page->canvas, page->x + x, y, page->width - x, style, bytes_of(text, size));
+            canvas_put(page->canvas, page->x + x, y, page->width - x, style, line);
         }
-        text += size;
-        while (text[0] == ' ') text++;
     }
 }
 

@@ -1,5 +1,7 @@
 #include "tui/data/diff.h"
 
+#include "base/common_prefix.h"
+
 #include <ctype.h>
 #include <string.h>
 
@@ -17,9 +19,8 @@ static bool is_inside_word(struct bytes text, size_t at)
 
 struct diff_ends diff_common_ends(struct bytes before, struct bytes after)
 {
-    struct diff_ends ends = {0};
+    struct diff_ends ends = {.head = common_prefix_size(before, after)};
     size_t least = before.size < after.size ? before.size : after.size;
-    while (ends.head < least && before.data[ends.head] == after.data[ends.head]) ends.head++;
     while (ends.head > 0 && (is_inside_word(before, ends.head) || is_inside_word(after, ends.head)))
         ends.head--;
     while (ends.tail < least - ends.head &&

@@ -1,12 +1,12 @@
 #include "tui/data/stream_file.h"
 
 #include "base/container.h"
+#include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "fs/replacement.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,45 +16,27 @@ struct stream_file {
     bool shows_secrets;
 };
 
-static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
-{
-    bool is_text = text_is_utf8(bytes);
-    buf_printf(out, ",\"%s%s\":", name, is_text ? "" : "_base64");
-    if (is_text) {
-        text_json_quote(out, bytes, false);
-    } else {
-        buf_append_byte(out, '"');
-        text_base64(out, bytes);
-        buf_append_byte(out, '"');
-    }
-}
-
 static void write_masked(struct buf *out, struct bytes key, struct bytes stored, int64_t revision)
 {
     struct value *value = value_decode(key, stored, revision, &(const struct value_options){0});
-    buf_append_string(out, ",\"value_masked\":");
-    value_write_json(value, out);
+    value_write_json(value, json_key(out, "value_masked"));
     value_free(value);
 }
 
 static void write_change(struct buf *line, const struct stream_event *event, struct bytes value,
                          bool shows_secrets)
 {
-    if (event->after.time != 0) {
-        buf_append_string(line, ",\"time\":\"");
-        text_local_time(line, event->after.time);
-        buf_append_byte(line, '"');
-    }
+    if (event->after.time != 0) json_add_string(line, "time", iso_time(event->after.time, ISO_ETCD_LOG).text);
     struct bytes key = buf_bytes(&event->key);
-    write_bytes(line, "key", key);
+    json_add_bytes(line, "key", key);
     if (!stream_event_is_put(event)) return;
 
     bool is_cut = value.size < event->after_size;
     if (!shows_secrets && value_holds_secret(key, value))
         write_masked(line, key, value, event->after.mod_revision);
     else
-        write_bytes(line, is_cut ? "value_start" : "value", value);
-    if (is_cut) buf_printf(line, ",\"value_size\":%zu", event->after_size);
+        json_add_bytes(line, is_cut ? "value_start" : "value", value);
+    if (is_cut) json_add_uint(line, "value_size", event->after_size);
 }
 
 static void write_event(struct stream_sink *sink, const struct stream_event *event, struct bytes value)
@@ -62,9 +44,11 @@ static void write_event(struct stream_sink *sink, const struct stream_event *eve
     const struct stream_file *own = CONTAINER(sink, struct stream_file, sink);
     const char *type = event->kind == STREAM_GAP ? "GAP" : stream_event_is_put(event) ? "PUT" : "DELETE";
     struct buf line = {0};
-    buf_printf(&line, "{\"revision\":%" PRId64 ",\"type\":\"%s\"", event->after.mod_revision, type);
+    json_open(&line, NULL, '{');
+    json_add_int(&line, "revision", event->after.mod_revision);
+    json_add_string(&line, "type", type);
     if (event->kind != STREAM_GAP) write_change(&line, event, value, own->shows_secrets);
-    buf_append_string(&line, "}\n");
+    json_close_line(&line, '}');
 
     /* Nothing is written after an error, so that the file has no hole. */
     if (!ferror(own->file)) fwrite(line.data, 1, line.size, own->file);

@@ -1,5 +1,6 @@
 #include "tui/data/value_paint.h"
 
+#include "base/common_prefix.h"
 #include "base/text.h"
 #include "shell/present/difference.h"
 #include "tui/data/diff.h"
@@ -45,10 +46,7 @@ static void paint_changed_line(struct coloured *out, const struct difference_lin
     enum colour colour = line->sign == '+' ? COLOUR_GOOD : COLOUR_BAD;
     coloured_printf(out, colour, "%c ", line->sign);
 
-    size_t at = 0, trailing = text.size;
-    while (partner != NULL && at < text.size && at < partner->text.size &&
-           text.data[at] == partner->text.data[at])
-        at++;
+    size_t at = partner != NULL ? common_prefix_size(text, partner->text) : 0, trailing = text.size;
     at = is_brief && at > HEAD_SHOWN && (int)at + HEAD_SHOWN > look->columns ? at - HEAD_SHOWN : 0;
     while (at > 0 && (text.data[at] & 0xc0) == 0x80) at--;
     if (at > 0) coloured_printf(out, COLOUR_DIM, "%s", look->glyphs->ellipsis);

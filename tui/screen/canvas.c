@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
+#include "base/wrap.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -194,13 +195,7 @@ size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int c
 
 size_t canvas_line_size(const char *text, size_t columns)
 {
-    size_t at = 0, used = 0, blank = 0;
-    for (; text[at] != 0 && used <= columns; at++) {
-        if (text[at] == ' ') blank = at;
-        if (((uint8_t)text[at] & 0xc0) != 0x80) used++;
-    }
-    if (text[at] == 0 && used <= columns) return at;
-    return blank > 0 ? blank : at - 1;
+    return wrap_next(&text, (struct wrap){.columns = (int)columns}).size;
 }
 
 int canvas_text(struct canvas *canvas, int x, int y, enum style style, const char *text)

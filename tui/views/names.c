@@ -1,5 +1,6 @@
 #include "tui/views/names.h"
 
+#include "base/common_prefix.h"
 #include "shell/present/value_text.h"
 
 #include <assert.h>
@@ -87,8 +88,7 @@ static size_t hidden_difference(const struct names *names, struct bytes name, co
 {
     for (size_t i = 0; i < names->count; i++) {
         struct bytes other = name_at(names, i);
-        size_t at = 0;
-        while (at < name.size && at < other.size && name.data[at] == other.data[at]) at++;
+        size_t at = common_prefix_size(name, other);
 
         /* Different endings are enough. */
         size_t tail = name.size - parts->items[parts->count - 1].start;
