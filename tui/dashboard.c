@@ -12,10 +12,10 @@
 #include "tools/triage/judge/examine.h"
 #include "tools/triage/judge/refresh.h"
 #include "tools/triage/report/report.h"
-#include "tui/app/ask.h"
+#include "tui/app/requester.h"
 #include "tui/app/runner.h"
-#include "tui/data/follow.h"
-#include "tui/data/local.h"
+#include "tui/data/feed_client.h"
+#include "tui/data/host_reader.h"
 #include "tui/data/recording.h"
 #include "tui/data/stream_file.h"
 #include "tui/frontend.h"
@@ -45,7 +45,7 @@ struct core {
     struct client *client;
     struct model *model;
     struct collector *collector;
-    struct asker *asker;
+    struct requester *requester;
     int64_t interval;
 };
 
@@ -53,10 +53,10 @@ struct dashboard {
     struct frontend frontend; /* first */
     struct core core;
     struct runner *runner;
-    struct follower *follower;
-    struct recorder *recorder; /* or NULL */
-    struct local *local;       /* NULL for stored data */
-    char *stored;              /* their title; NULL: a cluster */
+    struct feed_client *feed_client;
+    struct recorder *recorder;       /* or NULL */
+    struct host_reader *host_reader; /* NULL for stored data */
+    char *stored;                    /* their title; NULL: a cluster */
     struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
     int64_t patient_until; /* after a stop or a pause: so long, a frame waits for the whole round */
     struct error *failure; /* that has ended the program; or NULL */
@@ -65,7 +65,7 @@ struct dashboard {
 };
 
 static struct error *core_open(struct core *core, const struct options *options,
-                               const struct collect_handler *handler, const struct ask_handler *answers)
+                               const struct collect_handler *handler, const struct requester_handler *answers)
 {
     if (options->client.dial_file != NULL)
         TRY(source_open(endpoint_file(options->client.endpoints[0]), &core->source));
@@ -82,16 +82,16 @@ static struct error *core_open(struct core *core, const struct options *options,
         model_add_endpoint(core->model, options->client.endpoints[i]);
     host_set_metrics_endpoints(getenv(HOST_ROOT_VARIABLE), core->model);
     core->collector = collector_new(core->loop, core->client, core->model, handler);
-    core->asker = asker_new(core->client, core->model, core->collector, answers);
+    core->requester = requester_new(core->client, core->model, core->collector, answers);
     return NULL;
 }
 
 static void core_close(struct core *core)
 {
-    asker_close(core->asker);
+    requester_close(core->requester);
     collector_close(core->collector);
     client_free(core->client);
-    asker_free(core->asker);
+    requester_free(core->requester);
     collector_free(core->collector);
     model_free(core->model);
     source_close(core->source);
@@ -104,7 +104,8 @@ static void send_requests(struct dashboard *dashboard)
 {
     struct key_request request;
     if (dashboard->route.size == 0) return;
-    while (app_next_request(dashboard->frontend.app, &request)) asker_ask(dashboard->core.asker, &request);
+    while (app_next_request(dashboard->frontend.app, &request))
+        requester_send(dashboard->core.requester, &request);
 }
 
 static void on_route_timer(struct loop *loop, struct loop_timer *timer)
@@ -119,7 +120,7 @@ static void on_route_timer(struct loop *loop, struct loop_timer *timer)
     dashboard->route = text;
     if (is_same) return;
     client_set_endpoints(dashboard->core.client, route.endpoints, route.serving);
-    follower_set_route(dashboard->follower, &route);
+    feed_client_set_route(dashboard->feed_client, &route);
     send_requests(dashboard);
 }
 
@@ -139,9 +140,9 @@ static void draw(void *context)
     terminal_show(&dashboard->frontend.terminal, &dashboard->frontend.canvas);
     send_requests(dashboard);
     struct app *app = dashboard->frontend.app;
-    if (dashboard->local != NULL)
-        local_look(dashboard->local, dashboard->core.model,
-                   app_shows(app, &view_log) ? view_log_wanted(app_view(app, &view_log)) : SIZE_MAX);
+    if (dashboard->host_reader != NULL)
+        host_reader_poll(dashboard->host_reader, dashboard->core.model,
+                         app_shows(app, &view_log) ? view_log_wanted(app_view(app, &view_log)) : SIZE_MAX);
 }
 
 static void draw_soon(struct dashboard *dashboard)
@@ -425,13 +426,13 @@ static void edge_follow(void *context, struct feed *feed)
 {
     struct dashboard *dashboard = context;
     struct route route = route_choose(dashboard->core.model);
-    follower_add(dashboard->follower, feed, &route);
+    feed_client_add(dashboard->feed_client, feed, &route);
 }
 
 static void edge_drop(void *context, struct feed *feed)
 {
     (void)context;
-    follower_drop(feed);
+    feed_client_drop(feed);
 }
 
 static bool edge_save(void *context, struct stream *stream, const char *path)
@@ -485,8 +486,9 @@ static void begin_with_cluster(struct dashboard *dashboard, const struct shell_f
     struct app *app = dashboard->frontend.app;
     bool is_local =
         found->obstacle != NULL || (found->option != NULL && strcmp(found->option, "--local") == 0);
-    dashboard->local = local_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle, is_local,
-                                 &(struct local_handler){dashboard, on_account, on_log});
+    dashboard->host_reader =
+        host_reader_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle, is_local,
+                        &(struct host_reader_handler){dashboard, on_account, on_log});
     dashboard->frontend.rewind =
         rewind_of_cluster(app, dashboard->core.client, dashboard->core.model, on_past, dashboard);
     view_log_await(app_view(app, &view_log));
@@ -519,7 +521,7 @@ static void begin_with_stored(struct dashboard *dashboard, const struct options 
 static struct error *open_core(struct dashboard *dashboard, const struct options *options, struct core *core)
 {
     const struct collect_handler collect = {dashboard, on_round, on_answer};
-    const struct ask_handler answers = {dashboard, on_key_answer};
+    const struct requester_handler answers = {dashboard, on_key_answer};
     return core_open(core, options, &collect, &answers);
 }
 
@@ -535,7 +537,8 @@ static void begin(struct dashboard *dashboard)
                                                options->shell.found.context == NULL ? first : NULL,
                                            .is_at_first = strcmp(first, options->client.endpoints[0]) == 0});
 
-    dashboard->follower = follower_new(dashboard->core.loop, &options->client, on_stream_news, dashboard);
+    dashboard->feed_client =
+        feed_client_new(dashboard->core.loop, &options->client, on_stream_news, dashboard);
     if (dashboard->core.source != NULL)
         begin_with_stored(dashboard, options);
     else
@@ -554,10 +557,10 @@ static void end(struct dashboard *dashboard)
     loop_timer_clear(dashboard->core.loop, &dashboard->frame_timer);
     loop_timer_clear(dashboard->core.loop, &dashboard->route_timer);
     buf_deinit(&dashboard->route);
-    local_free(dashboard->local);
+    host_reader_free(dashboard->host_reader);
     free(dashboard->stored);
-    follower_free(dashboard->follower);
-    dashboard->local = NULL;
+    feed_client_free(dashboard->feed_client);
+    dashboard->host_reader = NULL;
     dashboard->stored = NULL;
 }
 

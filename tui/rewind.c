@@ -26,7 +26,7 @@ struct rewind {
     struct flight_fetch *fetch;
     struct flight_span fetching, fetched;
     struct buf lacks;
-    struct flight_span told; /* by the timeline */
+    struct flight_span timeline_span; /* by the timeline */
     struct timeline_job *job;
 
     /* What waits for a fetch. */
@@ -65,14 +65,14 @@ static void adopt_serials(struct model *model, const struct model *known)
     for (size_t i = 0; i < model->member_count; i++) model->members[i]->serial = serials[i];
 }
 
-static bool sees_anybody(const struct model *model)
+static bool has_recorded_member(const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++)
         if (!model->members[i]->is_unseen) return true;
     return false;
 }
 
-static void arrive(struct rewind *rewind, int64_t wall, int64_t step)
+static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
 {
     struct flights *flights = rewind->history.flights;
     const struct flight_span span = flights_span(flights);
@@ -96,7 +96,7 @@ static void arrive(struct rewind *rewind, int64_t wall, int64_t step)
                     moment_brief(span.since, clock_wall()).text);
     else if (lacks[0] != 0 && rewind->shown == NULL)
         app_message(rewind->app, MODEL_WARNING, "%s", lacks);
-    else if (!sees_anybody(model))
+    else if (!has_recorded_member(model))
         app_message(rewind->app, MODEL_NOTE, "no flight recorder has this time");
     else
         app_message(rewind->app, MODEL_NOTE, "%s", "");
@@ -135,7 +135,7 @@ static void on_fetched(void *context)
 }
 
 /* Whether the members have been asked for the span. If not, asks for that and a margin. */
-static bool has(struct rewind *rewind, struct flight_span span, int64_t margin)
+static bool ensure_fetched(struct rewind *rewind, struct flight_span span, int64_t margin)
 {
     const struct flight_span old = rewind->fetched;
     if (rewind->client == NULL || (old.since <= span.since && span.until <= old.until)) return true;
@@ -165,17 +165,18 @@ static void proceed(struct rewind *rewind)
 {
     struct flights *flights = rewind->history.flights;
     if (rewind->charts == CHARTS_WANTED) {
-        if (!has(rewind, chart_span(rewind->present->begun, rewind->present->interval), MINUTE)) return;
+        if (!ensure_fetched(rewind, chart_span(rewind->present->begun, rewind->present->interval), MINUTE))
+            return;
         playback_fill_charts(flights, rewind->present);
         rewind->charts = CHARTS_FILLED;
     }
 
     struct flight_span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
-    if (rewind->wall == 0 || !has(rewind, span, MARGIN)) return;
+    if (rewind->wall == 0 || !ensure_fetched(rewind, span, MARGIN)) return;
     /* To say where the records begin, all that follow are needed. */
     span.until = flights_span(flights).since;
-    if (span.until > rewind->wall && !has(rewind, span, 0)) return;
-    arrive(rewind, rewind->wall, rewind->step);
+    if (span.until > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
+    show_time(rewind, rewind->wall, rewind->step);
     rewind->wall = 0;
 }
 
@@ -214,12 +215,12 @@ const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
                     rewind->present->generation < LEARNING_REFRESHES;
     if (rewind->client == NULL) return &rewind->history;
 
-    if (since != rewind->told.since) {
+    if (since != rewind->timeline_span.since) {
         timeline_job_free(rewind->job);
         rewind->job = NULL;
-        rewind->told = (struct flight_span){since, clock_wall()};
+        rewind->timeline_span = (struct flight_span){since, clock_wall()};
     }
-    if (rewind->job == NULL && !is_early && has(rewind, rewind->told, HISTORY_LEAD_IN))
+    if (rewind->job == NULL && !is_early && ensure_fetched(rewind, rewind->timeline_span, HISTORY_LEAD_IN))
         rewind->job =
             timeline_job_start(since, rewind->present, rewind->history.flights, rewind->history.lacks);
     rewind->history.timeline = rewind->job != NULL ? timeline_job_result(rewind->job) : NULL;
@@ -245,7 +246,7 @@ struct rewind *rewind_of_files(struct app *app, const struct app_history *histor
 {
     struct rewind *rewind = mem_alloc(sizeof(*rewind));
     *rewind = (struct rewind){.app = app, .history = *history};
-    if (flights_span(history->flights).until != 0) arrive(rewind, APP_NOW, 0);
+    if (flights_span(history->flights).until != 0) show_time(rewind, APP_NOW, 0);
     return rewind;
 }
 

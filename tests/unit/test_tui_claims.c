@@ -113,7 +113,7 @@ static void use_stream(struct history_store *store, struct stream *stream, const
 static void disturb_stream(struct history_store *store, const struct stream_window *window)
 {
     const struct stream_event *selected = stream_window_selected(window);
-    bool stands = selected != NULL && (window->holds || window->is_paused) && window->rows_to_climb == 0;
+    bool stands = selected != NULL && (window->is_pinned || window->is_paused) && window->rows_to_climb == 0;
     struct position at = stands ? selected->at : (struct position){0, 0};
     if (rng_chance(&store->rng, 1, 4)) history_store_write(store);
     if (rng_chance(&store->rng, 1, 100)) history_store_compact(store);
@@ -169,7 +169,7 @@ static void a_stream_is_a_window_onto_the_history(void **state)
         scroll_through(store, stream, filter, -900);
         CHECK(stream->window.events.begin.revision <= (store->compacted > 1 ? store->compacted : 1));
         scroll_through(store, stream, filter, 900);
-        CHECK(!stream->window.holds && !position_is_before(stream->window.events.end, stream->feed.next));
+        CHECK(!stream->window.is_pinned && !position_is_before(stream->window.events.end, stream->feed.next));
         stream_free(stream);
         history_store_free(store);
     }

@@ -209,21 +209,21 @@ static void a_stream_shows_why_a_key_was_deleted(void **state)
     assert_int_equal(stream_next_lease(stream), 78);
     assert_int_equal(stream_next_lease(stream), 77);
     assert_int_equal(stream_next_lease(stream), 0);
-    stream_lease_told(stream, 77, true);
-    stream_lease_told(stream, 78, false); /* the lease still exists, so a client has deleted the key */
+    stream_take_lease_state(stream, 77, true);
+    stream_take_lease_state(stream, 78, false); /* the lease still exists, so a client has deleted the key */
     assert_int_equal(event_queue_at(&stream->recent, 3)->kind, STREAM_LEASE_ENDED);
     assert_int_equal(event_queue_at(&stream->recent, 4)->kind, STREAM_DELETED);
     /* The lease ends later. Keys that were deleted before were not deleted by it. */
     happen(stream, &(struct happening){false, "/a/4", "", "z", 10, 0, 78}, 1);
     assert_int_equal(stream_next_lease(stream), 78);
-    stream_lease_told(stream, 78, true);
+    stream_take_lease_state(stream, 78, true);
     assert_int_equal(event_queue_at(&stream->recent, 4)->kind, STREAM_DELETED);
     assert_int_equal(event_queue_at(&stream->recent, 5)->kind, STREAM_LEASE_ENDED);
     /* Of past deletions, only the last one may have been the end of the lease. */
     stream->feed.present = 12;
     happen(stream, &(struct happening){false, "/a/5", "", "z", 11, 0, 79}, 1);
     happen(stream, &(struct happening){false, "/a/6", "", "z", 12, 0, 79}, 1);
-    stream_lease_told(stream, stream_next_lease(stream), true);
+    stream_take_lease_state(stream, stream_next_lease(stream), true);
     assert_int_equal(event_queue_at(&stream->recent, 6)->kind, STREAM_DELETED);
     assert_int_equal(event_queue_at(&stream->recent, 7)->kind, STREAM_GONE);
     stream_free(stream);

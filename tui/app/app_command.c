@@ -25,7 +25,7 @@ static void clear_page(struct app *app)
     if (!app->run.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
 }
 
-static const char *kept(struct arena *arena, const char *text)
+static const char *copy_or_null(struct arena *arena, const char *text)
 {
     return text == NULL ? NULL : arena_string(arena, bytes_from_string(text));
 }
@@ -41,15 +41,16 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
     }
     if (!has_page && app_shows(app, &view_pager)) app_leave(app); /* its text is replaced */
     struct arena *arena = arena_new();
-    const struct app_job copy = {.line = kept(arena, job->line),
-                                 .title = kept(arena, job->title != NULL ? job->title
-                                                      : job->is_typed ? repl_without_secret(job->line, arena)
-                                                                      : job->line),
+    const struct app_job copy = {.line = copy_or_null(arena, job->line),
+                                 .title = copy_or_null(arena, job->title != NULL ? job->title
+                                                              : job->is_typed
+                                                                  ? repl_without_secret(job->line, arena)
+                                                                  : job->line),
                                  .is_typed = job->is_typed,
                                  .input = arena_copy(arena, job->input),
-                                 .done = kept(arena, job->done),
-                                 .conflict = kept(arena, job->conflict),
-                                 .retry = kept(arena, job->retry),
+                                 .done = copy_or_null(arena, job->done),
+                                 .conflict = copy_or_null(arena, job->conflict),
+                                 .retry = copy_or_null(arena, job->retry),
                                  .then = job->then};
     arena_free(run->arena);
     *run = (struct run){copy, arena, app_current(app), judge, .is_running = true, .has_page = has_page};

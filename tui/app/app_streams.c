@@ -159,8 +159,8 @@ void app_tell_file_errors(struct app *app)
 {
     for (size_t i = 0; i < app->streams.count && app->mode == MODE_VIEW; i++) {
         struct stream *stream = app->streams.items[i];
-        if (stream->file_error == 0 || stream->file_error_is_told) continue;
-        stream->file_error_is_told = true;
+        if (stream->file_error == 0 || stream->file_error_is_reported) continue;
+        stream->file_error_is_reported = true;
         app_message(app, MODEL_ALERT, "stream %zu is no longer being saved: %s", i + 1,
                     strerror(stream->file_error));
     }

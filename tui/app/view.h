@@ -201,7 +201,7 @@ void view_overview_set_origin(struct view *view, const char *origin);
 /* Sets the member that the member page shows. */
 void view_member_set(struct view *view, uint64_t serial);
 
-/* The log view has no source until view_log_await. Then it wants a log by its number, and takes it (tui/data/local.h). */
+/* The log view has no source until view_log_await. Then it wants a log by its number, and takes it (tui/data/host_reader.h). */
 void view_log_await(struct view *view);
 size_t view_log_wanted(const struct view *view);
 void view_log_take(struct view *view, struct local_log *log);

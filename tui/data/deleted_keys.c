@@ -152,7 +152,7 @@ void deleted_keys_close(struct deleted_keys *keys)
     *keys = (struct deleted_keys){.rows = NULL};
 }
 
-static bool is_void(const struct deleted_keys *keys, const struct deleted_scan *scan)
+static bool is_invalid(const struct deleted_keys *keys, const struct deleted_scan *scan)
 {
     return scan != NULL && (scan->has_hole || scan->access_generation != keys->access->generation);
 }
@@ -164,8 +164,8 @@ static bool has_other_filter(const struct deleted_keys *keys, const struct delet
 
 static void advance(struct deleted_keys *keys, bool has_filter, int64_t revision)
 {
-    if (is_void(keys, keys->shown)) scan_end(&keys->shown);
-    if (is_void(keys, keys->running) || has_other_filter(keys, keys->running)) scan_end(&keys->running);
+    if (is_invalid(keys, keys->shown)) scan_end(&keys->shown);
+    if (is_invalid(keys, keys->running) || has_other_filter(keys, keys->running)) scan_end(&keys->running);
     if (keys->running != NULL) {
         for (const struct part *part = keys->running->parts; part != NULL; part = part->next)
             if (part->feed.state != FEED_LIVE && part->feed.state != FEED_UNCONFIRMED) return;
@@ -204,8 +204,8 @@ void deleted_keys_update(struct deleted_keys *keys, const char *filter, int64_t 
     keys->rows = mem_realloc(keys->rows, (HASH_COUNT(oldest) + 1) * sizeof(*keys->rows));
     keys->count = 0;
     for (struct deleted_key *key = oldest; key != NULL; key = key->hh.next) {
-        if (key->judged_by != keys->filter_number) key->passes = filter_passes(matcher, name_of(key));
-        key->judged_by = keys->filter_number;
+        if (key->filter_number != keys->filter_number) key->passes = filter_passes(matcher, name_of(key));
+        key->filter_number = keys->filter_number;
         if (key->passes) keys->rows[keys->count++] = key;
     }
     qsort(keys->rows, keys->count, sizeof(*keys->rows), newest_first);

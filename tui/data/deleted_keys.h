@@ -15,7 +15,7 @@ enum { DELETED_KEYS_MAX = 20000, DELETED_KEYS_BYTES_MAX = 8 * 1024 * 1024 };
 struct deleted_key {
     int64_t revision; /* of the deletion */
     bool had_lease, passes;
-    uint64_t judged_by; /* the number of the filter that `passes` is about */
+    uint64_t filter_number; /* the number of the filter that `passes` is about */
     UT_hash_handle hh;
     size_t size;
     uint8_t name[];

@@ -33,16 +33,16 @@ bool deletion_next(struct deletion *deletion, struct key_request *request)
     return true;
 }
 
-enum deletion_news deletion_answer(struct deletion *deletion, const struct key_answer *answer)
+enum deletion_state deletion_answer(struct deletion *deletion, const struct key_answer *answer)
 {
-    if (answer->id < deletion->first_id) return DELETION_NO_NEWS;
+    if (answer->id < deletion->first_id) return DELETION_COUNTING;
     if (answer->error != NULL) {
         deletion_clear(deletion);
         return DELETION_FAILED;
     }
     deletion->ranges[answer->id - deletion->first_id].revision = answer->revision;
     deletion->keys += answer->count;
-    return ++deletion->answered == deletion->count ? DELETION_COUNTED : DELETION_NO_NEWS;
+    return ++deletion->answered == deletion->count ? DELETION_COUNTED : DELETION_COUNTING;
 }
 
 static void write_range(const struct deletion_range *range, const char *separator, struct buf *out)

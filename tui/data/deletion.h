@@ -20,13 +20,13 @@ struct deletion {
     int64_t keys; /* counted so far */
 };
 
-enum deletion_news { DELETION_NO_NEWS, DELETION_COUNTED, DELETION_FAILED };
+enum deletion_state { DELETION_COUNTING, DELETION_COUNTED, DELETION_FAILED };
 
 /* Frees the ranges. Answers that are still to come are ignored. */
 void deletion_clear(struct deletion *deletion);
 void deletion_add(struct deletion *deletion, struct bytes key, bool is_prefix);
 bool deletion_next(struct deletion *deletion, struct key_request *request);
-enum deletion_news deletion_answer(struct deletion *deletion, const struct key_answer *answer);
+enum deletion_state deletion_answer(struct deletion *deletion, const struct key_answer *answer);
 /* Writes the transaction, as `txn` reads it. It deletes nothing if a key has been created since it was counted. */
 void deletion_write(const struct deletion *deletion, struct buf *out);
 

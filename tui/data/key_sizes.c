@@ -32,7 +32,7 @@ void key_sizes_deinit(struct key_sizes *sizes)
 void key_sizes_want(struct key_sizes *sizes, struct bytes prefix, bool may_read_pages, int64_t now)
 {
     enum access_share share = access_to_prefix(&sizes->access, prefix);
-    if (share == ACCESS_TO_NONE || ((sizes->is_original || share == ACCESS_TO_SOME) && !may_read_pages))
+    if (share == ACCESS_TO_NONE || ((sizes->is_upstream || share == ACCESS_TO_SOME) && !may_read_pages))
         return;
 
     if (!sizes->is_wanted || !bytes_equal(prefix, buf_bytes(&sizes->prefix))) {
@@ -129,10 +129,10 @@ void key_sizes_answer(struct key_sizes *sizes, const struct key_answer *answer)
     sizes->now = answer->now;
     sizes->is_refused = answer->is_refused;
     if (sizes->pages == NULL)
-        sizes->is_original = answer->error != NULL && answer->code == GRPC_UNIMPLEMENTED;
-    if (sizes->pages == NULL && sizes->is_original && sizes->may_read_pages)
+        sizes->is_upstream = answer->error != NULL && answer->code == GRPC_UNIMPLEMENTED;
+    if (sizes->pages == NULL && sizes->is_upstream && sizes->may_read_pages)
         sizes->pages = usage_pages_new(&sizes->request, &sizes->access);
-    else if (sizes->pages == NULL && sizes->is_original)
+    else if (sizes->pages == NULL && sizes->is_upstream)
         end_work(sizes, NULL);
     else if (answer->error != NULL)
         end_work(sizes, answer->error);

@@ -27,7 +27,7 @@ struct key_sizes {
     int64_t answered, took;  /* nanoseconds */
     char *failure;           /* of the last attempt, or NULL */
     bool is_refused;         /* that failure */
-    bool is_original;
+    bool is_upstream;
     struct access access; /* as at the last refresh */
 
     /* The work under way. */

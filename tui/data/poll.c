@@ -6,7 +6,7 @@ void poll_clear(struct poll *poll)
 {
     for (size_t i = 0; i < poll->count; i++) arena_free(poll->members[i].arena);
     poll->count = 0;
-    poll->question++;
+    poll->generation++;
 }
 
 static struct poll_member *find(struct poll *poll, uint64_t serial)
@@ -43,7 +43,7 @@ bool poll_next(struct poll *poll, enum api_method_id method, const ProtobufCMess
         if (!member->is_due || member->is_asked) continue;
         member->is_due = false;
         member->is_asked = true;
-        *request = (struct key_request){.id = poll->question,
+        *request = (struct key_request){.id = poll->generation,
                                         .kind = KEY_REQUEST_CALL,
                                         .member = member->serial,
                                         .method = method,
@@ -56,7 +56,7 @@ bool poll_next(struct poll *poll, enum api_method_id method, const ProtobufCMess
 void poll_answer(struct poll *poll, const struct key_answer *answer)
 {
     struct poll_member *member = find(poll, answer->member);
-    if (member == NULL || answer->id != poll->question) return;
+    if (member == NULL || answer->id != poll->generation) return;
     arena_free(member->arena);
     member->arena = arena_new();
     member->is_asked = false;

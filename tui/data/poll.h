@@ -20,7 +20,7 @@ struct poll_member {
 struct poll {
     struct poll_member members[MODEL_MEMBERS_MAX];
     size_t count;
-    uint64_t question; /* answers to earlier ones are dropped */
+    uint64_t generation; /* answers to earlier ones are dropped */
 };
 
 /* Forgets all answers, because the question has changed. It also frees all memory. */

@@ -101,14 +101,14 @@ static void on_progress(struct feed *feed)
 
     if (stream->sink == NULL) return;
     stream->file_error = flush_sink(stream);
-    stream->file_error_is_told = false;
+    stream->file_error_is_reported = false;
 }
 
 static void add(struct stream *stream, struct stream_event *event, const Mvccpb__Event *from)
 {
     if (stream->sink != NULL)
         stream->sink->write(stream->sink, event, from != NULL ? message_bytes(from->kv->value) : BYTES_EMPTY);
-    stream_window_judge(&stream->window, event, from);
+    stream_window_apply_filter(&stream->window, event, from);
     while (event_queue_is_full(&stream->recent)) event_queue_drop_first(&stream->recent);
     event_queue_append(&stream->recent, event);
     stream_event_release(event);
@@ -191,22 +191,22 @@ int64_t stream_next_lease(struct stream *stream)
     int64_t lease = 0;
     struct stream_event *event;
     for (size_t i = 0; (event = event_from_end(stream, i)) != NULL; i++) {
-        if (event->doubt != STREAM_DOUBTED || (lease != 0 && event->lease != lease)) continue;
+        if (event->lease_check != LEASE_CHECK_DUE || (lease != 0 && event->lease != lease)) continue;
         lease = event->lease;
-        event->doubt = STREAM_ASKED;
+        event->lease_check = LEASE_CHECK_SENT;
     }
     return lease;
 }
 
-void stream_lease_told(struct stream *stream, int64_t lease, bool has_ended)
+void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended)
 {
     int64_t last = 0; /* A lease takes all its keys in one revision, which is the last one that names it. */
     struct stream_event *event;
     for (size_t i = 0; (event = event_from_end(stream, i)) != NULL; i++) {
         if (event->lease != lease) continue;
         if (last == 0) last = event->at.revision;
-        if (event->doubt != STREAM_ASKED) continue;
-        event->doubt = STREAM_SURE;
+        if (event->lease_check != LEASE_CHECK_SENT) continue;
+        event->lease_check = LEASE_CHECK_DONE;
         if (has_ended && event->at.revision == last)
             event->kind = event->wall == 0 ? STREAM_GONE : STREAM_LEASE_ENDED;
     }

@@ -33,7 +33,7 @@ struct stream {
 
     struct stream_sink *sink; /* or NULL */
     int file_error;           /* the errno with which saving has stopped, or 0 */
-    bool file_error_is_told;
+    bool file_error_is_reported;
 };
 
 /* The user's own streams, in the order of their creation. */
@@ -62,8 +62,8 @@ struct completeness stream_completeness(const struct stream *stream);
 /* Takes the sink, and writes the recent events and all future ones to it. NULL stops saving. Returns an errno, or 0. */
 int stream_save(struct stream *stream, struct stream_sink *sink);
 
-/* A lease whose end would explain deletions; 0: none. Pass the answer to stream_lease_told. */
+/* A lease whose end would explain deletions; 0: none. Pass the answer to stream_take_lease_state. */
 int64_t stream_next_lease(struct stream *stream);
-void stream_lease_told(struct stream *stream, int64_t lease, bool has_ended);
+void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended);
 
 #endif

@@ -9,7 +9,7 @@
 
 enum { RING = 2 * STREAM_EVENTS_MAX };
 
-static size_t keep(struct key_version *to, const Mvccpb__KeyValue *kv)
+static size_t store_version(struct key_version *to, const Mvccpb__KeyValue *kv)
 {
     bool may_cut =
         kv->value.len > STREAM_VALUE_MAX && value_is_plain(message_bytes(kv->key), message_bytes(kv->value));
@@ -31,13 +31,13 @@ struct stream_event *stream_event_new(struct position at, const Mvccpb__Event *f
                                                      : STREAM_CHANGED;
     struct stream_event *event = allocate(kind, at, (struct position){at.revision, at.event + 1});
     buf_append_bytes(&event->key, message_bytes(from->kv->key));
-    event->after_size = keep(&event->after, from->kv);
-    if (from->prev_kv != NULL) event->before_size = keep(&event->before, from->prev_kv);
+    event->after_size = store_version(&event->after, from->kv);
+    if (from->prev_kv != NULL) event->before_size = store_version(&event->before, from->prev_kv);
 
     event->wall = event->after.time = wall;
     event->is_timed = wall != 0;
     event->lease = is_put ? event->after.lease : event->before.lease;
-    event->doubt = !is_put && event->lease != 0 ? STREAM_DOUBTED : STREAM_SURE;
+    event->lease_check = !is_put && event->lease != 0 ? LEASE_CHECK_DUE : LEASE_CHECK_DONE;
     return event;
 }
 
@@ -81,7 +81,7 @@ bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *
     value_searched_text(key, stored, version->mod_revision, options, &shown);
 
     /* A deletion may still turn out to be the end of a lease. */
-    enum stream_kind last = event->doubt == STREAM_SURE ? event->kind : STREAM_GONE;
+    enum stream_kind last = event->lease_check == LEASE_CHECK_DONE ? event->kind : STREAM_GONE;
     bool passes = false;
     for (enum stream_kind kind = event->kind; kind <= last && !passes; kind++) {
         const struct bytes fields[] = {key, bytes_from_string(stream_kind_name(kind)), buf_bytes(&shown)};
@@ -153,7 +153,7 @@ size_t event_queue_find(const struct event_queue *queue, struct position at)
     return low;
 }
 
-static void hold(struct event_queue *queue, size_t index, struct stream_event *event)
+static void fill_slot(struct event_queue *queue, size_t index, struct stream_event *event)
 {
     assert(queue->count < RING);
     queue->ring[(queue->first + index) % RING] = event;
@@ -164,18 +164,18 @@ static void hold(struct event_queue *queue, size_t index, struct stream_event *e
 
 void event_queue_append(struct event_queue *queue, struct stream_event *event)
 {
-    hold(queue, queue->count, event);
+    fill_slot(queue, queue->count, event);
     queue->end = event->end;
 }
 
 void event_queue_prepend(struct event_queue *queue, struct stream_event *event)
 {
     queue->first = (queue->first + RING - 1) % RING;
-    hold(queue, 0, event);
+    fill_slot(queue, 0, event);
     queue->begin = event->at;
 }
 
-static void let_go(struct event_queue *queue, struct stream_event *event)
+static void release_slot(struct event_queue *queue, struct stream_event *event)
 {
     queue->count--;
     queue->bytes -= size_of(event);
@@ -187,12 +187,12 @@ void event_queue_drop_first(struct event_queue *queue)
     struct stream_event *event = event_queue_at(queue, 0);
     queue->begin = event->end;
     queue->first = (queue->first + 1) % RING;
-    let_go(queue, event);
+    release_slot(queue, event);
 }
 
 void event_queue_drop_last(struct event_queue *queue)
 {
     struct stream_event *event = event_queue_at(queue, queue->count - 1);
     queue->end = event->at;
-    let_go(queue, event);
+    release_slot(queue, event);
 }

@@ -23,7 +23,7 @@ enum stream_kind {
 };
 
 /* When a key with a lease is deleted, the cluster is asked once whether the lease has ended. */
-enum stream_doubt { STREAM_SURE, STREAM_DOUBTED, STREAM_ASKED };
+enum lease_check { LEASE_CHECK_DONE, LEASE_CHECK_DUE, LEASE_CHECK_SENT };
 
 struct stream_event {
     unsigned references;
@@ -37,8 +37,8 @@ struct stream_event {
     size_t after_size, before_size;
     struct buf summary; /* of a value that has to be decoded: its changes, or its label */
     bool is_summarized, is_timed;
-    enum stream_doubt doubt;
-    uint64_t judged_by; /* the number of the filter that `passes` is about */
+    enum lease_check lease_check;
+    uint64_t filter_number; /* the number of the filter that `passes` is about */
     bool passes;
 };
 

@@ -46,7 +46,7 @@ static size_t rows_below(const struct stream_window *window)
 static void keep_selection_visible(struct stream_window *window)
 {
     size_t count = window->events.count, height = window->height;
-    if (!window->holds || window->selected >= count) window->selected = count == 0 ? 0 : count - 1;
+    if (!window->is_pinned || window->selected >= count) window->selected = count == 0 ? 0 : count - 1;
     if (window->top + height > count) window->top = count > height ? count - height : 0;
     if (window->top > window->selected) window->top = window->selected;
     if (window->top + height <= window->selected) window->top = window->selected + 1 - height;
@@ -60,32 +60,32 @@ static void stop_older(struct stream_window *window)
     window->may_pass_origin = false;
 }
 
-static void start_over(struct stream_window *window, struct position at, bool holds)
+static void start_over(struct stream_window *window, struct position at, bool is_pinned)
 {
     stop_older(window);
     feed_stop(&window->newer);
     event_queue_reset(&window->events, at);
     window->selected = window->top = 0;
-    window->holds = holds;
+    window->is_pinned = is_pinned;
     window->span_revisions = SPAN_FIRST;
-    window->rows_wanted = holds ? 0 : window->height;
+    window->rows_wanted = is_pinned ? 0 : window->height;
 }
 
 /* ---- The filter ---- */
 
-void stream_window_judge(const struct stream_window *window, struct stream_event *event,
-                         const Mvccpb__Event *from)
+void stream_window_apply_filter(const struct stream_window *window, struct stream_event *event,
+                                const Mvccpb__Event *from)
 {
     event->passes = stream_event_passes(event, from, window->filter, window->values);
-    event->judged_by = window->filter_number;
+    event->filter_number = window->filter_number;
 }
 
 /* Returns false if a value has been cut, so that only the server can tell. */
-static bool judge_again(const struct stream_window *window, struct stream_event *event)
+static bool reapply_filter(const struct stream_window *window, struct stream_event *event)
 {
-    if (event->judged_by == window->filter_number) return true;
+    if (event->filter_number == window->filter_number) return true;
     if (window->filter != NULL && stream_event_is_cut(event)) return false;
-    stream_window_judge(window, event, NULL);
+    stream_window_apply_filter(window, event, NULL);
     return true;
 }
 
@@ -129,7 +129,7 @@ static bool take_newer_from_memory(struct stream_window *window)
     if (i > 0 && position_is_before(window->events.end, event_queue_at(recent, i - 1)->end)) return false;
 
     for (size_t until = event_queue_find(recent, limit_of(window)); i < until; i++) {
-        if (!judge_again(window, event_queue_at(recent, i))) return false;
+        if (!reapply_filter(window, event_queue_at(recent, i))) return false;
         if (!take_newer(window, event_queue_at(recent, i))) return true;
     }
     window->events.end = limit_of(window);
@@ -140,7 +140,7 @@ static void grow_down(struct stream_window *window)
 {
     if (is_at_limit(window) || take_newer_from_memory(window)) {
         feed_stop(&window->newer);
-    } else if (!window->holds) {
+    } else if (!window->is_pinned) {
         start_over(window, limit_of(window), false);
     } else if (window->newer.state == FEED_IDLE && rows_below(window) < window->height &&
                make_room_below(window)) {
@@ -164,7 +164,7 @@ static void on_newer_event(struct feed *feed, struct position at, const Mvccpb__
     struct stream_window *window = CONTAINER(feed, struct stream_window, newer);
     struct stream_event *event = stream_event_new(at, from, 0);
     (void)wall;
-    stream_window_judge(window, event, from);
+    stream_window_apply_filter(window, event, from);
     take_from_newer(window, event);
 }
 
@@ -180,7 +180,7 @@ static void on_newer_gap(struct feed *feed, struct position from)
     if (position_is_before(end, window->recent->begin)) to = earlier_of(to, window->recent->begin);
     feed_stop(feed);
     struct stream_event *gap = stream_event_new_gap(end, to);
-    stream_window_judge(window, gap, NULL);
+    stream_window_apply_filter(window, gap, NULL);
     take_from_newer(window, gap);
 }
 
@@ -212,7 +212,7 @@ static bool take_older(struct stream_window *window, struct stream_event *event)
     if (window->rows_to_climb > 0) {
         window->rows_to_climb--;
         window->selected--;
-        window->holds = true;
+        window->is_pinned = true;
     }
     keep_selection_visible(window);
     return true;
@@ -226,7 +226,7 @@ static void take_older_from(struct stream_window *window, const struct event_que
     size_t taken = 0;
     for (size_t i = event_queue_find(queue, events->begin); i-- > 0;) {
         struct stream_event *event = event_queue_at(queue, i);
-        if (!judge_again(window, event) || (taken >= ROWS_AHEAD && window->rows_wanted == 0)) return;
+        if (!reapply_filter(window, event) || (taken >= ROWS_AHEAD && window->rows_wanted == 0)) return;
         if (event->passes && !take_older(window, event)) {
             window->rows_wanted = 0;
             return;
@@ -276,7 +276,7 @@ static void on_older_event(struct feed *feed, struct position at, const Mvccpb__
     (void)wall;
     if (position_is_before(at, window->events.begin)) {
         struct stream_event *event = stream_event_new(at, from, 0);
-        stream_window_judge(window, event, from);
+        stream_window_apply_filter(window, event, from);
         while (event->passes && (span->count >= ROWS_AHEAD || span->bytes >= BYTES_AHEAD))
             event_queue_drop_first(span);
         if (event->passes) event_queue_append(span, event);
@@ -420,7 +420,7 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
 
         /* When a filter ends, the event that the user has picked is shown among its neighbours. */
         struct stream_event *picked =
-            window->holds && window->filter == NULL ? stream_window_selected(window) : NULL;
+            window->is_pinned && window->filter == NULL ? stream_window_selected(window) : NULL;
         if (picked != NULL) picked->references++;
         start_over(window, picked != NULL ? picked->at : limit_of(window), picked != NULL);
         if (picked != NULL) {
@@ -453,7 +453,7 @@ void stream_window_move(struct stream_window *window, long rows)
         window->selected = rows < 0 ? window->selected - distance : window->selected + distance;
     }
 
-    window->holds = window->selected + 1 < window->events.count || !is_at_limit(window);
+    window->is_pinned = window->selected + 1 < window->events.count || !is_at_limit(window);
     keep_selection_visible(window);
     stream_window_update(window);
 }
@@ -473,7 +473,7 @@ void stream_window_go_to_start(struct stream_window *window)
 void stream_window_go_to_end(struct stream_window *window)
 {
     stop_climbing(window);
-    window->holds = false;
+    window->is_pinned = false;
     keep_selection_visible(window);
     stream_window_update(window);
 }

@@ -15,7 +15,7 @@
 struct stream_window {
     struct event_queue events;
     size_t selected, top, height; /* rows */
-    bool holds;                   /* the selection stays in place instead of following the newest event */
+    bool is_pinned;               /* the selection stays in place instead of following the newest event */
     bool is_paused;
     struct position paused_at;
 
@@ -44,8 +44,8 @@ void stream_window_deinit(struct stream_window *window);
 /* ---- For the stream ---- */
 
 /* Decides whether a new event passes the filter, while its values are still whole. */
-void stream_window_judge(const struct stream_window *window, struct stream_event *event,
-                         const Mvccpb__Event *from);
+void stream_window_apply_filter(const struct stream_window *window, struct stream_event *event,
+                                const Mvccpb__Event *from);
 /* Call this whenever the recent events have changed. */
 void stream_window_update(struct stream_window *window);
 void stream_window_pause(struct stream_window *window, bool paused);

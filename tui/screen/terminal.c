@@ -11,7 +11,7 @@
 
 /* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
  * the wait is too short to notice. */
-#define ESCAPE_PATIENCE (200 * MILLISECOND)
+#define ESCAPE_TIMEOUT (200 * MILLISECOND)
 
 static const int signal_numbers[TERMINAL_SIGNALS] = {SIGWINCH, SIGINT, SIGTERM, SIGHUP, SIGCONT};
 
@@ -53,7 +53,7 @@ static void read_keys(struct terminal *terminal)
         any = true;
     }
     if (screen_holds_escape())
-        loop_timer_set(terminal->loop, &terminal->escape_timer, clock_monotonic() + ESCAPE_PATIENCE);
+        loop_timer_set(terminal->loop, &terminal->escape_timer, clock_monotonic() + ESCAPE_TIMEOUT);
     else
         loop_timer_clear(terminal->loop, &terminal->escape_timer);
     if (any && terminal->lent == TERMINAL_OURS) redraw(terminal);

@@ -410,7 +410,7 @@ static const struct row *selected_row(const struct clients *own)
 
 /* ---- pages ---- */
 
-static bool are_all_original(const struct clients *own)
+static bool are_all_upstream(const struct clients *own)
 {
     for (size_t i = 0; i < own->poll.count; i++)
         if (!own->poll.members[i].lacks_method) return false;
@@ -425,7 +425,7 @@ static struct completeness completeness(const struct view *view, const struct mo
         return completeness_stopped(NULL, model->clients.now != NULL
                                               ? "a recording has only the busiest clients"
                                               : "the recording lacks the clients");
-    if (are_all_original(own))
+    if (are_all_upstream(own))
         return completeness_stopped(NULL, "these members do not track their clients: upstream etcd cannot");
 
     struct completeness all =
@@ -448,7 +448,7 @@ static struct completeness completeness(const struct view *view, const struct mo
 /* Says where else to look if no member tracks its clients. */
 static void write_alternatives(const struct clients *own, struct page *page)
 {
-    if (!are_all_original(own)) return;
+    if (!are_all_upstream(own)) return;
     page_note(page, STYLE_DIM,
               "the watches view (w) shows what is written, the metrics view the calls by method,");
     page_note(page, STYLE_DIM,

@@ -145,7 +145,7 @@ static void edit(struct keys_view *keys, struct app *app, const char *typed)
     arena_free(arena);
 }
 
-static bool holds(struct bytes text, char byte)
+static bool contains(struct bytes text, char byte)
 {
     return bytes_find_byte(text, byte) != NULL;
 }
@@ -154,7 +154,7 @@ static bool holds(struct bytes text, char byte)
 static const char *check_value(struct bytes answer)
 {
     struct buf value = {0};
-    bool has_zero = value_parse_line(answer, &value) && holds(buf_bytes(&value), 0);
+    bool has_zero = value_parse_line(answer, &value) && contains(buf_bytes(&value), 0);
     buf_deinit(&value);
     return has_zero ? "a NUL byte needs :put or an editor" : field_check_bytes(answer);
 }
@@ -188,7 +188,7 @@ void keys_edit(struct view *view, struct app *app)
         prepare(keys, buf_bytes(&keys->detail.key), false);
     }
     /* Who has named no editor may not know vi, so one line is edited here. */
-    if (app_has_editor(app) || value.size > LINE_MOST || holds(value, '\n') || holds(value, 0))
+    if (app_has_editor(app) || value.size > LINE_MOST || contains(value, '\n') || contains(value, 0))
         edit(keys, app, NULL);
     else
         app_prompt(app,
@@ -359,10 +359,10 @@ static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
 
 void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
 {
-    enum deletion_news news = deletion_answer(&keys->deletion, answer);
-    if (news == DELETION_FAILED)
+    enum deletion_state state = deletion_answer(&keys->deletion, answer);
+    if (state == DELETION_FAILED)
         app_message(keys->app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
-    if (news == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
+    if (state == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
         ask_to_delete_counted(keys, keys->app);
 }
 

@@ -2,7 +2,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tui/app/sheet.h"
-#include "tui/data/local.h"
+#include "tui/data/host_reader.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,8 +17,8 @@ struct log_view {
     struct member_log shown; /* only its own `lines`: those that pass, whose texts are in the source */
     struct selection rows;
     int detail_rows;
-    bool stands_still; /* the user has left the end, so new lines wait */
-    bool is_unfolded, only_trouble;
+    bool is_paused; /* the user has left the end, so new lines wait */
+    bool is_unfolded, only_warnings;
 };
 
 static struct log_view *log_of(struct view *view)
@@ -38,11 +38,11 @@ static void choose_lines(struct log_view *own)
     free(own->shown.lines);
     own->shown = (struct member_log){.lines = mem_alloc(log->count * sizeof(*log->lines))};
     for (size_t i = 0; i < log->count; i++)
-        if ((!own->only_trouble || log->lines[i].level >= LOG_WARN) &&
+        if ((!own->only_warnings || log->lines[i].level >= LOG_WARN) &&
             passes(&log->lines[i], own->view.matcher))
             own->shown.lines[own->shown.count++] = log->lines[i];
     if (!own->is_unfolded) member_log_fold(&own->shown);
-    own->stands_still = false;
+    own->is_paused = false;
 }
 
 void view_log_await(struct view *view)
@@ -58,7 +58,7 @@ size_t view_log_wanted(const struct view *view)
 void view_log_take(struct view *view, struct local_log *log)
 {
     struct log_view *own = log_of(view);
-    if (own->stands_still) return;
+    if (own->is_paused) return;
     member_log_deinit(&own->source.log);
     own->source = *log;
     log->log = (struct member_log){0};
@@ -73,7 +73,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     (void)width;
     view->tells_completeness = own->source.log.count == 0;
     own->detail_rows = height >= DETAIL_LEAST ? DETAIL_ROWS : 0;
-    if (!own->stands_still) own->rows.selected = SIZE_MAX;
+    if (!own->is_paused) own->rows.selected = SIZE_MAX;
     int rows = height - HEADER - own->detail_rows;
     selection_fit(&own->rows, own->shown.count, rows > 0 ? (size_t)rows : 1);
 }
@@ -172,8 +172,8 @@ static void draw(const struct view *view, const struct model *model, struct canv
     int x = 3 + canvas_text(canvas, 1, 0, STYLE_TITLE, "log");
     x += canvas_text(canvas, x, 0, STYLE_ACCENT, own->source.name) + 2;
     if (view->filter[0] != 0) x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s", view->filter) + 2;
-    if (own->only_trouble) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
-    if (own->stands_still) canvas_text(canvas, x, 0, STYLE_WARNING, "paused: End follows");
+    if (own->only_warnings) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
+    if (own->is_paused) canvas_text(canvas, x, 0, STYLE_WARNING, "paused: End follows");
     if (own->shown.count == 0) {
         struct completeness lines = completeness(view, model);
         struct buf text = {0};
@@ -196,7 +196,7 @@ static void move_by(struct view *view, long rows)
 {
     struct log_view *own = log_of(view);
     selection_move(&own->rows, rows);
-    own->stands_still = own->rows.selected + 1 < own->rows.count;
+    own->is_paused = own->rows.selected + 1 < own->rows.count;
 }
 
 static long page_size(const struct view *view)
@@ -235,10 +235,10 @@ static bool find(struct view *view, const struct model *model, const char *text,
     return is_found;
 }
 
-static void run_trouble(struct view *view, struct app *app)
+static void run_warnings(struct view *view, struct app *app)
 {
     (void)app;
-    log_of(view)->only_trouble = !log_of(view)->only_trouble;
+    log_of(view)->only_warnings = !log_of(view)->only_warnings;
     choose_lines(log_of(view));
 }
 
@@ -253,7 +253,7 @@ static void run_next(struct view *view, struct app *app)
 {
     (void)app;
     log_of(view)->wanted++;
-    log_of(view)->stands_still = false;
+    log_of(view)->is_paused = false;
 }
 
 static void run_copy(struct view *view, struct app *app)
@@ -273,7 +273,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     if (binding->run == run_next) return own->source.members > 1 ? "next member" : NULL;
     if (own->source.log.count == 0) return NULL;
-    if (binding->run == run_trouble && own->only_trouble) return "all";
+    if (binding->run == run_warnings && own->only_warnings) return "all";
     return binding->run == run_fold && !own->is_unfolded ? "unfold" : binding->label;
 }
 
@@ -283,7 +283,7 @@ static const struct binding bindings[] = {
      "warnings",
      "toggle between all lines and only warnings and errors",
      BINDING_BOTTOM,
-     run_trouble},
+     run_warnings},
     {{'F'}, "F", "fold", "toggle folding of repeated lines", BINDING_BOTTOM, run_fold},
     {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, run_next},
     LIST_COPY("copy the selected line", run_copy),

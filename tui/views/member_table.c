@@ -17,7 +17,7 @@ struct cell {
     bool is_live;
 };
 
-#define SAY(cell, ...) snprintf((cell)->text, sizeof((cell)->text), __VA_ARGS__)
+#define SET_TEXT(cell, ...) snprintf((cell)->text, sizeof((cell)->text), __VA_ARGS__)
 
 static bool is_leader(const struct model *model, const struct model_member *member)
 {
@@ -38,21 +38,21 @@ static void cell_role(const struct source *from, struct cell *cell)
         bool is_asked =
             !from->member->is_unseen && (from->member->status.asked || from->member->endpoint[0] == 0);
         int64_t age = from->is_report ? -1 : model_age(from->model, &from->member->status);
-        SAY(cell, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
-            model_member_state(from->model, from->member), age < 0 ? "" : " ",
-            age < 0 ? "" : units_age(age).text);
+        SET_TEXT(cell, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
+                 model_member_state(from->model, from->member), age < 0 ? "" : " ",
+                 age < 0 ? "" : units_age(age).text);
         cell->style = is_asked ? STYLE_BAD : STYLE_DIM;
         return;
     }
     const char *state = model_member_state(from->model, from->member);
     if (from->member->leader == 0) {
-        SAY(cell, "%s %s", from->glyphs->warning, state);
+        SET_TEXT(cell, "%s %s", from->glyphs->warning, state);
         cell->style = STYLE_BAD;
     } else if (from->member->leader == from->member->id) {
-        SAY(cell, "%s %s", from->glyphs->leader, state);
+        SET_TEXT(cell, "%s %s", from->glyphs->leader, state);
         cell->style = STYLE_ACCENT;
     } else {
-        SAY(cell, "  %s", state);
+        SET_TEXT(cell, "  %s", state);
     }
 }
 
@@ -179,7 +179,7 @@ static void cell_number(const struct source *from, size_t column, struct cell *c
     bool is_absent = column == COLUMN_LAG
                          ? is_leader(from->model, from->member)
                          : (is_metric || column == COLUMN_READ) && isnan(number_in(from->member, column));
-    SAY(cell, "%s", !is_known ? "?" : is_absent ? from->glyphs->none : number_text(from, column).text);
+    SET_TEXT(cell, "%s", !is_known ? "?" : is_absent ? from->glyphs->none : number_text(from, column).text);
     cell->style = is_known ? STYLE_NORMAL : STYLE_DIM;
     cell->is_live = true;
 }
@@ -219,23 +219,23 @@ static struct cell cell_of(const struct source *from, size_t column)
     switch (column) {
     case COLUMN_NAME:
         cell.style = panel_member_style(from->model, member);
-        if (member->name[0] != 0 || member->has_id) SAY(&cell, "%s", model_member_label(member).text);
+        if (member->name[0] != 0 || member->has_id) SET_TEXT(&cell, "%s", model_member_label(member).text);
         break;
     case COLUMN_ENDPOINT:
-        SAY(&cell, "%s", without_scheme(member->endpoint));
+        SET_TEXT(&cell, "%s", without_scheme(member->endpoint));
         break;
     case COLUMN_PEER:
-        if (member->peer_url[0] != 0) SAY(&cell, "%s", without_scheme(member->peer_url));
+        if (member->peer_url[0] != 0) SET_TEXT(&cell, "%s", without_scheme(member->peer_url));
         break;
     case COLUMN_ROLE:
         cell_role(from, &cell);
         break;
     case COLUMN_VERSION:
         cell.style = member->is_fresh ? STYLE_NORMAL : STYLE_DIM;
-        if (member->is_fresh) SAY(&cell, "%s", member->version);
+        if (member->is_fresh) SET_TEXT(&cell, "%s", member->version);
         break;
     case COLUMN_ID:
-        if (member->has_id) SAY(&cell, "%" PRIx64, member->id);
+        if (member->has_id) SET_TEXT(&cell, "%" PRIx64, member->id);
         break;
     default:
         cell_number(from, column, &cell);
@@ -270,10 +270,10 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
         if (needed < column->width || width >= WIDE) column->width = column->width_max;
     }
     columns[COLUMN_ROLE].width = widest(model, canvas, COLUMN_ROLE, columns[COLUMN_ROLE].width);
-    int air = width >= WIDE;
-    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i].width += air;
+    int padding = width >= WIDE;
+    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i].width += padding;
     table_layout_without(layout, columns, MEMBER_TABLE_COLUMNS, hidden, x, width);
-    for (size_t i = 0; i < layout->count; i++) layout->shown[i].width -= air;
+    for (size_t i = 0; i < layout->count; i++) layout->shown[i].width -= padding;
     /* What is left over goes between the columns. */
     int gaps = (int)layout->count - 1,
         spare = x + width - 1 - layout->shown[gaps].x - layout->shown[gaps].width;

@@ -263,7 +263,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
                   units_grouped(own->sizes.revision).text, age.text, units_grouped(own->sizes.since).text);
     else
         page_note(page, STYLE_DIM, "at rev %s, %s ago; %s", units_grouped(own->sizes.revision).text, age.text,
-                  own->sizes.is_original ? "upstream etcd does not report history" : "without history");
+                  own->sizes.is_upstream ? "upstream etcd does not report history" : "without history");
     page_own_table(page, sheet, &table);
     for (size_t i = 0; i < own->count; i++) {
         int y = page_row(page, NULL);

@@ -509,7 +509,7 @@ static void run_reveal(struct view *view, struct app *app)
     own->revealed = own->revealed == NULL ? selected_event(focused(own)) : NULL;
     if (own->revealed == NULL) return;
     own->revealed_revision = own->revealed->at.revision;
-    focused(own)->stream->window.holds = true;
+    focused(own)->stream->window.is_pinned = true;
 }
 
 static void run_save(struct view *view, struct app *app)
@@ -708,7 +708,7 @@ static void answer(struct view *view, const struct key_answer *answer)
         poll_answer(&view_of(view)->authors, answer);
     if (answer->kind != KEY_REQUEST_LEASE || answer->error != NULL) return;
     for (size_t i = 0; i < streams->count; i++)
-        stream_lease_told(streams->items[i], answer->lease, answer->left < 0);
+        stream_take_lease_state(streams->items[i], answer->lease, answer->left < 0);
 }
 
 static void init(struct view *view, struct app *app)

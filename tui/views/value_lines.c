@@ -61,8 +61,8 @@ static void extend_history(struct value_lines *lines, const struct key_detail *d
                                        [KEY_HISTORY_FULL] = "older ones are not shown",
                                        [KEY_HISTORY_FAILED] = "older ones cannot be read"};
     struct coloured *out = &lines->box.text;
-    out->text.size = out->colours.size = lines->version_at[lines->made_of.versions];
-    for (size_t i = lines->made_of.versions; i <= detail->history_count; i++) {
+    out->text.size = out->colours.size = lines->version_at[lines->built_from.versions];
+    for (size_t i = lines->built_from.versions; i <= detail->history_count; i++) {
         lines->version_at[i] = out->text.size;
         append_version(out, detail, key_detail_version(detail, i), key_detail_version(detail, i + 1), look);
     }
@@ -83,40 +83,41 @@ static void make_value(struct value_lines *lines, const struct key_detail *detai
 void value_lines_make(struct value_lines *lines, const struct key_detail *detail,
                       const struct value_look *look)
 {
-    bool same_page = bytes_equal(buf_bytes(&lines->made_of.key), buf_bytes(&detail->key)) &&
-                     lines->made_of.with_history == detail->with_history;
-    bool same_value =
-        same_page && lines->made_of.state == detail->state && value_looks_alike(&lines->made_of.look, look) &&
-        lines->made_of.revision == detail->now.mod_revision && lines->made_of.timed_at == detail->timed_at &&
-        lines->made_of.versions <= detail->history_count;
-    if (same_value && lines->made_of.versions == detail->history_count &&
-        lines->made_of.history_state == detail->history_state)
+    bool same_page = bytes_equal(buf_bytes(&lines->built_from.key), buf_bytes(&detail->key)) &&
+                     lines->built_from.with_history == detail->with_history;
+    bool same_value = same_page && lines->built_from.state == detail->state &&
+                      value_looks_alike(&lines->built_from.look, look) &&
+                      lines->built_from.revision == detail->now.mod_revision &&
+                      lines->built_from.timed_at == detail->timed_at &&
+                      lines->built_from.versions <= detail->history_count;
+    if (same_value && lines->built_from.versions == detail->history_count &&
+        lines->built_from.history_state == detail->history_state)
         return;
     if (!same_page) lines->box.top = 0;
     if (!same_value) {
         coloured_clear(&lines->box.text);
         buf_clear(&lines->label);
         lines->is_masked = false;
-        lines->made_of.versions = 0;
+        lines->built_from.versions = 0;
         if (detail->state == KEY_DETAIL_THERE) make_value(lines, detail, look);
     }
     if (detail->state == KEY_DETAIL_THERE && detail->with_history) extend_history(lines, detail, look);
     text_box_split(&lines->box, look->glyphs, detail->with_history ? 0 : look->columns);
 
-    lines->made_of.state = detail->state;
-    lines->made_of.revision = detail->now.mod_revision;
-    lines->made_of.timed_at = detail->timed_at;
-    lines->made_of.look = *look;
-    lines->made_of.with_history = detail->with_history;
-    lines->made_of.versions = detail->history_count;
-    lines->made_of.history_state = detail->history_state;
-    buf_clear(&lines->made_of.key);
-    buf_append_bytes(&lines->made_of.key, buf_bytes(&detail->key));
+    lines->built_from.state = detail->state;
+    lines->built_from.revision = detail->now.mod_revision;
+    lines->built_from.timed_at = detail->timed_at;
+    lines->built_from.look = *look;
+    lines->built_from.with_history = detail->with_history;
+    lines->built_from.versions = detail->history_count;
+    lines->built_from.history_state = detail->history_state;
+    buf_clear(&lines->built_from.key);
+    buf_append_bytes(&lines->built_from.key, buf_bytes(&detail->key));
 }
 
 void value_lines_deinit(struct value_lines *lines)
 {
     text_box_deinit(&lines->box);
     buf_deinit(&lines->label);
-    buf_deinit(&lines->made_of.key);
+    buf_deinit(&lines->built_from.key);
 }

@@ -23,7 +23,7 @@ struct value_lines {
         enum key_history_state history_state;
         enum key_detail_state state;
         struct buf key;
-    } made_of;
+    } built_from;
 };
 
 void value_lines_deinit(struct value_lines *lines);

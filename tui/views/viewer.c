@@ -27,7 +27,7 @@ struct viewer {
         uint64_t changes;
         struct value_look look;
         bool is_diff, cuts_lines;
-    } made_of;
+    } built_from;
 
     /* What n and N go to: the matches of the search or, without one, the changes in a diff. */
     struct filter_match *stops;
@@ -121,7 +121,7 @@ static void find_stops(struct viewer *viewer, bool scrolls)
 
     for (struct filter_match match = {0, 0}; filter_find(sought, text, match.end, &match);)
         add_stop(viewer, match);
-    if (sought == NULL && viewer->made_of.is_diff) find_changes(viewer);
+    if (sought == NULL && viewer->built_from.is_diff) find_changes(viewer);
     filter_free(sought);
     if (viewer->stop_count > 0)
         go_to_stop(viewer, stops_above(viewer, viewer->box.top) % viewer->stop_count, scrolls);
@@ -190,19 +190,19 @@ static void layout(struct view *view, const struct model *model, int width, int 
     view->tells_completeness = true;
     viewer->look.columns = width > MARGIN ? width - MARGIN : 1;
     bool is_new =
-        viewer->made_of.changes != viewer->cursor.changes || viewer->made_of.is_diff != is_diff(viewer);
-    bool is_remade = is_new || !value_looks_alike(&viewer->made_of.look, &viewer->look) ||
-                     viewer->made_of.cuts_lines != viewer->cuts_lines;
+        viewer->built_from.changes != viewer->cursor.changes || viewer->built_from.is_diff != is_diff(viewer);
+    bool is_remade = is_new || !value_looks_alike(&viewer->built_from.look, &viewer->look) ||
+                     viewer->built_from.cuts_lines != viewer->cuts_lines;
 
     if (is_remade) {
         size_t offset = text_box_offset(box, box->top);
         make_text(viewer);
         text_box_split(box, viewer->look.glyphs, viewer->cuts_lines ? 0 : viewer->look.columns);
         if (!is_new) box->top = text_box_row_of(box, offset);
-        viewer->made_of.changes = viewer->cursor.changes;
-        viewer->made_of.look = viewer->look;
-        viewer->made_of.is_diff = is_diff(viewer);
-        viewer->made_of.cuts_lines = viewer->cuts_lines;
+        viewer->built_from.changes = viewer->cursor.changes;
+        viewer->built_from.look = viewer->look;
+        viewer->built_from.is_diff = is_diff(viewer);
+        viewer->built_from.cuts_lines = viewer->cuts_lines;
     }
     text_box_fit(box, height > TEXT_ROW + 1 ? (size_t)(height - TEXT_ROW - 1) : 1);
     if (is_remade || viewer->is_search_new)

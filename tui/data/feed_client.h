@@ -3,27 +3,27 @@
  * It uses its own client, so that a flood of events does not delay the requests of the other views. It reads
  * only for a share of the time, so that a flood does not slow down the screen. The rest waits at the server
  * and nothing is lost. If a member dies, the feeds continue at another one. */
-#ifndef TUI_DATA_FOLLOW_H
-#define TUI_DATA_FOLLOW_H
+#ifndef TUI_DATA_FEED_CLIENT_H
+#define TUI_DATA_FEED_CLIENT_H
 
 #include "client/client.h"
 #include "net/loop.h"
 #include "tui/data/feed.h"
 #include "tui/data/route.h"
 
-struct follower;
+struct feed_client;
 
-/* The options are borrowed. on_news is called often, whenever feeds have changed. */
-struct follower *follower_new(struct loop *loop, const struct client_options *options,
-                              void (*on_news)(void *context), void *context)
+/* The options are borrowed. on_change is called often, whenever feeds have changed. */
+struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
+                                    void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
 /* After this call no feed changes. Accepts NULL. */
-void follower_free(struct follower *follower);
+void feed_client_free(struct feed_client *feeds);
 
 /* These two make a feed_source. The feed is borrowed until it is dropped. */
-void follower_add(struct follower *follower, struct feed *feed, const struct route *route);
-void follower_drop(struct feed *feed);
+void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route);
+void feed_client_drop(struct feed *feed);
 /* The feeds continue on this route. */
-void follower_set_route(struct follower *follower, const struct route *route);
+void feed_client_set_route(struct feed_client *feeds, const struct route *route);
 
 #endif

@@ -1,4 +1,4 @@
-#include "tui/app/ask.h"
+#include "tui/app/requester.h"
 
 #include "api/message.h"
 #include "base/duration.h"
@@ -11,62 +11,62 @@
 #include <stdlib.h>
 
 /* One request to the cluster. */
-struct inquiry {
-    struct asker *asker;
+struct pending {
+    struct requester *requester;
     uint64_t id;     /* id of the request */
     uint64_t member; /* the serial of the one that is asked */
-    enum key_request_kind asked_for;
+    enum key_request_kind kind;
     enum client_rpc rpc;
-    struct buf body; /* for users and roles: the name */
+    struct buf name; /* for users and roles: the name */
 };
 
-struct asker {
+struct requester {
     struct client *client;
     struct model *model;
     struct collector *collector;
-    struct ask_handler handler;
-    size_t under_way;
+    struct requester_handler handler;
+    size_t pending_count;
     bool closed;
 };
 
-struct asker *asker_new(struct client *client, struct model *model, struct collector *collector,
-                        const struct ask_handler *handler)
+struct requester *requester_new(struct client *client, struct model *model, struct collector *collector,
+                                const struct requester_handler *handler)
 {
-    struct asker *asker = mem_zalloc(1, sizeof(*asker));
-    asker->client = client;
-    asker->model = model;
-    asker->collector = collector;
-    asker->handler = *handler;
-    return asker;
+    struct requester *requester = mem_zalloc(1, sizeof(*requester));
+    requester->client = client;
+    requester->model = model;
+    requester->collector = collector;
+    requester->handler = *handler;
+    return requester;
 }
 
-void asker_close(struct asker *asker)
+void requester_close(struct requester *requester)
 {
-    asker->closed = true;
+    requester->closed = true;
 }
 
-void asker_free(struct asker *asker)
+void requester_free(struct requester *requester)
 {
-    if (asker == NULL) return;
-    assert(asker->closed && asker->under_way == 0);
-    free(asker);
+    if (requester == NULL) return;
+    assert(requester->closed && requester->pending_count == 0);
+    free(requester);
 }
 
-static struct inquiry *inquiry_new(struct asker *asker, const struct key_request *request)
+static struct pending *pending_new(struct requester *requester, const struct key_request *request)
 {
-    struct inquiry *inquiry = mem_zalloc(1, sizeof(*inquiry));
-    inquiry->asker = asker;
-    inquiry->id = request->id;
-    inquiry->asked_for = request->kind;
-    asker->under_way++;
-    return inquiry;
+    struct pending *pending = mem_zalloc(1, sizeof(*pending));
+    pending->requester = requester;
+    pending->id = request->id;
+    pending->kind = request->kind;
+    requester->pending_count++;
+    return pending;
 }
 
-static void inquiry_free(struct inquiry *inquiry)
+static void pending_free(struct pending *pending)
 {
-    inquiry->asker->under_way--;
-    buf_deinit(&inquiry->body);
-    free(inquiry);
+    pending->requester->pending_count--;
+    buf_deinit(&pending->name);
+    free(pending);
 }
 
 /* Copies the fields of a Range or LeaseTimeToLive response into the answer. Other responses are passed on whole. */
@@ -93,14 +93,14 @@ static void unpack_response(struct key_answer *answer, const ProtobufCMessage *r
 
 static void on_reply(void *context, struct client_reply *reply)
 {
-    struct inquiry *inquiry = context;
-    struct asker *asker = inquiry->asker;
-    struct key_answer answer = {.id = inquiry->id,
-                                .kind = inquiry->asked_for,
+    struct pending *pending = context;
+    struct requester *requester = pending->requester;
+    struct key_answer answer = {.id = pending->id,
+                                .kind = pending->kind,
                                 .now = clock_monotonic(),
-                                .member = inquiry->member,
-                                .name = buf_bytes(&inquiry->body)};
-    if (!asker->closed) collector_note_reply(asker->collector, inquiry->rpc, reply);
+                                .member = pending->member,
+                                .name = buf_bytes(&pending->name)};
+    if (!requester->closed) collector_note_reply(requester->collector, pending->rpc, reply);
 
     if (reply->response != NULL) unpack_response(&answer, reply->response);
     if (reply->error != NULL) {
@@ -110,25 +110,25 @@ static void on_reply(void *context, struct client_reply *reply)
         answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
     }
 
-    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
-    inquiry_free(inquiry);
+    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
+    pending_free(pending);
 }
 
 /* Starts the call at `endpoint`, or at any member if that is NULL. */
-static void call(struct inquiry *inquiry, enum client_rpc rpc, const ProtobufCMessage *message,
+static void call(struct pending *pending, enum client_rpc rpc, const ProtobufCMessage *message,
                  int64_t timeout_seconds, const char *endpoint)
 {
     const struct client_call_options options = {.deadline = client_now() + timeout_seconds * SECOND,
                                                 .is_automatic = true,
                                                 .endpoint = endpoint};
-    inquiry->rpc = rpc;
-    if (inquiry->asked_for == KEY_REQUEST_AUTH)
-        auth_status_ask(inquiry->asker->client, options.deadline, on_reply, inquiry);
+    pending->rpc = rpc;
+    if (pending->kind == KEY_REQUEST_AUTH)
+        auth_status_ask(pending->requester->client, options.deadline, on_reply, pending);
     else
-        client_call(inquiry->asker->client, rpc, message, &options, on_reply, inquiry);
+        client_call(pending->requester->client, rpc, message, &options, on_reply, pending);
 }
 
-static void ask_range(struct asker *asker, const struct key_request *request)
+static void send_range(struct requester *requester, const struct key_request *request)
 {
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     range.key = message_binary(request->key);
@@ -138,42 +138,43 @@ static void ask_range(struct asker *asker, const struct key_request *request)
     range.keys_only = request->kind == KEY_REQUEST_LIST && !request->with_values;
     range.count_only = request->kind == KEY_REQUEST_COUNT;
     /* Without a leader, the member's own data is the best available. */
-    range.serializable = asker->model->leader == 0;
-    call(inquiry_new(asker, request), CLIENT_RANGE, &range.base, ASK_KEYS_TIMEOUT_SECONDS, NULL);
+    range.serializable = requester->model->leader == 0;
+    call(pending_new(requester, request), CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
 }
 
-static void ask_lease(struct asker *asker, const struct key_request *request)
+static void send_lease(struct requester *requester, const struct key_request *request)
 {
     Etcdserverpb__LeaseTimeToLiveRequest lease = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     lease.id = request->lease;
     lease.keys = true;
-    call(inquiry_new(asker, request), CLIENT_LEASE_TIME_TO_LIVE, &lease.base, COLLECT_TIMEOUT_SECONDS, NULL);
+    call(pending_new(requester, request), CLIENT_LEASE_TIME_TO_LIVE, &lease.base, COLLECT_TIMEOUT_SECONDS,
+         NULL);
 }
 
 static void on_page_done(struct http1_client_request *request, const struct error *error)
 {
-    struct inquiry *inquiry = http1_client_request_context(request);
-    struct asker *asker = inquiry->asker;
-    struct key_answer answer = {.id = inquiry->id, .kind = inquiry->asked_for, .now = clock_monotonic()};
+    struct pending *pending = http1_client_request_context(request);
+    struct requester *requester = pending->requester;
+    struct key_answer answer = {.id = pending->id, .kind = pending->kind, .now = clock_monotonic()};
     answer.page = http1_client_request_body(request);
     answer.error = error != NULL                                 ? error->text
                    : http1_client_request_status(request) != 200 ? "the page was not found"
                                                                  : NULL;
-    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
-    inquiry_free(inquiry);
+    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
+    pending_free(pending);
 }
 
-static void ask_page(struct asker *asker, const struct key_request *request)
+static void send_page(struct requester *requester, const struct key_request *request)
 {
     static const struct http1_client_handler handler = {.on_done = on_page_done};
-    const struct model_member *member = model_member_by_serial(asker->model, request->member);
+    const struct model_member *member = model_member_by_serial(requester->model, request->member);
     if (member == NULL) return;
-    struct inquiry *inquiry = inquiry_new(asker, request);
+    struct pending *pending = pending_new(requester, request);
     const char *target = request->kind == KEY_REQUEST_RAFT ? "/debug/vars" : "/metrics";
-    if (!collector_get(asker->collector, member, target, &handler, inquiry)) inquiry_free(inquiry);
+    if (!collector_get(requester->collector, member, target, &handler, pending)) pending_free(pending);
 }
 
-static void ask_auth(struct asker *asker, const struct key_request *request)
+static void send_auth(struct requester *requester, const struct key_request *request)
 {
     Etcdserverpb__AuthUserListRequest users = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     Etcdserverpb__AuthRoleListRequest roles = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
@@ -189,34 +190,34 @@ static void ask_auth(struct asker *asker, const struct key_request *request)
         [KEY_REQUEST_USER] = {CLIENT_USER_GET, &user.base},
         [KEY_REQUEST_ROLE] = {CLIENT_ROLE_GET, &role.base},
     };
-    struct inquiry *inquiry = inquiry_new(asker, request);
-    buf_append_bytes(&inquiry->body, request->key);
-    user.name = role.role = (char *)(uintptr_t)buf_string(&inquiry->body);
-    call(inquiry, rows[request->kind].rpc, rows[request->kind].message, COLLECT_TIMEOUT_SECONDS, NULL);
+    struct pending *pending = pending_new(requester, request);
+    buf_append_bytes(&pending->name, request->key);
+    user.name = role.role = (char *)(uintptr_t)buf_string(&pending->name);
+    call(pending, rows[request->kind].rpc, rows[request->kind].message, COLLECT_TIMEOUT_SECONDS, NULL);
 }
 
-static void ask_call(struct asker *asker, const struct key_request *request)
+static void send_call(struct requester *requester, const struct key_request *request)
 {
-    const struct model_member *member = model_member_by_serial(asker->model, request->member);
+    const struct model_member *member = model_member_by_serial(requester->model, request->member);
     enum { LONG_CALL_SECONDS = 120 };
     if (member == NULL && request->member != 0) return;
-    struct inquiry *inquiry = inquiry_new(asker, request);
-    inquiry->member = request->member;
-    call(inquiry, (enum client_rpc)request->method, request->message,
+    struct pending *pending = pending_new(requester, request);
+    pending->member = request->member;
+    call(pending, (enum client_rpc)request->method, request->message,
          member != NULL ? COLLECT_TIMEOUT_SECONDS : LONG_CALL_SECONDS,
          member != NULL ? member->endpoint : NULL);
 }
 
-void asker_ask(struct asker *asker, const struct key_request *request)
+void requester_send(struct requester *requester, const struct key_request *request)
 {
     if (request->kind == KEY_REQUEST_LEASE)
-        ask_lease(asker, request);
+        send_lease(requester, request);
     else if (request->kind == KEY_REQUEST_CALL)
-        ask_call(asker, request);
+        send_call(requester, request);
     else if (request->kind == KEY_REQUEST_METRICS || request->kind == KEY_REQUEST_RAFT)
-        ask_page(asker, request);
+        send_page(requester, request);
     else if (request->kind >= KEY_REQUEST_AUTH)
-        ask_auth(asker, request);
+        send_auth(requester, request);
     else
-        ask_range(asker, request);
+        send_range(requester, request);
 }

@@ -1,0 +1,281 @@
+#include "tui/data/feed_client.h"
+
+#include "base/container.h"
+#include "base/duration.h"
+#include "base/list.h"
+#include "client/times.h"
+
+#include <stdlib.h>
+
+/* Events may take this much of each period. The rest is for the keyboard and the screen. */
+#define BUDGET (8 * MILLISECOND)
+#define PERIOD (25 * MILLISECOND)
+/* How long to wait before a watch is made again that has broken. */
+#define RETRY_DELAY     (500 * MILLISECOND)
+#define REQUEST_TIMEOUT (5 * SECOND)
+#define SILENCE         (10 * SECOND)
+
+/* So often, a member with an earlier revision may just be a follower that lags. */
+enum { LAGS_MAX = 6 };
+
+/* One watch. It outlives its feed until the client has released it. */
+struct subscription {
+    struct feed_client *feeds;
+    struct feed *feed;          /* NULL: dropped */
+    struct client_watch *watch; /* NULL: must be started again */
+    bool asks_for_start;        /* a call of RevisionTimes is under way */
+    bool is_canceled;           /* by the server */
+    int64_t compacted;          /* because the history before this revision was compacted */
+    unsigned lags; /* watches in a row that were given up because the member was behind the feed */
+    struct loop_timer retry, silence;
+    LIST_ENTRY(subscription) all;
+};
+
+struct feed_client {
+    struct loop *loop;
+    const struct client_options *options;
+    struct client *client; /* NULL: there was no watch yet */
+    LIST_HEAD(, subscription) all;
+    void (*on_change)(void *context);
+    void *context;
+    struct loop_timer period;
+    int64_t spent;        /* in this period */
+    bool is_reconnecting; /* the client is being replaced */
+};
+
+static void subscription_free(struct subscription *subscription)
+{
+    loop_timer_clear(subscription->feeds->loop, &subscription->retry);
+    loop_timer_clear(subscription->feeds->loop, &subscription->silence);
+    LIST_REMOVE(subscription, all);
+    free(subscription);
+}
+
+static void start_after(struct subscription *subscription, int64_t pause)
+{
+    loop_timer_set(subscription->feeds->loop, &subscription->retry, clock_monotonic() + pause);
+}
+
+/* ---- Sharing the time ---- */
+
+static void on_period(struct loop *loop, struct loop_timer *timer)
+{
+    struct feed_client *feeds = CONTAINER(timer, struct feed_client, period);
+    struct subscription *subscription;
+    (void)loop;
+    feeds->spent = 0;
+    LIST_FOREACH (subscription, &feeds->all, all)
+        if (subscription->watch != NULL) client_watch_resume(subscription->watch);
+}
+
+static void charge_budget(struct subscription *subscription, int64_t began)
+{
+    struct feed_client *feeds = subscription->feeds;
+    int64_t now = clock_monotonic();
+    feeds->spent += now - began;
+    if (!loop_timer_is_set(&feeds->period)) loop_timer_set(feeds->loop, &feeds->period, now + PERIOD);
+    if (feeds->spent >= BUDGET) client_watch_pause(subscription->watch);
+}
+
+/* ---- Watching ---- */
+
+static bool is_transient(const struct subscription *subscription, const struct client_error *error)
+{
+    if (error == NULL || subscription->feeds->is_reconnecting) return true;
+    if (error->local && subscription->lags > 0) return true;
+    return !subscription->is_canceled && (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
+}
+
+/* The client has released the watch. */
+static void take_end(struct subscription *subscription, const struct client_error *error)
+{
+    struct feed *feed = subscription->feed;
+    if (subscription->compacted > feed->next.revision) {
+        start_after(subscription, 0);
+        feed_skip(feed, subscription->compacted);
+    } else if (subscription->lags == LAGS_MAX) {
+        feed_end(feed, FEED_REWOUND, "the revision has gone back, as after a restore");
+    } else if (is_transient(subscription, error)) {
+        start_after(subscription, RETRY_DELAY);
+        feed_break(feed);
+    } else {
+        feed_end(feed, client_error_is_refusal(error) ? FEED_REFUSED : FEED_ENDED,
+                 error->known != API_OK ? api_error_text(error->known) : error->message);
+    }
+}
+
+static void on_event(void *context, struct client_event *event)
+{
+    struct subscription *subscription = context;
+    struct feed_client *feeds = subscription->feeds;
+    const Etcdserverpb__WatchResponse *response = (const void *)event->response;
+    if (event->kind == CLIENT_EVENT_END) subscription->watch = NULL;
+    if (subscription->feed == NULL) {
+        if (subscription->watch == NULL) subscription_free(subscription);
+        return;
+    }
+
+    if (event->kind == CLIENT_EVENT_END) {
+        take_end(subscription, event->error);
+    } else if (response->canceled) {
+        subscription->is_canceled = true;
+        subscription->compacted = response->compact_revision;
+    } else if (response->created && response->header != NULL &&
+               response->header->revision < subscription->feed->seen) {
+        subscription->lags++;
+        client_watch_cancel(subscription->watch);
+    } else {
+        int64_t began = clock_monotonic();
+        subscription->lags = 0;
+        loop_timer_set(feeds->loop, &subscription->silence, began + SILENCE);
+        feed_take(subscription->feed, response, clock_wall());
+        charge_budget(subscription, began);
+    }
+    feeds->on_change(feeds->context);
+}
+
+static void on_silence(struct loop *loop, struct loop_timer *timer)
+{
+    struct subscription *subscription = CONTAINER(timer, struct subscription, silence);
+    (void)loop;
+    if (subscription->feed == NULL || subscription->feed->state != FEED_CATCHING_UP) return;
+    subscription->feed->state = FEED_UNCONFIRMED;
+    subscription->feeds->on_change(subscription->feeds->context);
+}
+
+static void on_start_revision(void *context, struct client_reply *reply)
+{
+    struct subscription *subscription = context;
+    struct feed *feed = subscription->feed;
+    subscription->asks_for_start = false;
+    if (feed == NULL) {
+        subscription_free(subscription);
+        return;
+    }
+
+    int64_t revision = times_revision_in_response((const void *)reply->response);
+    if (revision != 0) {
+        feed->start_time = 0;
+        feed->next.revision = revision + 1;
+    }
+    if (revision != 0 || subscription->feeds->is_reconnecting)
+        start_after(subscription, 0);
+    else
+        feed_end(feed, FEED_ENDED, "no revision is known for that time: use --rev");
+    subscription->feeds->on_change(subscription->feeds->context);
+}
+
+static void on_retry(struct loop *loop, struct loop_timer *timer)
+{
+    struct subscription *subscription = CONTAINER(timer, struct subscription, retry);
+    struct client *client = subscription->feeds->client;
+    const struct feed *feed = subscription->feed;
+    (void)loop;
+    if (feed->start_time != 0) {
+        Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+        const struct client_call_options options = {.deadline = client_deadline_after(REQUEST_TIMEOUT)};
+        request.time = feed->start_time;
+        subscription->asks_for_start = true;
+        client_call(client, CLIENT_REVISION_TIMES, &request.base, &options, on_start_revision, subscription);
+        return;
+    }
+
+    const struct client_watch_options options = {.key = feed->key,
+                                                 .range_end = feed->range_end,
+                                                 .start_revision = feed->next.revision,
+                                                 .prev_kv = true,
+                                                 .fragment = true,
+                                                 .created_notify = true,
+                                                 .ends_with_stream = true,
+                                                 .waits_for_leader = true,
+                                                 .keeps_fragments = true,
+                                                 .reports_catch_up = true};
+    subscription->is_canceled = false;
+    subscription->compacted = 0;
+    subscription->watch = client_watch_start(client, &options, on_event, subscription);
+}
+
+static struct error *open_client(const struct feed_client *feeds, const struct route *route,
+                                 struct client **client)
+{
+    struct client_options options = *feeds->options;
+    options.endpoints = route->endpoints;
+    options.endpoint_count = route->serving;
+    return client_new(feeds->loop, &options, client);
+}
+
+/* A watch stays on its connection even if the member hangs or is cut off, so the whole client is replaced. */
+void feed_client_set_route(struct feed_client *feeds, const struct route *route)
+{
+    struct client *client;
+    if (feeds->client == NULL || route->refusal != NULL) return;
+    struct error *error = open_client(feeds, route, &client);
+    if (error != NULL) { /* The files of the certificates are gone, but the old client has read them. */
+        error_free(error);
+        client_set_endpoints(feeds->client, route->endpoints, route->serving);
+        return;
+    }
+    feeds->is_reconnecting = true;
+    client_free(feeds->client);
+    feeds->is_reconnecting = false;
+    feeds->client = client;
+}
+
+void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route)
+{
+    if (feeds->client == NULL) {
+        struct error *error = route->refusal != NULL ? error_new(ERROR_INVALID, "%s", route->refusal)
+                                                     : open_client(feeds, route, &feeds->client);
+        if (error != NULL) {
+            feed_end(feed, FEED_ENDED, error->text);
+            error_free(error);
+            return;
+        }
+    }
+
+    struct subscription *subscription = mem_zalloc(1, sizeof(*subscription));
+    subscription->feeds = feeds;
+    subscription->feed = feed;
+    subscription->retry.run = on_retry;
+    subscription->silence.run = on_silence;
+    feed->watch = subscription;
+    LIST_INSERT_HEAD(&feeds->all, subscription, all);
+    start_after(subscription, 0);
+}
+
+void feed_client_drop(struct feed *feed)
+{
+    struct subscription *subscription = feed->watch;
+    feed->watch = NULL;
+    subscription->feed = NULL;
+    if (subscription->watch != NULL)
+        client_watch_cancel(subscription->watch);
+    else if (!subscription->asks_for_start)
+        subscription_free(subscription);
+}
+
+struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
+                                    void (*on_change)(void *context), void *context)
+{
+    struct feed_client *feeds = mem_zalloc(1, sizeof(*feeds));
+    feeds->loop = loop;
+    feeds->options = options;
+    feeds->on_change = on_change;
+    feeds->context = context;
+    feeds->period.run = on_period;
+    LIST_INIT(&feeds->all);
+    return feeds;
+}
+
+void feed_client_free(struct feed_client *feeds)
+{
+    if (feeds == NULL) return;
+    loop_timer_clear(feeds->loop, &feeds->period);
+    for (struct subscription *subscription = LIST_FIRST(&feeds->all), *next; subscription != NULL;
+         subscription = next) {
+        next = LIST_NEXT(subscription, all);
+        if (subscription->feed != NULL) feed_client_drop(subscription->feed);
+    }
+    client_free(feeds->client);
+    free(feeds);
+}

@@ -1,0 +1,180 @@
+#include "tui/data/host_reader.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/thread.h"
+#include "tools/host/survey.h"
+#include "tools/triage/collect/collect.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LOG_PERIOD  (2 * SECOND)
+#define DOWN_PERIOD (4 * SECOND)
+/* A member that was started by hand leaves no trace, so it must be seen while it runs. */
+#define SCAN_PERIOD   MINUTE
+#define SURVEY_PERIOD (10 * SECOND)
+#define RESCAN_LEAST  (10 * SECOND)
+
+struct host_reader {
+    struct host_reader_handler handler;
+    uv_async_t *wake;
+    bool is_found, is_busy;
+    int64_t ended; /* the last reading; 0: none has */
+    uint64_t down; /* the sum of the serials that it found down */
+
+    /* These belong to the thread while it runs. */
+    struct host host;
+    int64_t scanned;
+    char *obstacle;
+    struct postmortem_subject subjects[MODEL_MEMBERS_MAX];
+    struct buf reports[MODEL_MEMBERS_MAX];
+    size_t count, wanted;
+    struct buf survey;
+    bool wants_survey;
+    uint64_t occasion; /* of the last survey */
+    int64_t surveyed;
+    struct survey_terms terms;
+    struct local_log log;
+
+    pthread_mutex_t mutex; /* protects the fields below */
+    bool is_reading, is_abandoned;
+};
+
+static void destroy(struct host_reader *reader)
+{
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) buf_deinit(&reader->reports[i]);
+    member_log_deinit(&reader->log.log);
+    buf_deinit(&reader->survey);
+    host_deinit(&reader->host);
+    pthread_mutex_destroy(&reader->mutex);
+    free(reader->obstacle);
+    free(reader);
+}
+
+/* ---- On the thread ---- */
+
+static void read_log(struct host_reader *reader)
+{
+    const struct host_member *members[MODEL_MEMBERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < reader->count; i++) {
+        members[count] = host_member_at(&reader->host, reader->subjects[i].endpoint, reader->subjects[i].name,
+                                        reader->subjects[i].peer_url);
+        count += members[count] != NULL;
+    }
+    reader->log = (struct local_log){.members = count};
+    if (count == 0) return;
+    reader->log.which = reader->wanted % count;
+    const struct host_member *member = members[reader->log.which];
+    snprintf(reader->log.name, sizeof(reader->log.name), "%s", member->settings[HOST_NAME]);
+    member_log_read(&reader->log.log, &reader->host, member);
+}
+
+static void *read_host(void *context)
+{
+    struct host_reader *reader = context;
+    /* To follow a log, the members need not be searched each time. */
+    if (reader->scanned == 0 || reader->down != 0 || clock_monotonic() - reader->scanned >= RESCAN_LEAST) {
+        host_scan(&reader->host);
+        reader->scanned = clock_monotonic();
+    }
+    for (size_t i = 0; i < reader->count; i++) {
+        buf_clear(&reader->reports[i]);
+        postmortem_write(&reader->host, &reader->subjects[i], reader->obstacle, &reader->reports[i]);
+    }
+    if (reader->wanted != SIZE_MAX) read_log(reader);
+    if (reader->wants_survey) {
+        buf_clear(&reader->survey);
+        survey_write(&reader->host, reader->subjects, reader->count, &reader->terms, &reader->survey);
+        reader->surveyed = clock_monotonic();
+    }
+    pthread_mutex_lock(&reader->mutex);
+    bool is_abandoned = reader->is_abandoned;
+    reader->is_reading = false;
+    if (!is_abandoned) uv_async_send(reader->wake);
+    pthread_mutex_unlock(&reader->mutex);
+    if (is_abandoned) destroy(reader);
+    return NULL;
+}
+
+/* ---- On the loop's ---- */
+
+static void on_wake(uv_async_t *wake)
+{
+    struct host_reader *reader = wake->data;
+    pthread_mutex_lock(&reader->mutex); /* makes the thread's results visible */
+    pthread_mutex_unlock(&reader->mutex);
+    for (size_t i = 0; i < reader->count; i++)
+        if (reader->subjects[i].is_silent)
+            reader->handler.on_report(reader->handler.context, reader->subjects[i].serial,
+                                      buf_bytes(&reader->reports[i]));
+    if (reader->wants_survey)
+        reader->handler.on_report(reader->handler.context, 0, buf_bytes(&reader->survey));
+    if (reader->wanted != SIZE_MAX) reader->handler.on_log(reader->handler.context, &reader->log);
+    member_log_deinit(&reader->log.log);
+    reader->ended = clock_monotonic();
+    reader->is_busy = false;
+}
+
+struct host_reader *host_reader_new(struct loop *loop, const char *root, const char *obstacle, bool is_found,
+                                    const struct host_reader_handler *handler)
+{
+    struct host_reader *reader = mem_zalloc(1, sizeof(*reader));
+    reader->handler = *handler;
+    reader->is_found = is_found;
+    reader->obstacle = obstacle == NULL ? NULL : mem_strdup(obstacle);
+    reader->wake = mem_zalloc(1, sizeof(*reader->wake));
+    uv_async_init(loop_uv(loop), reader->wake, on_wake);
+    reader->wake->data = reader;
+    host_init(&reader->host, root);
+    pthread_mutex_init(&reader->mutex, NULL);
+    return reader;
+}
+
+static void on_wake_closed(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+void host_reader_free(struct host_reader *reader)
+{
+    if (reader == NULL) return;
+    uv_async_t *wake = reader->wake;
+    pthread_mutex_lock(&reader->mutex);
+    bool is_reading = reader->is_reading;
+    reader->is_abandoned = true;
+    pthread_mutex_unlock(&reader->mutex);
+    uv_close((uv_handle_t *)wake, on_wake_closed);
+    if (!is_reading) destroy(reader);
+}
+
+void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log)
+{
+    if (reader->is_busy) return;
+    uint64_t down = 0;
+    reader->count = model->member_count;
+    for (size_t i = 0; i < reader->count; i++) {
+        reader->subjects[i] = postmortem_subject_of(model, model->members[i]);
+        reader->subjects[i].is_found = reader->is_found;
+        if (reader->subjects[i].is_silent) down += reader->subjects[i].serial;
+    }
+    int64_t period = log != SIZE_MAX ? LOG_PERIOD : down != 0 ? DOWN_PERIOD : SCAN_PERIOD;
+    bool has_changed =
+        reader->ended == 0 || down != reader->down || (log != SIZE_MAX && log != reader->wanted);
+    uint64_t occasion = survey_occasion(model);
+    bool is_old = reader->survey.size > 0 && clock_monotonic() - reader->surveyed >= SURVEY_PERIOD;
+    reader->wants_survey = occasion != 0 && (occasion != reader->occasion || is_old);
+    reader->occasion = occasion;
+    reader->terms = survey_terms_of(model);
+    if (!has_changed && !reader->wants_survey && clock_monotonic() - reader->ended < period) return;
+    reader->down = down;
+    reader->wanted = log;
+    reader->is_busy = reader->is_reading = true;
+    pthread_t thread;
+    if (thread_start(&thread, "host-reader", read_host, reader) == 0)
+        pthread_detach(thread);
+    else
+        reader->is_busy = reader->is_reading = false;
+}
