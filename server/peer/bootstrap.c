@@ -45,7 +45,7 @@ static void on_response(struct http1_client_request *request, int status, const 
 {
     struct answer *answer = http1_client_request_context(request);
     (void)status;
-    answer->origin = peer_witness_origin(headers, count);
+    answer->origin = peer_view_origin(headers, count);
     for (size_t i = 0; i < count; i++) {
         if (!bytes_equal(headers[i].name, BYTES_LITERAL("x-etcd-cluster-id"))) continue;
         if (headers[i].value.size >= sizeof(answer->cluster_id)) continue;

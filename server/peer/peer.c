@@ -20,7 +20,7 @@ struct peer_batch {
     struct peer_share {
         uint64_t id;
         size_t count;
-        bool needs_witness;     /* set by the node thread */
+        bool needs_view;        /* set by the node thread */
     } shares[BATCH_SHARES_MAX]; /* number of messages from each member */
     size_t share_count;
     size_t bytes;
@@ -92,7 +92,7 @@ static void count_back(struct loop *loop, struct loop_task *task)
     for (size_t i = 0; i < batch->share_count; i++) {
         struct peer *peer = peers_find(batch->peers, batch->shares[i].id);
         if (peer == NULL) continue;
-        if (batch->shares[i].needs_witness) peer_witness_ask(peer);
+        if (batch->shares[i].needs_view) peer_view_ask(peer);
         peer->receiving -=
             batch->shares[i].count < peer->receiving ? batch->shares[i].count : peer->receiving;
     }
@@ -109,7 +109,7 @@ static void step_batch(struct engine *engine, struct node *node, struct engine_t
         error_free(node_message(node, &batch->messages.items[i]));
     raft_messages_deinit(&batch->messages);
     for (size_t i = 0; i < batch->share_count; i++)
-        batch->shares[i].needs_witness = node_needs_peer_view(node, batch->shares[i].id);
+        batch->shares[i].needs_view = node_needs_peer_view(node, batch->shares[i].id);
     batch->counted.run = count_back;
     loop_post(batch->peers->config.loop, &batch->counted);
 }
@@ -428,7 +428,7 @@ static void stop_peer(struct peer *peer)
     peer_streams_stop(peer);
     peer_pipeline_stop(peer);
     peer_prober_stop(peer);
-    peer_witness_stop(peer);
+    peer_view_stop(peer);
     peer_pulse_stop(peer);
     peer_conditions_stop(peer);
     peer_forward_stop(peer);

@@ -12,7 +12,7 @@
  *   peer_roll_call.c  who answers and keeps up with the log, before a change of members
  *   peer_hash.c       hashes of the other members' data
  *   peer_schedule.c      which member may defragment or back up now
- *   peer_witness.c    what the other members know of this one's past
+ *   peer_view.c       what the other members know of this one's past
  *   peer_snapshot_send.c, peer_snapshot_receive.c
  *                     POST /raft/snapshot
  *   peer_handlers.c   requests that the peer ports serve
@@ -145,7 +145,7 @@ struct peer_link {
     int64_t told_at, round_trip;        /* of the last report; 0: unknown */
 };
 
-struct peer_witness {
+struct peer_view_query {
     struct http1_client *client; /* NULL: no question is under way */
     size_t url;
     int64_t origin;
@@ -177,7 +177,7 @@ struct peer {
     int64_t posts_after; /* send no POST before this time, because the last one failed */
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
-    struct peer_witness witness;
+    struct peer_view_query view_query;
     struct peer_pulse pulse;
     struct peer_link link_state;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
@@ -377,13 +377,13 @@ void peer_roll_call(struct peers *peers, struct node_request *request);
 
 void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 
-/* ---- peer_witness.c ---- */
+/* ---- peer_view.c ---- */
 
 /* Asks the member, unless that is under way, and passes the answer to node_learn_peer_view. */
-void peer_witness_ask(struct peer *peer);
-void peer_witness_stop(struct peer *peer);
+void peer_view_ask(struct peer *peer);
+void peer_view_stop(struct peer *peer);
 /* The origin in a response to GET /members; 0: it has none. */
-int64_t peer_witness_origin(const struct http_header *headers, size_t count);
+int64_t peer_view_origin(const struct http_header *headers, size_t count);
 
 /* ---- peer_snapshot_send.c ---- */
 

@@ -20,38 +20,38 @@ struct answer {
     struct engine_task task;
     uint64_t id;
     bool is_silent;
-    struct node_peer_view testimony;
+    struct node_peer_view view;
 };
 
 static void tell_node(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct answer *answer = CONTAINER(task, struct answer, task);
     (void)engine;
-    node_learn_peer_view(node, answer->id, answer->is_silent ? NULL : &answer->testimony);
+    node_learn_peer_view(node, answer->id, answer->is_silent ? NULL : &answer->view);
     free(answer);
 }
 
-/* `testimony` is NULL if the member did not answer. */
-static void report(const struct peer *peer, const struct node_peer_view *testimony)
+/* `view` is NULL if the member did not answer. */
+static void report(const struct peer *peer, const struct node_peer_view *view)
 {
     if (peer->peers->closed) return;
     struct answer *answer = mem_alloc(sizeof(*answer));
     *answer = (struct answer){.task = {.run = tell_node, .stand_in = engine_task_stands_in},
                               .id = peer->id,
-                              .is_silent = testimony == NULL};
-    if (testimony != NULL) answer->testimony = *testimony;
+                              .is_silent = view == NULL};
+    if (view != NULL) answer->view = *view;
     engine_post(peer->peers->engine, &answer->task);
 }
 
 static void fail(struct peer *peer, const char *why)
 {
-    struct peer_witness *witness = &peer->witness;
+    struct peer_view_query *query = &peer->view_query;
     int64_t now = clock_monotonic();
-    witness->url++;
-    if (witness->failures++ == 0) witness->first_failure_at = now;
-    bool gives_up = !peer->closing && witness->failures >= FAILURES_MAX * peer->urls.count &&
-                    now - witness->first_failure_at >= PATIENCE;
-    if (!peer->closing && (witness->failures == 1 || gives_up))
+    query->url++;
+    if (query->failures++ == 0) query->first_failure_at = now;
+    bool gives_up = !peer->closing && query->failures >= FAILURES_MAX * peer->urls.count &&
+                    now - query->first_failure_at >= PATIENCE;
+    if (!peer->closing && (query->failures == 1 || gives_up))
         log_warn(peer->peers->logger,
                  gives_up ? "cannot reach a member that reaches this one; accepting its messages without "
                             "asking whether this member has run before"
@@ -60,7 +60,7 @@ static void fail(struct peer *peer, const char *why)
     report(peer, gives_up ? &(const struct node_peer_view){.is_unasked = true} : NULL);
 }
 
-int64_t peer_witness_origin(const struct http_header *headers, size_t count)
+int64_t peer_view_origin(const struct http_header *headers, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         uint64_t origin = 0;
@@ -76,27 +76,27 @@ static void on_response(struct http1_client_request *request, int status, const 
 {
     struct peer *peer = http1_client_request_context(request);
     (void)status;
-    peer->witness.origin = peer_witness_origin(headers, count);
+    peer->view_query.origin = peer_view_origin(headers, count);
 }
 
 static void succeed(struct peer *peer, struct bytes body)
 {
-    struct node_peer_view testimony = {.origin = peer->witness.origin};
+    struct node_peer_view view = {.origin = peer->view_query.origin};
     struct cluster_member *members = NULL;
     size_t count = 0;
     error_free(cluster_members_parse(body, &members, &count));
     for (size_t i = 0; i < count; i++) {
         if (members[i].id == peer->peers->config.member_id)
-            testimony.has_started = cluster_member_is_published(&members[i]);
-        if (!members[i].is_learner && testimony.voter_count < CLUSTER_MEMBERS_MAX)
-            testimony.voters[testimony.voter_count++] = members[i].id;
+            view.has_started = cluster_member_is_published(&members[i]);
+        if (!members[i].is_learner && view.voter_count < CLUSTER_MEMBERS_MAX)
+            view.voters[view.voter_count++] = members[i].id;
         /* It must be heard by all voters, and its log may name none of them. */
         if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);
     }
     free(members);
-    peer->witness.failures = 0;
-    report(peer, &testimony);
+    peer->view_query.failures = 0;
+    report(peer, &view);
 }
 
 /* A proxy between the members that does not pass on this path will never tell more. */
@@ -109,17 +109,17 @@ static void on_done(struct http1_client_request *request, const struct error *er
         fail(peer, "it returned a server error");
     else
         succeed(peer, http1_client_request_body(request));
-    peer_witness_stop(peer);
+    peer_view_stop(peer);
 }
 
-void peer_witness_ask(struct peer *peer)
+void peer_view_ask(struct peer *peer)
 {
     static const struct http1_client_handler handler = {.on_response = on_response, .on_done = on_done};
-    struct peer_witness *witness = &peer->witness;
-    if (witness->client != NULL || peer->closing) return;
-    witness->origin = 0;
-    witness->client = peer->urls.count == 0 ? NULL : peer_client(peer, witness->url % peer->urls.count);
-    if (witness->client == NULL) {
+    struct peer_view_query *query = &peer->view_query;
+    if (query->client != NULL || peer->closing) return;
+    query->origin = 0;
+    query->client = peer->urls.count == 0 ? NULL : peer_client(peer, query->url % peer->urls.count);
+    if (query->client == NULL) {
         fail(peer, "the address cannot be used");
         return;
     }
@@ -131,12 +131,12 @@ void peer_witness_ask(struct peer *peer)
         .handler = &handler,
         .context = peer,
     };
-    http1_client_request(witness->client, &options);
+    http1_client_request(query->client, &options);
 }
 
-void peer_witness_stop(struct peer *peer)
+void peer_view_stop(struct peer *peer)
 {
-    struct http1_client *client = peer->witness.client;
-    peer->witness.client = NULL;
+    struct http1_client *client = peer->view_query.client;
+    peer->view_query.client = NULL;
     http1_client_free(client);
 }
