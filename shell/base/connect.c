@@ -6,6 +6,7 @@
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
 
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/values.h"
@@ -236,8 +237,7 @@ static void read_login(struct shell *shell, const struct flag_set *flags, struct
     if (options->password != NULL) return;
     struct buf secret = {0};
     shell_read_secret(shell, "Password: ", &secret);
-    options->password = arena_string(shell->arena, buf_bytes(&secret));
-    buf_deinit(&secret);
+    options->password = arena_take_text(shell->arena, &secret);
 }
 
 static int check_limits(struct shell *shell, const struct flag_set *flags)

@@ -1,5 +1,6 @@
 #include "shell/base/context.h"
 
+#include "base/arena_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
@@ -69,9 +70,7 @@ static const char *text_of(const struct document_value *value, struct arena *are
     for (size_t i = 0; i < value->count; i++)
         buf_printf(&joined, "%s%s", i > 0 ? "," : "",
                    value->items[i]->text == NULL ? "" : value->items[i]->text);
-    const char *text = arena_string(arena, buf_bytes(&joined));
-    buf_deinit(&joined);
-    return text;
+    return arena_take_text(arena, &joined);
 }
 
 static struct error *read_context(const struct document_entry *entry, struct arena *arena,
@@ -316,10 +315,7 @@ static struct error *apply(struct shell *shell, const struct invocation *line)
 int context_apply(struct shell *shell, const struct invocation *line)
 {
     shell->found = (struct shell_found){0};
-    struct error *error = apply(shell, line);
-    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
-    error_free(error);
-    return status;
+    return shell_status_of(shell, SHELL_BAD_CONNECTION, apply(shell, line));
 }
 
 /* ---- Where credentials go ---- */
@@ -373,8 +369,5 @@ int context_guard(struct shell *shell, const struct invocation *line, struct cli
     bool is_ours = !shell->is_of_etcd || shell->streams.manner != SHELL_ONE_SHOT;
     bool is_guarded = follows_guess(shell, &line->flags, is_ours) || is_ours;
     if (!has_credentials || !is_guarded) return SHELL_OK;
-    struct error *error = limit_recipients(shell, options);
-    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
-    error_free(error);
-    return status;
+    return shell_status_of(shell, SHELL_BAD_CONNECTION, limit_recipients(shell, options));
 }

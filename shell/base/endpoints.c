@@ -1,11 +1,12 @@
 #include "shell/base/endpoints.h"
 
+#include "base/arena_text.h"
+
 const char *endpoints_error_text(struct shell *shell, struct client_error *error)
 {
     struct buf text = {0};
     client_error_format(&text, error);
-    const char *copy = arena_string(shell->arena, buf_bytes(&text));
-    buf_deinit(&text);
+    const char *copy = arena_take_text(shell->arena, &text);
     client_error_free(error);
     return copy;
 }

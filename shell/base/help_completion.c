@@ -2,6 +2,8 @@
  * language of the shell. They work without running etcdctl. */
 #include "shell/base/help.h"
 
+#include "base/arena_text.h"
+
 struct script {
     struct buf *out;
     const struct command *root;
@@ -193,9 +195,7 @@ static const char *child_names(struct script *script, const struct command *grou
 {
     struct buf names = {0};
     write_child_names(&names, group);
-    const char *copy = arena_string(script->arena, buf_bytes(&names));
-    buf_deinit(&names);
-    return copy;
+    return arena_take_text(script->arena, &names);
 }
 
 static void fish_command(void *context, const struct command_path *path)

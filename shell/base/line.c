@@ -699,11 +699,7 @@ static bool is_plain(struct bytes word)
 
 void line_quote_word(struct buf *out, struct bytes word, char quote)
 {
-    if (quote == 0 && is_plain(word)) {
-        buf_append_bytes(out, word);
-        return;
-    }
-    if (quote == '\'') {
+    if (quote == '\'' || (quote == 0 && is_plain(word))) {
         buf_append_bytes(out, word);
         return;
     }

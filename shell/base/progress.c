@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/thread.h"
 #include "base/visible.h"
 
 #include <signal.h>
@@ -98,7 +99,7 @@ void progress_begin(struct progress *progress, struct shell *shell, const struct
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    if (pthread_create(&progress->thread, NULL, draw, progress) != 0) progress->shell = NULL;
+    if (thread_start(&progress->thread, "progress", draw, progress) != 0) progress->shell = NULL;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 

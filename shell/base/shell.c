@@ -1,8 +1,11 @@
 #include "shell/base/shell.h"
 
 #include "base/duration.h"
+#include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "base/visible.h"
+#include "net/loop.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
 #include "tools/source/source.h"
@@ -395,6 +398,12 @@ static void note_timeout(struct shell *shell, const struct client_error *error)
 int shell_fail_error(struct shell *shell, int code, struct error *error)
 {
     if (error->kind == ERROR_UNAVAILABLE) shell->has_timed_out = true;
+    return shell_status_of(shell, code, error);
+}
+
+int shell_status_of(struct shell *shell, int code, struct error *error)
+{
+    if (error == NULL) return SHELL_OK;
     shell_fail(shell, code, "%s", error->text);
     error_free(error);
     return code;
@@ -623,24 +632,16 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
 {
     /* In the interactive shell, the user sees what happens anyway. */
     if ((shell->streams.manner == SHELL_CONVERSING && level == LOG_INFO) || shell->is_drawing) return;
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    struct tm parts;
-    gmtime_r(&now.tv_sec, &parts);
-    char date[32];
-    strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
     struct buf line = {0};
-    buf_printf(&line, "{\"level\":\"%s\",\"ts\":\"%s.%06ldZ\",\"logger\":\"etcd-client\",\"msg\":",
-               log_level_name(level), date, now.tv_nsec / 1000);
-    text_json_quote(&line, bytes_from_string(message), false);
-    for (size_t i = 0; i < field_count; i++) {
-        if (fields[i].kind == LOG_FIELD_ABSENT) continue;
-        buf_append_byte(&line, ',');
-        text_json_quote(&line, bytes_from_string(fields[i].key), false);
-        buf_append_byte(&line, ':');
-        log_field_write(&line, &fields[i], ",");
-    }
-    buf_append_string(&line, "}\n");
+    json_open(&line, NULL, '{');
+    json_add_string(&line, "level", log_level_name(level));
+    json_add_string(&line, "ts", iso_time(clock_wall(), ISO_MICROSECONDS).text);
+    json_add_string(&line, "logger", "etcd-client");
+    json_add_string(&line, "msg", message);
+    for (size_t i = 0; i < field_count; i++)
+        if (fields[i].kind != LOG_FIELD_ABSENT)
+            log_field_write(json_key(&line, fields[i].key), &fields[i], ",");
+    json_close_line(&line, '}');
     write_sink(&shell->streams.err, buf_bytes(&line));
     buf_deinit(&line);
 }

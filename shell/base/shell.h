@@ -237,6 +237,8 @@ void shell_note(struct shell *shell, const char *format, ...) __attribute__((for
 /* Like shell_fail, followed by the error's text. Frees the error. */
 int shell_fail_call(struct shell *shell, int code, struct client_error *error);
 int shell_fail_error(struct shell *shell, int code, struct error *error);
+/* Returns SHELL_OK if `error` is NULL. Otherwise prints and frees the error, and returns `code`. */
+int shell_status_of(struct shell *shell, int code, struct error *error);
 /* Says what to do about the server's error in the text, if that is known. shell_fail does it by itself. */
 void shell_explain_refusal(struct shell *shell, const char *text);
 /* After has_timed_out: says so if the member has no leader. */

@@ -1,5 +1,9 @@
 #include "shell/base/survey.h"
 
+#include "base/arena_text.h"
+#include "base/array.h"
+#include "base/thread.h"
+
 #include <inttypes.h>
 #include <pthread.h>
 
@@ -29,7 +33,7 @@ static void make_calls(struct survey *survey, struct call *calls, size_t count, 
         calls[i].client = survey->client;
         calls[i].options.deadline = client_deadline_after(timeout);
         calls[i].arena = arena_new();
-        calls[i].has_thread = pthread_create(&calls[i].thread, NULL, make_call, &calls[i]) == 0;
+        calls[i].has_thread = thread_start(&calls[i].thread, "survey", make_call, &calls[i]) == 0;
         if (!calls[i].has_thread) make_call(&calls[i]);
     }
     for (size_t i = 0; i < count; i++) {
@@ -65,18 +69,6 @@ static bool has_failed(const struct survey *survey, const char *endpoint)
     return false;
 }
 
-static void *grown(const void *items, size_t count, size_t size, struct arena *arena)
-{
-    void *more = arena_alloc(arena, (count + 1) * size);
-    return count == 0 ? more : memcpy(more, items, count * size);
-}
-
-static void add_failure(struct survey *survey, struct survey_failure failure)
-{
-    survey->failures = grown(survey->failures, survey->failure_count, sizeof(failure), survey->arena);
-    survey->failures[survey->failure_count++] = failure;
-}
-
 /* `member`: who should have answered; 0: anyone. */
 static void take_result(struct survey *survey, const struct call *call, uint64_t member)
 {
@@ -85,10 +77,9 @@ static void take_result(struct survey *survey, const struct call *call, uint64_t
         failure.code = call->error->code;
         struct buf text = {0};
         client_error_format(&text, call->error);
-        failure.text = arena_string(survey->arena, buf_bytes(&text));
-        buf_deinit(&text);
+        failure.text = arena_take_text(survey->arena, &text);
         client_error_free(call->error);
-        add_failure(survey, failure);
+        ARRAY_ADD_IN(survey->arena, survey->failures, survey->failure_count, failure);
         return;
     }
     Etcdserverpb__ResponseHeader header = header_of(call->response);
@@ -97,12 +88,11 @@ static void take_result(struct survey *survey, const struct call *call, uint64_t
         failure.text =
             arena_printf(survey->arena, "%s advertises this address, but another member answers there",
                          survey_member_name(survey, member, survey->arena));
-        add_failure(survey, failure);
+        ARRAY_ADD_IN(survey->arena, survey->failures, survey->failure_count, failure);
     } else if (!has_answered(survey, header.member_id)) {
-        survey->responses = grown(survey->responses, survey->count, sizeof(void *), survey->arena);
-        survey->endpoints = grown(survey->endpoints, survey->count, sizeof(void *), survey->arena);
-        survey->responses[survey->count] = call->response;
-        survey->endpoints[survey->count++] = call->options.endpoint;
+        size_t count = survey->count;
+        ARRAY_ADD_IN(survey->arena, survey->responses, count, call->response);
+        ARRAY_ADD_IN(survey->arena, survey->endpoints, survey->count, call->options.endpoint);
     }
 }
 

@@ -33,8 +33,7 @@ int values_prepare(struct shell *shell, const struct flag_set *flags)
 {
     const char *path = flag_string(flags, "encryption-config");
     struct error *error = path[0] != 0 && options_of(shell, flags).keyring == NULL ? load(shell, path) : NULL;
-    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", error->text);
-    error_free(error);
+    int status = shell_status_of(shell, SHELL_BAD_ARGUMENTS, error);
     shell->style.values = options_of(shell, flags);
     return status;
 }

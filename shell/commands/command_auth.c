@@ -1,6 +1,7 @@
 /* auth, user and role. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "shell/base/shell.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
@@ -217,8 +218,7 @@ static int get_password(struct shell *shell, const struct invocation *line, cons
         status = ask_password(shell, name, &password);
     else
         read_password(shell, &password);
-    *result = arena_string(shell->arena, buf_bytes(&password));
-    buf_deinit(&password);
+    *result = arena_take_text(shell->arena, &password);
     return status;
 }
 

@@ -148,9 +148,7 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
     inspection_close(&inspection);
 
     if (error == NULL) shell_print(shell, "%s\n", path);
-    status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "%s", error->text);
-    error_free(error);
-    return status;
+    return shell_status_of(shell, SHELL_FAILED, error);
 }
 
 static const struct flag bundle_flags[] = {

@@ -1,4 +1,5 @@
 /* context list, set, use and delete. */
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "base/visible.h"
 #include "shell/base/context.h"
@@ -8,14 +9,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <unistd.h>
-
-/* Frees the error. */
-static int finish(struct shell *shell, struct error *error)
-{
-    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "%s", error->text);
-    error_free(error);
-    return status;
-}
 
 static const char *value_of(const struct context *context, enum context_option option)
 {
@@ -27,15 +20,12 @@ static void write_json(const struct contexts *contexts, struct buf *out)
     buf_append_byte(out, '[');
     for (size_t i = 0; i < contexts->count; i++) {
         const struct context *context = &contexts->items[i];
-        buf_printf(out, "%s{\"name\":", i > 0 ? "," : "");
-        text_json_quote(out, bytes_from_string(context->name), false);
-        buf_printf(out, ",\"current\":%s", strcmp(context->name, contexts->current) == 0 ? "true" : "false");
-        for (size_t k = 0; k < CONTEXT_OPTIONS; k++) {
-            if (context->values[k] == NULL) continue;
-            buf_printf(out, ",\"%s\":", context_options[k]);
-            text_json_quote(out, bytes_from_string(context->values[k]), false);
-        }
-        buf_append_byte(out, '}');
+        json_open(out, NULL, '{');
+        json_add_string(out, "name", context->name);
+        json_add_bool(out, "current", strcmp(context->name, contexts->current) == 0);
+        for (size_t k = 0; k < CONTEXT_OPTIONS; k++)
+            if (context->values[k] != NULL) json_add_string(out, context_options[k], context->values[k]);
+        json_close(out, '}');
     }
     buf_append_string(out, "]\n");
 }
@@ -61,7 +51,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
 {
     struct contexts contexts;
     struct error *error = contexts_read(&contexts, shell->arena, shell->environment);
-    if (error != NULL) return finish(shell, error);
+    if (error != NULL) return shell_status_of(shell, SHELL_FAILED, error);
     struct buf out = {0};
     if (strcmp(flag_string(&line->flags, "write-out"), "json") == 0)
         write_json(&contexts, &out);
@@ -173,7 +163,7 @@ static int run_change(struct shell *shell, const struct invocation *line, change
                           names == 1 ? "one name" : "no name");
     struct error *error = contexts_read(&contexts, shell->arena, shell->environment);
     if (error == NULL) error = change(shell, line, &contexts, names == 1 ? word_string(&line->words, 0) : "");
-    return finish(shell, error);
+    return shell_status_of(shell, SHELL_FAILED, error);
 }
 
 static int run_set(struct shell *shell, const struct invocation *line)

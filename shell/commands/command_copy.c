@@ -23,24 +23,16 @@ struct copy {
     bool moves, is_prefix;
 };
 
-static const char *shown(struct shell *shell, struct bytes key)
-{
-    struct buf text = {0};
-    value_format_line(key, &text);
-    const char *copy = arena_string(shell->arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
-}
-
 static struct error *read_sources(struct copy *copy, struct records *sources)
 {
     struct shell *shell = copy->plan.shell;
     TRY(plan_read(&copy->plan, copy->from,
                   copy->is_prefix ? key_prefix_end(copy->from, shell->arena) : BYTES_EMPTY, sources));
     if (sources->count > 0) return NULL;
-    if (copy->is_prefix) return error_new(ERROR_NOT_FOUND, "no key starts with %s", shown(shell, copy->from));
+    if (copy->is_prefix)
+        return error_new(ERROR_NOT_FOUND, "no key starts with %s", value_line_text(copy->from, shell->arena));
     return error_new(ERROR_NOT_FOUND, "there is no key %s; --prefix selects all keys with that prefix",
-                     shown(shell, copy->from));
+                     value_line_text(copy->from, shell->arena));
 }
 
 static struct record *target_of(const struct copy *copy, const struct record *source)
@@ -67,9 +59,10 @@ static struct error *make_plan(struct copy *copy)
         bool is_below_target = copy->to.size > copy->from.size && bytes_starts_with(source->key, copy->to);
         if (is_below_target || records_find(&sources, target->key) != NULL)
             return error_new(ERROR_INVALID, "%s is in both the source and the target",
-                             shown(shell, is_below_target ? source->key : target->key));
+                             value_line_text(is_below_target ? source->key : target->key, shell->arena));
         if (target->key.size == 0)
-            return error_new(ERROR_INVALID, "the new name of %s would be empty", shown(shell, source->key));
+            return error_new(ERROR_INVALID, "the new name of %s would be empty",
+                             value_line_text(source->key, shell->arena));
         plan_add(&targets, target->key, NULL, target);
     }
     TRY(plan_look_up(&targets));
@@ -102,7 +95,7 @@ static int get_consent(struct copy *copy, const struct invocation *line)
         shell_print(shell, "This many keys may need several transactions; other clients would see the "
                            "intermediate states.\n");
     bool agrees = shell_confirm(shell, "%s %zu key%s to %s%s%s?", copy->moves ? "Move" : "Copy", count,
-                                count == 1 ? "" : "s", shown(shell, copy->to),
+                                count == 1 ? "" : "s", value_line_text(copy->to, shell->arena),
                                 replaced > 0 ? ", and replace " : "", replaced > 0 ? existing : "");
     return agrees ? SHELL_OK : SHELL_FAILED;
 }

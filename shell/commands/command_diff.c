@@ -1,5 +1,6 @@
 /* diff: shows the differences between two sets of keys. */
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "client/times.h"
 #include "shell/base/at.h"
@@ -49,23 +50,21 @@ static void write_json(const struct comparison *comparison, const struct record 
                        const struct record *after, struct buf *out)
 {
     bool is_first = comparison->removed + comparison->added + comparison->changed == 0;
-    buf_printf(out, "%s{\"change\":\"%s\",", is_first ? JSON_START : ",",
-               before == NULL  ? "added"
-               : after == NULL ? "removed"
-                               : "changed");
-    record_write_member(out, "key", after != NULL ? after->key : before->key, RECORD_JSON);
+    buf_append_string(out, is_first ? JSON_START : ",");
+    json_open(out, NULL, '{');
+    json_add_string(out, "change", before == NULL ? "added" : after == NULL ? "removed" : "changed");
+    json_add_bytes(out, "key", after != NULL ? after->key : before->key);
+
     const struct record *sides[] = {before, after};
     for (size_t i = 0; i < 2 && !comparison->keys_only; i++) {
         if (sides[i] == NULL) continue;
-        const char *name = i == 0 ? "before" : "after";
-        buf_append_byte(out, ',');
         if (!comparison->shell->style.values.shows_secrets &&
             value_holds_secret(sides[i]->key, sides[i]->value))
-            buf_printf(out, "\"%s_masked\":true", name);
+            json_add_bool(out, i == 0 ? "before_masked" : "after_masked", true);
         else
-            record_write_member(out, name, sides[i]->value, RECORD_JSON);
+            json_add_bytes(out, i == 0 ? "before" : "after", sides[i]->value);
     }
-    buf_append_byte(out, '}');
+    json_close(out, '}');
 }
 
 static struct error *show(struct comparison *comparison, const struct record *before,

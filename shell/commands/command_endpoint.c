@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/thread.h"
 #include "shell/base/at.h"
 #include "shell/base/endpoints.h"
 #include "shell/commands/commands.h"
@@ -239,7 +240,7 @@ static int run_health(struct shell *shell, const struct invocation *line)
         check->options.endpoint_count = 1;
         check->timeout = shell->command_timeout;
         check->ward = &ward;
-        check->started = pthread_create(&check->thread, NULL, check_thread, check) == 0;
+        check->started = thread_start(&check->thread, "health", check_thread, check) == 0;
         if (!check->started) check_thread(check);
     }
     for (size_t i = 0; i < endpoints.count; i++)

@@ -1,6 +1,7 @@
 /* put, get, del and compaction. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "base/visible.h"
@@ -135,9 +136,7 @@ static const char *shown_key(struct shell *shell, ProtobufCBinaryData key)
 {
     struct buf text = {0};
     text_go_quote(&text, message_bytes(key));
-    const char *copy = arena_string(shell->arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(shell->arena, &text);
 }
 
 /* The number of keys; -1 if it could not be determined. */

@@ -8,6 +8,7 @@
  *     a learner without a name has the URLs       ─▶ print how to start it, and wait
  *     a learner has the name                      ─▶ promote it
  */
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "base/text.h"
@@ -48,9 +49,7 @@ static const char *shown(const struct replacement *replacement, const char *text
 {
     struct buf word = {0};
     shell_word_append(&word, text);
-    const char *copy = arena_string(replacement->shell->arena, buf_bytes(&word));
-    buf_deinit(&word);
-    return copy;
+    return arena_take_text(replacement->shell->arena, &word);
 }
 
 static const char *title_of(const struct replacement *replacement, const Etcdserverpb__Member *member)

@@ -1,7 +1,9 @@
 /* make-mirror: copies a prefix to another cluster, then follows its changes. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
+#include "client/key_pager.h"
 #include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
@@ -91,33 +93,21 @@ static struct client_error *copy_page(struct mirror *mirror, const Etcdserverpb_
 
 static struct client_error *copy_all(struct mirror *mirror, int64_t revision)
 {
-    struct buf key = {0};
-    buf_append_bytes(&key, mirror->prefix.size > 0 ? mirror->prefix : KEY_OPEN_END);
     struct bytes range_end = key_prefix_end(mirror->prefix, mirror->shell->arena);
+    struct key_pager pager = key_pager_start(mirror->prefix, range_end, revision, PAGE_SIZE);
     struct client_error *error = NULL;
-    for (bool more = true; more && error == NULL;) {
+    while (pager.has_more && error == NULL) {
         arena_reset(mirror->arena);
-        Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-        request.key = message_binary(buf_bytes(&key));
-        request.range_end = message_binary(range_end);
-        request.limit = PAGE_SIZE;
-        request.revision = revision;
         ProtobufCMessage *message;
-        error =
-            blocking_call(mirror->shell->client, CLIENT_RANGE, &request.base, NULL, mirror->arena, &message);
+        error = blocking_call(mirror->shell->client, CLIENT_RANGE, &pager.request.base, NULL, mirror->arena,
+                              &message);
         if (error != NULL) break;
         const Etcdserverpb__RangeResponse *page = (const Etcdserverpb__RangeResponse *)message;
         if (mirror->expected == 0) mirror->expected = (uint64_t)page->count;
         error = copy_page(mirror, page);
-        more = page->more && page->n_kvs > 0;
-        if (more) {
-            ProtobufCBinaryData last = page->kvs[page->n_kvs - 1]->key;
-            buf_clear(&key);
-            buf_append(&key, last.data, last.len);
-            buf_append_byte(&key, 0);
-        }
+        key_pager_advance(&pager, page);
     }
-    buf_deinit(&key);
+    key_pager_deinit(&pager);
     return error;
 }
 
@@ -237,8 +227,7 @@ static void read_destination_login(struct shell *shell, const struct flag_set *f
     }
     struct buf secret = {0};
     shell_read_secret(shell, "Destination Password: ", &secret);
-    options->password = arena_string(shell->arena, buf_bytes(&secret));
-    buf_deinit(&secret);
+    options->password = arena_take_text(shell->arena, &secret);
 }
 
 static const char *given(const struct flag_set *flags, const char *name)

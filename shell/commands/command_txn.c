@@ -1,6 +1,7 @@
 /* txn: reads a transaction from standard input, as three blocks of lines. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/array.h"
 #include "base/shell_word.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
@@ -27,13 +28,7 @@ struct pointers {
 
 static void pointers_add(struct pointers *pointers, struct arena *arena, void *item)
 {
-    if ((pointers->count & (pointers->count - 1)) == 0) {
-        size_t room = pointers->count == 0 ? 1 : pointers->count * 2;
-        void **items = arena_alloc(arena, room * sizeof(*items));
-        if (pointers->count > 0) memcpy(items, pointers->items, pointers->count * sizeof(*items));
-        pointers->items = items;
-    }
-    pointers->items[pointers->count++] = item;
+    ARRAY_ADD_IN(arena, pointers->items, pointers->count, item);
 }
 
 struct transaction {

@@ -1,6 +1,7 @@
 /* watch: runs one watch from the command line, or any number of watches read from standard input. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/text.h"
 #include "shell/base/at.h"
 #include "shell/base/environment.h"
@@ -66,9 +67,7 @@ static const char *quoted_variable(struct arena *arena, const char *name, struct
     struct buf text = {0};
     buf_printf(&text, "%s=", name);
     text_go_quote(&text, value);
-    const char *copy = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(arena, &text);
 }
 
 int watch_run_command(const struct watch_request *request, char **environment, int64_t revision,

@@ -52,11 +52,7 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
                                       .shell = shell,
                                       .program = program_of(shell, line)};
     struct error *error = examine_open(&shell->options, INTERVAL, NULL, &inspection->examination);
-    if (error != NULL) {
-        status = shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
-        error_free(error);
-        return status;
-    }
+    if (error != NULL) return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
 
     const char *root = environment_get(shell->environment, HOST_ROOT_VARIABLE);
     examine_model(inspection->examination)->intent = collect_intent(&line->flags);

@@ -3,56 +3,26 @@
 #include "api/json.h"
 #include "api/release.h"
 #include "base/arena.h"
+#include "base/arena_text.h"
+#include "base/json_writer.h"
 #include "base/text.h"
+#include "shell/present/text_table.h"
 
-#include <assert.h>
+/* ---- Cells ---- */
 
-/* ---- Rows of cells ---- */
-
-struct rows {
-    struct arena *arena;
-    const char **cells;
-    size_t count, room;
-};
-
-static struct rows rows_new(size_t room)
-{
-    struct rows rows = {.arena = arena_new(), .room = room};
-    rows.cells = arena_alloc(rows.arena, (room + 1) * sizeof(*rows.cells));
-    return rows;
-}
-
-static void rows_add(struct rows *rows, const char *cell)
-{
-    assert(rows->count < rows->room);
-    rows->cells[rows->count++] = cell;
-}
-
-static const char *size_cell(struct rows *rows, int64_t size)
+static const char *size_cell(struct text_table *table, int64_t size)
 {
     struct buf text = {0};
     text_humanize_bytes(&text, (uint64_t)size);
-    const char *cell = arena_string(rows->arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return cell;
+    return arena_take_text(table->arena, &text);
 }
 
-static const char *joined_cell(struct rows *rows, char *const *items, size_t count, const char *between)
+static const char *joined_cell(struct text_table *table, char *const *items, size_t count,
+                               const char *between)
 {
     struct buf text = {0};
     for (size_t i = 0; i < count; i++) buf_printf(&text, "%s%s", i > 0 ? between : "", items[i]);
-    const char *cell = arena_string(rows->arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return cell;
-}
-
-static const char *name_cell(struct rows *rows, const struct print_target *target, const char *name)
-{
-    struct buf text = {0};
-    print_name(&(struct print_target){.out = &text, .style = target->style}, name);
-    const char *cell = arena_string(rows->arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return cell;
+    return arena_take_text(table->arena, &text);
 }
 
 static const char *bool_cell(bool value)
@@ -60,48 +30,35 @@ static const char *bool_cell(bool value)
     return value ? "true" : "false";
 }
 
-static void show_rows(struct print_target *target, struct rows *rows, size_t columns,
-                      const char *const *header)
-{
-    if (header != NULL)
-        print_table(target, columns, header, rows->cells, rows->count / columns);
-    else
-        print_joined(target->out, columns, rows->cells, rows->count / columns);
-    arena_free(rows->arena);
-}
-
 /* ---- member list ---- */
 
-static const char *const member_header[] = {"ID",         "STATUS",       "NAME",
-                                            "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"};
-enum { MEMBER_COLUMNS = sizeof(member_header) / sizeof(member_header[0]) };
-
 static void member_rows(struct print_target *target, const Etcdserverpb__MemberListResponse *response,
-                        const char *const *header)
+                        enum text_table_layout layout)
 {
-    struct rows rows = rows_new(response->n_members * MEMBER_COLUMNS);
+    struct text_table table = TEXT_TABLE("ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER");
     for (size_t i = 0; i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
-        rows_add(&rows, arena_printf(rows.arena, "%llx", (unsigned long long)member->id));
-        rows_add(&rows, member->name[0] != 0 ? "started" : "unstarted");
-        rows_add(&rows, name_cell(&rows, target, member->name));
-        rows_add(&rows, joined_cell(&rows, member->peerurls, member->n_peerurls, ","));
-        rows_add(&rows, joined_cell(&rows, member->clienturls, member->n_clienturls, ","));
-        rows_add(&rows, bool_cell(member->islearner));
+        text_table_printf(&table, "%llx", (unsigned long long)member->id);
+        text_table_add(&table, member->name[0] != 0 ? "started" : "unstarted");
+        print_name(&(struct print_target){.out = &table.text, .style = target->style}, member->name);
+        text_table_end_cell(&table);
+        text_table_add(&table, joined_cell(&table, member->peerurls, member->n_peerurls, ","));
+        text_table_add(&table, joined_cell(&table, member->clienturls, member->n_clienturls, ","));
+        text_table_add(&table, bool_cell(member->islearner));
     }
-    show_rows(target, &rows, MEMBER_COLUMNS, header);
+    text_table_print(&table, target, layout);
 }
 
 static void member_list_simple(struct print_target *target, const void *message, const void *detail)
 {
     (void)detail;
-    member_rows(target, message, NULL);
+    member_rows(target, message, TEXT_TABLE_JOINED);
 }
 
 static void member_list_table(struct print_target *target, const void *message, const void *detail)
 {
     (void)detail;
-    member_rows(target, message, member_header);
+    member_rows(target, message, TEXT_TABLE_BOXED);
 }
 
 static void member_list_fields(struct print_target *target, const void *message, const void *detail)
@@ -124,13 +81,10 @@ static void member_list_fields(struct print_target *target, const void *message,
 
 static void json_strings(struct buf *out, const char *name, char *const *items, size_t count)
 {
-    buf_printf(out, ",\"%s\":", name);
-    buf_append_string(out, count == 0 ? "null" : "[");
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        text_json_quote(out, bytes_from_string(items[i]), true);
-    }
-    if (count > 0) buf_append_byte(out, ']');
+    if (count == 0)
+        json_add_null(out, name);
+    else
+        json_add_go_strings(out, name, items, count);
 }
 
 /* What the responses of all member commands have in common. */
@@ -160,16 +114,24 @@ static struct membership membership_of(const ProtobufCMessage *message)
     return found;
 }
 
-static void hex_member_json(struct buf *out, const Etcdserverpb__Member *member)
+static void hex_member_json(struct buf *out, const char *name, const Etcdserverpb__Member *member)
 {
-    buf_printf(out, "{\"ID\":\"%llx\"", (unsigned long long)member->id);
-    if (member->name[0] != 0) {
-        buf_append_string(out, ",\"name\":");
-        text_json_quote(out, bytes_from_string(member->name), true);
-    }
+    json_open(out, name, '{');
+    json_add_hex(out, "ID", member->id);
+    if (member->name[0] != 0) json_add_go_string(out, "name", member->name);
     if (member->n_peerurls > 0) json_strings(out, "peerURLs", member->peerurls, member->n_peerurls);
     if (member->n_clienturls > 0) json_strings(out, "clientURLs", member->clienturls, member->n_clienturls);
-    buf_append_string(out, member->islearner ? ",\"isLearner\":true}" : "}");
+    if (member->islearner) json_add_bool(out, "isLearner", true);
+    json_close(out, '}');
+}
+
+/* Opens the response and its header, and adds the ids. */
+static void open_hex_header(struct buf *out, const Etcdserverpb__ResponseHeader *header)
+{
+    json_open(out, NULL, '{');
+    json_open(out, "header", '{');
+    json_add_hex(out, "cluster_id", header->cluster_id);
+    json_add_hex(out, "member_id", header->member_id);
 }
 
 /* With --hex, etcdctl 3.7 writes the ids as strings in the responses of all member commands. */
@@ -181,23 +143,13 @@ static void members_json(struct print_target *target, const void *message, const
     }
     struct buf *out = target->out;
     const struct membership response = membership_of(message);
-    buf_printf(out, "{\"header\":{\"cluster_id\":\"%llx\",\"member_id\":\"%llx\"",
-               (unsigned long long)response.header->cluster_id,
-               (unsigned long long)response.header->member_id);
-    if (response.header->revision != 0)
-        buf_printf(out, ",\"revision\":%lld", (long long)response.header->revision);
-    if (response.header->raft_term != 0)
-        buf_printf(out, ",\"raft_term\":%llu", (unsigned long long)response.header->raft_term);
-    buf_append_byte(out, '}');
-    if (response.added != NULL) {
-        buf_append_string(out, ",\"member\":");
-        hex_member_json(out, response.added);
-    }
-    buf_append_string(out, ",\"members\":[");
-    for (size_t i = 0; i < response.count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        hex_member_json(out, response.members[i]);
-    }
+    open_hex_header(out, response.header);
+    if (response.header->revision != 0) json_add_int(out, "revision", response.header->revision);
+    if (response.header->raft_term != 0) json_add_uint(out, "raft_term", response.header->raft_term);
+    json_close(out, '}');
+    if (response.added != NULL) hex_member_json(out, "member", response.added);
+    json_open(out, "members", '[');
+    for (size_t i = 0; i < response.count; i++) hex_member_json(out, NULL, response.members[i]);
     buf_append_string(out, "]}\n");
 }
 
@@ -211,17 +163,18 @@ static void member_list_json(struct print_target *target, const void *message, c
         return;
     }
     const Etcdserverpb__ResponseHeader *header = membership_of(message).header;
-    buf_printf(
-        out, "{\"header\":{\"cluster_id\":\"%llx\",\"member_id\":\"%llx\",\"raft_term\":%llu},\"members\":[",
-        (unsigned long long)header->cluster_id, (unsigned long long)header->member_id,
-        (unsigned long long)header->raft_term);
+    open_hex_header(out, header);
+    json_add_uint(out, "raft_term", header->raft_term);
+    json_close(out, '}');
+    json_open(out, "members", '[');
     for (size_t i = 0; i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
-        buf_printf(out, "%s{\"ID\":\"%llx\",\"name\":", i > 0 ? "," : "", (unsigned long long)member->id);
-        text_json_quote(out, bytes_from_string(member->name), true);
+        json_open(out, NULL, '{');
+        json_add_hex(out, "ID", member->id);
+        json_add_go_string(out, "name", member->name);
         json_strings(out, "peerURLs", member->peerurls, member->n_peerurls);
         json_strings(out, "clientURLs", member->clienturls, member->n_clienturls);
-        buf_append_byte(out, '}');
+        json_close(out, '}');
     }
     buf_append_string(out, "]}\n");
 }
@@ -331,13 +284,15 @@ static const char *const status_header[] = {
     "ERRORS",
     "DOWNGRADE TARGET VERSION",
     "DOWNGRADE ENABLED",
+    NULL,
 };
-enum { STATUS_COLUMNS = sizeof(status_header) / sizeof(status_header[0]) };
+enum { STATUS_COLUMNS = sizeof(status_header) / sizeof(status_header[0]) - 1 };
 
 static const Etcdserverpb__ResponseHeader no_header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
 static const Etcdserverpb__DowngradeInfo no_downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
 
-static void status_row(struct rows *rows, const char *endpoint, const Etcdserverpb__StatusResponse *status)
+static void status_row(struct text_table *table, const char *endpoint,
+                       const Etcdserverpb__StatusResponse *status)
 {
     const Etcdserverpb__ResponseHeader *header = status->header != NULL ? status->header : &no_header;
     const Etcdserverpb__DowngradeInfo *downgrade =
@@ -345,45 +300,45 @@ static void status_row(struct rows *rows, const char *endpoint, const Etcdserver
     int64_t used = status->dbsize > 0 ? status->dbsizeinuse * 100 / status->dbsize : 100;
     const char *const cells[STATUS_COLUMNS] = {
         endpoint,
-        arena_printf(rows->arena, "%llx", (unsigned long long)header->member_id),
+        arena_printf(table->arena, "%llx", (unsigned long long)header->member_id),
         status->version,
         status->storageversion,
-        size_cell(rows, status->dbsize),
-        size_cell(rows, status->dbsizeinuse),
-        arena_printf(rows->arena, "%lld%%", (long long)(100 - used)),
-        size_cell(rows, status->dbsizequota),
+        size_cell(table, status->dbsize),
+        size_cell(table, status->dbsizeinuse),
+        arena_printf(table->arena, "%lld%%", (long long)(100 - used)),
+        size_cell(table, status->dbsizequota),
         bool_cell(status->leader == header->member_id),
         bool_cell(status->islearner),
-        arena_printf(rows->arena, "%llu", (unsigned long long)status->raftterm),
-        arena_printf(rows->arena, "%llu", (unsigned long long)status->raftindex),
-        arena_printf(rows->arena, "%llu", (unsigned long long)status->raftappliedindex),
-        joined_cell(rows, status->errors, status->n_errors, ", "),
+        arena_printf(table->arena, "%llu", (unsigned long long)status->raftterm),
+        arena_printf(table->arena, "%llu", (unsigned long long)status->raftindex),
+        arena_printf(table->arena, "%llu", (unsigned long long)status->raftappliedindex),
+        joined_cell(table, status->errors, status->n_errors, ", "),
         downgrade->targetversion,
         bool_cell(downgrade->enabled),
     };
-    for (size_t i = 0; i < STATUS_COLUMNS; i++) rows_add(rows, cells[i]);
+    for (size_t i = 0; i < STATUS_COLUMNS; i++) text_table_add(table, cells[i]);
 }
 
 static void status_rows(struct print_target *target, const struct endpoint_answers *answers,
-                        const char *const *header)
+                        enum text_table_layout layout)
 {
-    struct rows rows = rows_new(answers->count * STATUS_COLUMNS);
+    struct text_table table = text_table_of(status_header);
     for (size_t i = 0; i < answers->count; i++)
-        status_row(&rows, answers->items[i].endpoint,
+        status_row(&table, answers->items[i].endpoint,
                    (const Etcdserverpb__StatusResponse *)answers->items[i].response);
-    show_rows(target, &rows, STATUS_COLUMNS, header);
+    text_table_print(&table, target, layout);
 }
 
 static void status_simple(struct print_target *target, const void *answers, const void *detail)
 {
     (void)detail;
-    status_rows(target, answers, NULL);
+    status_rows(target, answers, TEXT_TABLE_JOINED);
 }
 
 static void status_table(struct print_target *target, const void *answers, const void *detail)
 {
     (void)detail;
-    status_rows(target, answers, status_header);
+    status_rows(target, answers, TEXT_TABLE_BOXED);
 }
 
 static void status_fields_of(struct print_target *target, const char *endpoint,
@@ -429,12 +384,12 @@ static void answers_json(struct print_target *target, const struct endpoint_answ
         buf_append_string(out, "null\n");
         return;
     }
+    json_open(out, NULL, '[');
     for (size_t i = 0; i < answers->count; i++) {
-        buf_append_string(out, i == 0 ? "[{\"Endpoint\":" : ",{\"Endpoint\":");
-        text_json_quote(out, bytes_from_string(answers->items[i].endpoint), true);
-        buf_printf(out, ",\"%s\":", name);
-        json_write(out, answers->items[i].response, JSON_GO);
-        buf_append_byte(out, '}');
+        json_open(out, NULL, '{');
+        json_add_go_string(out, "Endpoint", answers->items[i].endpoint);
+        json_write(json_key(out, name), answers->items[i].response, JSON_GO);
+        json_close(out, '}');
     }
     buf_append_string(out, "]\n");
 }
@@ -451,33 +406,30 @@ const struct presentation present_endpoint_status = {
 
 /* ---- endpoint hashkv ---- */
 
-static const char *const hash_header[] = {"ENDPOINT", "HASH", "HASH REVISION"};
-enum { HASH_COLUMNS = sizeof(hash_header) / sizeof(hash_header[0]) };
-
 static void hash_rows(struct print_target *target, const struct endpoint_answers *answers,
-                      const char *const *header)
+                      enum text_table_layout layout)
 {
-    struct rows rows = rows_new(answers->count * HASH_COLUMNS);
+    struct text_table table = TEXT_TABLE("ENDPOINT", "HASH", "HASH REVISION");
     for (size_t i = 0; i < answers->count; i++) {
         const Etcdserverpb__HashKVResponse *response =
             (const Etcdserverpb__HashKVResponse *)answers->items[i].response;
-        rows_add(&rows, answers->items[i].endpoint);
-        rows_add(&rows, arena_printf(rows.arena, "%u", response->hash));
-        rows_add(&rows, arena_printf(rows.arena, "%lld", (long long)response->hash_revision));
+        text_table_add(&table, answers->items[i].endpoint);
+        text_table_printf(&table, "%u", response->hash);
+        text_table_printf(&table, "%lld", (long long)response->hash_revision);
     }
-    show_rows(target, &rows, HASH_COLUMNS, header);
+    text_table_print(&table, target, layout);
 }
 
 static void hash_simple(struct print_target *target, const void *answers, const void *detail)
 {
     (void)detail;
-    hash_rows(target, answers, NULL);
+    hash_rows(target, answers, TEXT_TABLE_JOINED);
 }
 
 static void hash_table(struct print_target *target, const void *answers, const void *detail)
 {
     (void)detail;
-    hash_rows(target, answers, hash_header);
+    hash_rows(target, answers, TEXT_TABLE_BOXED);
 }
 
 static void hash_fields(struct print_target *target, const void *message, const void *detail)
@@ -505,9 +457,6 @@ const struct presentation present_endpoint_hash_kv = {
     {hash_simple, hash_fields, hash_json, NULL, hash_table}};
 
 /* ---- endpoint health ---- */
-
-static const char *const health_header[] = {"ENDPOINT", "HEALTH", "TOOK", "ERROR"};
-enum { HEALTH_COLUMNS = sizeof(health_header) / sizeof(health_header[0]) };
 
 /* Writes the healthy endpoints. The command prints the others to the error stream. */
 static void health_simple(struct print_target *target, const void *message, const void *detail)
@@ -542,15 +491,12 @@ static void health_json(struct print_target *target, const void *message, const 
     buf_append_byte(out, '[');
     for (size_t i = 0; i < healths->count; i++) {
         const struct endpoint_health *health = &healths->items[i];
-        buf_append_string(out, i == 0 ? "{\"endpoint\":" : ",{\"endpoint\":");
-        text_json_quote(out, bytes_from_string(health->endpoint), true);
-        buf_printf(out, ",\"health\":%s,\"took\":", bool_cell(health->healthy));
-        text_json_quote(out, bytes_from_string(health->took), true);
-        if (health->error[0] != 0) {
-            buf_append_string(out, ",\"error\":");
-            text_json_quote(out, bytes_from_string(health->error), true);
-        }
-        buf_append_byte(out, '}');
+        json_open(out, NULL, '{');
+        json_add_go_string(out, "endpoint", health->endpoint);
+        json_add_bool(out, "health", health->healthy);
+        json_add_go_string(out, "took", health->took);
+        if (health->error[0] != 0) json_add_go_string(out, "error", health->error);
+        json_close(out, '}');
     }
     buf_append_string(out, "]\n");
 }
@@ -559,14 +505,14 @@ static void health_table(struct print_target *target, const void *message, const
 {
     (void)detail;
     const struct endpoint_healths *healths = message;
-    struct rows rows = rows_new(healths->count * HEALTH_COLUMNS);
+    struct text_table table = TEXT_TABLE("ENDPOINT", "HEALTH", "TOOK", "ERROR");
     for (size_t i = 0; i < healths->count; i++) {
-        rows_add(&rows, healths->items[i].endpoint);
-        rows_add(&rows, bool_cell(healths->items[i].healthy));
-        rows_add(&rows, healths->items[i].took);
-        rows_add(&rows, healths->items[i].error);
+        text_table_add(&table, healths->items[i].endpoint);
+        text_table_add(&table, bool_cell(healths->items[i].healthy));
+        text_table_add(&table, healths->items[i].took);
+        text_table_add(&table, healths->items[i].error);
     }
-    show_rows(target, &rows, HEALTH_COLUMNS, health_header);
+    text_table_print(&table, target, TEXT_TABLE_BOXED);
 }
 
 const struct presentation present_endpoint_health = {

@@ -3,7 +3,9 @@
 #include "api/json.h"
 #include "api/message.h"
 #include "base/arena.h"
+#include "base/json_writer.h"
 #include "shell/present/present_value.h"
+#include "shell/present/text_table.h"
 #include "shell/present/value_text.h"
 
 static const ProtobufCMessage *header_of(const Etcdserverpb__ResponseHeader *header)
@@ -50,15 +52,14 @@ static void get_json(struct print_target *target, const void *message, const voi
         print_message_json(target, message, detail);
         return;
     }
-    buf_append_string(target->out, "{\"header\":");
-    json_write(target->out, header_of(response->header), JSON_GO);
-    buf_append_string(target->out, ",\"kvs\":[");
-    for (size_t i = 0; i < response->n_kvs; i++) {
-        if (i > 0) buf_append_byte(target->out, ',');
-        present_value_json(target, response->kvs[i]);
-    }
-    buf_printf(target->out, "]%s,\"count\":%lld}\n", response->more ? ",\"more\":true" : "",
-               (long long)response->count);
+    json_open(target->out, NULL, '{');
+    json_write(json_key(target->out, "header"), header_of(response->header), JSON_GO);
+    json_open(target->out, "kvs", '[');
+    for (size_t i = 0; i < response->n_kvs; i++) present_value_json(target, NULL, response->kvs[i]);
+    json_close(target->out, ']');
+    if (response->more) json_add_bool(target->out, "more", true);
+    json_add_int(target->out, "count", response->count);
+    json_close_line(target->out, '}');
 }
 
 static void get_fields(struct print_target *target, const void *message, const void *detail)
@@ -96,26 +97,19 @@ static const char *value_cell(const struct print_target *target, struct arena *a
 
 static void get_table(struct print_target *target, const void *message, const void *detail)
 {
-    static const char *const header[] = {"KEY", "VALUE", "VERSION", "MODIFIED AT", "LEASE"};
-    enum { COLUMNS = sizeof(header) / sizeof(header[0]) };
     (void)detail;
     const Etcdserverpb__RangeResponse *response = message;
-    struct arena *arena = arena_new();
-    const char **cells = arena_alloc(arena, (response->n_kvs + 1) * COLUMNS * sizeof(*cells));
+    struct text_table table = TEXT_TABLE("KEY", "VALUE", "VERSION", "MODIFIED AT", "LEASE");
     for (size_t i = 0; i < response->n_kvs; i++) {
         const Mvccpb__KeyValue *kv = response->kvs[i];
-        const char **row = cells + i * COLUMNS;
-        struct buf key = {0};
-        value_format_line(message_bytes(kv->key), &key);
-        row[0] = arena_string(arena, buf_bytes(&key));
-        buf_deinit(&key);
-        row[1] = value_cell(target, arena, kv);
-        row[2] = arena_printf(arena, "%lld", (long long)kv->version);
-        row[3] = arena_printf(arena, "%lld", (long long)kv->mod_revision);
-        row[4] = kv->lease == 0 ? "" : arena_printf(arena, "%llx", (unsigned long long)kv->lease);
+        text_table_add(&table, value_line_text(message_bytes(kv->key), table.arena));
+        text_table_add(&table, value_cell(target, table.arena, kv));
+        text_table_printf(&table, "%lld", (long long)kv->version);
+        text_table_printf(&table, "%lld", (long long)kv->mod_revision);
+        if (kv->lease != 0) buf_printf(&table.text, "%llx", (unsigned long long)kv->lease);
+        text_table_end_cell(&table);
     }
-    print_table(target, COLUMNS, header, cells, response->n_kvs);
-    arena_free(arena);
+    text_table_print(&table, target, TEXT_TABLE_BOXED);
 }
 
 const struct presentation present_get = {
@@ -225,17 +219,15 @@ static void event_json(struct print_target *target, const Mvccpb__Event *event, 
 {
     if (!target->style.decodes || event->kv == NULL) {
         struct arena *arena = arena_new();
-        json_write(target->out, present_masked(target, event, arena), dialect);
+        json_write(json_key(target->out, NULL), present_masked(target, event, arena), dialect);
         arena_free(arena);
         return;
     }
-    buf_printf(target->out, "{\"type\":\"%s\",\"kv\":", event_name(event));
-    present_value_json(target, event->kv);
-    if (event->prev_kv != NULL) {
-        buf_append_string(target->out, ",\"prev_kv\":");
-        present_value_json(target, event->prev_kv);
-    }
-    buf_append_byte(target->out, '}');
+    json_open(target->out, NULL, '{');
+    json_add_string(target->out, "type", event_name(event));
+    present_value_json(target, "kv", event->kv);
+    if (event->prev_kv != NULL) present_value_json(target, "prev_kv", event->prev_kv);
+    json_close(target->out, '}');
 }
 
 /* Go's client prints a struct of its own here, with other names and all members present. */
@@ -244,18 +236,17 @@ static void watch_json(struct print_target *target, const void *message, const v
     (void)detail;
     const Etcdserverpb__WatchResponse *response = message;
     struct buf *out = target->out;
-    buf_append_string(out, "{\"Header\":");
+    json_open(out, NULL, '{');
     enum json_dialect dialect = target->style.readable ? JSON_READABLE : JSON_GO;
-    json_write(out, header_of(response->header), dialect);
+    json_write(json_key(out, "Header"), header_of(response->header), dialect);
     /* Without a header it is no response of the server, and Go has no list at all. */
-    buf_append_string(out, response->header != NULL ? ",\"Events\":[" : ",\"Events\":null");
-    for (size_t i = 0; i < response->n_events; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        event_json(target, response->events[i], dialect);
-    }
-    buf_printf(out, "%s,\"CompactRevision\":%lld,\"Canceled\":%s,\"Created\":%s}\n",
-               response->header != NULL ? "]" : "", (long long)response->compact_revision,
-               response->canceled ? "true" : "false", response->created ? "true" : "false");
+    buf_append_string(json_key(out, "Events"), response->header != NULL ? "[" : "null");
+    for (size_t i = 0; i < response->n_events; i++) event_json(target, response->events[i], dialect);
+    if (response->header != NULL) json_close(out, ']');
+    json_add_int(out, "CompactRevision", response->compact_revision);
+    json_add_bool(out, "Canceled", response->canceled);
+    json_add_bool(out, "Created", response->created);
+    json_close_line(out, '}');
 }
 
 static void watch_protobuf(struct print_target *target, const void *message, const void *detail)

@@ -1,8 +1,11 @@
 #include "shell/present/present_lease.h"
 
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "base/text.h"
+#include "shell/present/text_table.h"
 #include "shell/present/value_text.h"
 
 /* Go's client wraps these responses in structs that contain the header's members directly. As protobuf they
@@ -35,12 +38,11 @@ static void grant_json(struct print_target *target, const void *message, const v
 {
     (void)detail;
     const Etcdserverpb__LeaseGrantResponse *response = message;
-    buf_append_byte(target->out, '{');
-    print_header_json_members(target->out, response->header);
-    buf_printf(target->out, "\"ID\":%lld,\"TTL\":%lld,\"Error\":", (long long)response->id,
-               (long long)response->ttl);
-    text_json_quote(target->out, bytes_from_string(response->error), true);
-    buf_append_string(target->out, "}\n");
+    print_json_open_with_header(target->out, response->header);
+    json_add_int(target->out, "ID", response->id);
+    json_add_int(target->out, "TTL", response->ttl);
+    json_add_go_string(target->out, "Error", response->error);
+    json_close_line(target->out, '}');
 }
 
 static void grant_protobuf(struct print_target *target, const void *message, const void *detail)
@@ -111,16 +113,13 @@ static void time_to_live_json(struct print_target *target, const void *message, 
     (void)detail;
     const Etcdserverpb__LeaseTimeToLiveResponse *response = message;
     struct buf *out = target->out;
-    buf_append_byte(out, '{');
-    print_header_json_members(out, response->header);
-    buf_printf(out, "\"id\":%lld,\"ttl\":%lld,\"granted-ttl\":%lld,\"keys\":", (long long)response->id,
-               (long long)response->ttl, (long long)response->grantedttl);
-    buf_append_string(out, response->n_keys == 0 ? "null" : "[");
-    for (size_t i = 0; i < response->n_keys; i++) {
-        buf_append_string(out, i > 0 ? ",\"" : "\"");
-        text_base64(out, message_bytes(response->keys[i]));
-        buf_append_byte(out, '"');
-    }
+    print_json_open_with_header(out, response->header);
+    json_add_int(out, "id", response->id);
+    json_add_int(out, "ttl", response->ttl);
+    json_add_int(out, "granted-ttl", response->grantedttl);
+    buf_append_string(json_key(out, "keys"), response->n_keys == 0 ? "null" : "[");
+    for (size_t i = 0; i < response->n_keys; i++)
+        json_add_base64(out, NULL, message_bytes(response->keys[i]));
     buf_append_string(out, response->n_keys == 0 ? "}\n" : "]}\n");
 }
 
@@ -157,11 +156,13 @@ static void list_json(struct print_target *target, const void *message, const vo
 {
     (void)detail;
     const Etcdserverpb__LeaseLeasesResponse *response = message;
-    buf_append_byte(target->out, '{');
-    print_header_json_members(target->out, response->header);
-    buf_append_string(target->out, "\"leases\":[");
-    for (size_t i = 0; i < response->n_leases; i++)
-        buf_printf(target->out, "%s{\"id\":%lld}", i > 0 ? "," : "", (long long)response->leases[i]->id);
+    print_json_open_with_header(target->out, response->header);
+    json_open(target->out, "leases", '[');
+    for (size_t i = 0; i < response->n_leases; i++) {
+        json_open(target->out, NULL, '{');
+        json_add_int(target->out, "id", response->leases[i]->id);
+        json_close(target->out, '}');
+    }
     buf_append_string(target->out, "]}\n");
 }
 
@@ -175,11 +176,10 @@ const struct presentation present_lease_list = {{list_simple, list_fields, list_
 
 static const char *seconds_text(int64_t seconds, struct arena *arena)
 {
+    if (seconds < 0) return "ended";
     struct buf text = {0};
     text_go_duration(&text, seconds * SECOND);
-    const char *copy = seconds < 0 ? "ended" : arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(arena, &text);
 }
 
 static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
@@ -191,28 +191,21 @@ static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease,
     struct buf text = {0};
     value_format_line(message_bytes(*first), &text);
     if (lease->n_keys > 1) buf_printf(&text, " and %zu more", lease->n_keys - 1);
-    const char *copy = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(arena, &text);
 }
 
 static void list_table(struct print_target *target, const void *message, const void *detail)
 {
-    static const char *const header[] = {"ID", "LEFT", "TTL", "KEYS"};
-    enum { COLUMNS = sizeof(header) / sizeof(header[0]) };
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = detail;
-    struct arena *arena = arena_new();
-    const char **cells = arena_alloc(arena, (response->n_leases + 1) * COLUMNS * sizeof(*cells));
+    struct text_table table = TEXT_TABLE("ID", "LEFT", "TTL", "KEYS");
     for (size_t i = 0; i < response->n_leases; i++) {
-        const char **row = cells + i * COLUMNS;
-        row[0] = arena_printf(arena, "%016llx", (unsigned long long)response->leases[i]->id);
-        row[1] = leases[i] != NULL ? seconds_text(leases[i]->ttl, arena) : "?";
-        row[2] = leases[i] != NULL ? seconds_text(leases[i]->grantedttl, arena) : "?";
-        row[3] = leases[i] != NULL ? keys_text(leases[i], arena) : "?";
+        text_table_printf(&table, "%016llx", (unsigned long long)response->leases[i]->id);
+        text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->ttl, table.arena) : "?");
+        text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->grantedttl, table.arena) : "?");
+        text_table_add(&table, leases[i] != NULL ? keys_text(leases[i], table.arena) : "?");
     }
-    print_table(target, COLUMNS, header, cells, response->n_leases);
-    arena_free(arena);
+    text_table_print(&table, target, TEXT_TABLE_BOXED);
 }
 
 const struct presentation present_lease_table = {
@@ -241,9 +234,10 @@ static void keep_alive_json(struct print_target *target, const void *message, co
 {
     (void)detail;
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
-    buf_append_byte(target->out, '{');
-    print_header_json_members(target->out, response->header);
-    buf_printf(target->out, "\"ID\":%lld,\"TTL\":%lld}\n", (long long)response->id, (long long)response->ttl);
+    print_json_open_with_header(target->out, response->header);
+    json_add_int(target->out, "ID", response->id);
+    json_add_int(target->out, "TTL", response->ttl);
+    json_close_line(target->out, '}');
 }
 
 static void keep_alive_protobuf(struct print_target *target, const void *message, const void *detail)

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "api/usage.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "base/visible.h"
 #include "shell/present/value_text.h"
@@ -120,46 +121,43 @@ static void usage_simple(struct print_target *target, const void *response, cons
 /* Writes the members that end an object. What is not known is left out. */
 static void print_numbers_json(struct buf *out, const struct report *report, const struct usage *usage)
 {
-    buf_printf(out, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"value_bytes\":%" PRIu64, usage->keys,
-               usage->bytes, usage->value_bytes);
-    if (report->detail->knows_history)
-        buf_printf(out, ",\"history_versions\":%" PRIu64 ",\"history_bytes\":%" PRIu64, usage->history,
-                   usage->history_bytes);
-    if (report->detail->knows_growth) buf_printf(out, ",\"growth\":%" PRId64, usage_growth(usage));
-    buf_append_byte(out, '}');
-}
-
-static void begin_row_json(struct buf *out, size_t index, const char *name, struct bytes path)
-{
-    bool is_text = text_is_utf8(path);
-    buf_printf(out, "%s{\"%s%s", index == 0 ? "" : ",", name, is_text ? "\":" : "_base64\":\"");
-    if (is_text)
-        text_json_quote(out, path, false);
-    else
-        text_base64(out, path);
-    buf_append_string(out, is_text ? "," : "\",");
+    json_add_uint(out, "keys", usage->keys);
+    json_add_uint(out, "bytes", usage->bytes);
+    json_add_uint(out, "value_bytes", usage->value_bytes);
+    if (report->detail->knows_history) {
+        json_add_uint(out, "history_versions", usage->history);
+        json_add_uint(out, "history_bytes", usage->history_bytes);
+    }
+    if (report->detail->knows_growth) json_add_int(out, "growth", usage_growth(usage));
+    json_close(out, '}');
 }
 
 static void usage_json(struct print_target *target, const void *response, const void *detail)
 {
     struct report report = report_of(response, detail);
     struct buf *out = target->out;
-    buf_printf(out, "{\"revision\":%" PRId64, revision_of(&report));
-    if (report.detail->knows_growth) buf_printf(out, ",\"since\":%" PRId64, report.response->since);
-    buf_append_string(out, ",\"prefixes\":[");
+    json_open(out, NULL, '{');
+    json_add_int(out, "revision", revision_of(&report));
+    if (report.detail->knows_growth) json_add_int(out, "since", report.response->since);
+
+    json_open(out, "prefixes", '[');
     for (size_t i = 0; i < report.count; i++) {
-        begin_row_json(out, i, "prefix", whole_path(&report, report.shares[i].path));
-        if (report.shares[i].is_rest) buf_append_string(out, "\"rest\":true,");
+        json_open(out, NULL, '{');
+        json_add_bytes(out, "prefix", whole_path(&report, report.shares[i].path));
+        if (report.shares[i].is_rest) json_add_bool(out, "rest", true);
         print_numbers_json(out, &report, &report.shares[i].usage);
     }
-    buf_append_string(out, "],\"smaller\":{");
+    json_close(out, ']');
+
+    json_open(out, "smaller", '{');
     print_numbers_json(out, &report, &report.others);
-    buf_append_string(out, ",\"total\":{");
+    json_open(out, "total", '{');
     print_numbers_json(out, &report, &report.total);
-    buf_append_string(out, ",\"largest_keys\":[");
+    json_open(out, "largest_keys", '[');
     for (size_t i = 0; i < report.response->n_keys; i++) {
         struct usage usage = usage_of(report.response->keys[i]);
-        begin_row_json(out, i, "key", whole_path(&report, message_bytes(report.response->keys[i]->path)));
+        json_open(out, NULL, '{');
+        json_add_bytes(out, "key", whole_path(&report, message_bytes(report.response->keys[i]->path)));
         print_numbers_json(out, &report, &usage);
     }
     buf_append_string(out, "]}\n");

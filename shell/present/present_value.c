@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "api/message_visit.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 
 enum { COLUMNS = 80, BYTES_ON_TERMINAL = 128 };
@@ -59,25 +60,21 @@ void present_value(struct print_target *target, const Mvccpb__KeyValue *kv)
     value_free(value);
 }
 
-void present_value_json(struct print_target *target, const Mvccpb__KeyValue *kv)
+void present_value_json(struct print_target *target, const char *name, const Mvccpb__KeyValue *kv)
 {
     struct value *value = decode(kv, kv->mod_revision, &target->style.values);
     struct buf *out = target->out, label = {0};
-    bool is_text = text_is_utf8(message_bytes(kv->key));
-    buf_append_string(out, is_text ? "{\"key\":" : "{\"key_base64\":\"");
-    if (is_text)
-        text_json_quote(out, message_bytes(kv->key), false);
-    else
-        text_base64(out, message_bytes(kv->key));
-    buf_printf(out, "%s,\"create_revision\":%lld,\"mod_revision\":%lld,\"version\":%lld", is_text ? "" : "\"",
-               (long long)kv->create_revision, (long long)kv->mod_revision, (long long)kv->version);
-    if (kv->lease != 0) buf_printf(out, ",\"lease\":%lld", (long long)kv->lease);
     value_write_label(value, &label);
-    buf_append_string(out, ",\"form\":");
-    text_json_quote(out, buf_bytes(&label), false);
-    buf_append_string(out, ",\"decoded\":");
-    value_write_json(value, out);
-    buf_append_byte(out, '}');
+
+    json_open(out, name, '{');
+    json_add_bytes(out, "key", message_bytes(kv->key));
+    json_add_int(out, "create_revision", kv->create_revision);
+    json_add_int(out, "mod_revision", kv->mod_revision);
+    json_add_int(out, "version", kv->version);
+    if (kv->lease != 0) json_add_int(out, "lease", kv->lease);
+    json_add_text(out, "form", buf_bytes(&label));
+    value_write_json(value, json_key(out, "decoded"));
+    json_close(out, '}');
     buf_deinit(&label);
     value_free(value);
 }

@@ -14,7 +14,7 @@ static inline bool present_decodes(const struct output_style *style)
 /* The value over as many lines as it takes. */
 void present_value(struct print_target *target, const Mvccpb__KeyValue *kv);
 /* The key, its revisions and its decoded value as a JSON object. */
-void present_value_json(struct print_target *target, const Mvccpb__KeyValue *kv);
+void present_value_json(struct print_target *target, const char *name, const Mvccpb__KeyValue *kv);
 /* If the value's bytes are not for people, appends its label, or with `before` (may be NULL) its changes, and
  * returns true. */
 bool present_value_summary(struct buf *out, const Mvccpb__KeyValue *kv, const Mvccpb__KeyValue *before,

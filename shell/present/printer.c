@@ -2,6 +2,7 @@
 
 #include "api/json.h"
 #include "api/message.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
@@ -52,14 +53,14 @@ void print_message_protobuf(struct print_target *target, const void *response, c
     arena_free(arena);
 }
 
-void print_header_json_members(struct buf *out, const Etcdserverpb__ResponseHeader *header)
+void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHeader *header)
 {
+    json_open(out, NULL, '{');
     if (header == NULL) return;
-    if (header->cluster_id != 0)
-        buf_printf(out, "\"cluster_id\":%llu,", (unsigned long long)header->cluster_id);
-    if (header->member_id != 0) buf_printf(out, "\"member_id\":%llu,", (unsigned long long)header->member_id);
-    if (header->revision != 0) buf_printf(out, "\"revision\":%lld,", (long long)header->revision);
-    if (header->raft_term != 0) buf_printf(out, "\"raft_term\":%llu,", (unsigned long long)header->raft_term);
+    if (header->cluster_id != 0) json_add_uint(out, "cluster_id", header->cluster_id);
+    if (header->member_id != 0) json_add_uint(out, "member_id", header->member_id);
+    if (header->revision != 0) json_add_int(out, "revision", header->revision);
+    if (header->raft_term != 0) json_add_uint(out, "raft_term", header->raft_term);
 }
 
 /* ---- simple ---- */

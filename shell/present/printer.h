@@ -96,8 +96,8 @@ void print_field_raw(struct print_target *target, const char *name, const char *
 /* The id of a member, a cluster or a lease: hexadecimal with --hex. */
 void print_field_id(struct print_target *target, const char *name, uint64_t id);
 void print_field_lease(struct print_target *target, const char *name, int64_t lease);
-/* Writes the header's members into an open object: `"cluster_id":1,...,` with a comma after each. */
-void print_header_json_members(struct buf *out, const Etcdserverpb__ResponseHeader *header);
+/* Opens a JSON object that begins with the header's fields, as Go's lease responses do. */
+void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHeader *header);
 
 /* Writes a table with ASCII borders, centred headings and cells aligned to the right, with `columns` cells
  * per row. Cells are UTF-8. The style may ask for one record after the other. */

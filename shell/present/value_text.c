@@ -1,5 +1,6 @@
 #include "shell/present/value_text.h"
 
+#include "base/arena_text.h"
 #include "base/text.h"
 
 void value_format_line(struct bytes value, struct buf *out)
@@ -11,6 +12,13 @@ void value_format_line(struct bytes value, struct buf *out)
         buf_append_bytes(out, value);
     else
         text_go_quote(out, value);
+}
+
+const char *value_line_text(struct bytes value, struct arena *arena)
+{
+    struct buf text = {0};
+    value_format_line(value, &text);
+    return arena_take_text(arena, &text);
 }
 
 bool value_parse_line(struct bytes line, struct buf *value)

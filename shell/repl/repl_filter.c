@@ -3,6 +3,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -99,7 +100,7 @@ struct error *repl_filter_open(struct repl *repl, const char *program, bool is_e
     if (output[1] >= 0) close(output[1]);
 
     repl->filter_group = filter->process;
-    if (failure == 0) failure = pthread_create(&filter->thread, NULL, pass_output, filter);
+    if (failure == 0) failure = thread_start(&filter->thread, "filter", pass_output, filter);
     if (failure == 0) {
         repl->output.filter = filter;
         repl->output.file = file;

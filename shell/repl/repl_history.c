@@ -3,6 +3,7 @@
 
 #include "accounting/summary.h"
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "base/text.h"
@@ -87,24 +88,18 @@ enum { HISTORY_BYTES_MAX = 256 * 1024 * 1024 };
 struct history {
     struct arena *arena;
     Mvccpb__Event **events; /* oldest first */
-    size_t count, room;
+    size_t count;
     int64_t compacted; /* revisions up to this one were compacted; 0: none */
 };
 
 static void keep_event(struct history *history, const Mvccpb__Event *event)
 {
-    if (history->count == history->room) {
-        history->room = history->room == 0 ? 64 : 2 * history->room;
-        Mvccpb__Event **events = arena_alloc(history->arena, history->room * sizeof(*events));
-        if (history->count > 0) memcpy(events, history->events, history->count * sizeof(*events));
-        history->events = events;
-    }
     struct buf packed = {0};
     message_pack(&packed, &event->base);
     ProtobufCMessage *copy =
         message_unpack(&mvccpb__event__descriptor, buf_bytes(&packed), history->arena, NULL);
     buf_deinit(&packed);
-    if (copy != NULL) history->events[history->count++] = (Mvccpb__Event *)copy;
+    if (copy != NULL) ARRAY_ADD_IN(history->arena, history->events, history->count, (Mvccpb__Event *)copy);
 }
 
 /* Collects events up to the last change of the key, or until a progress report shows that the watch has

@@ -1,6 +1,7 @@
 /* Reads the names that exist in the cluster, for Tab and for ls. */
 #include "shell/repl/repl_internal.h"
 
+#include "api/message.h"
 #include "base/duration.h"
 #include "client/access_query.h"
 
@@ -47,13 +48,19 @@ static void add_keys(struct repl *repl, struct completions *completions)
     note_gap(completions, repl_add_keys(repl, completions, REPL_TAB_PATIENCE));
 }
 
+/* Makes a call whose request has no fields set. Returns the response, or NULL after noting the failure. */
+static const void *read_list(struct repl *repl, struct completions *completions, enum client_rpc rpc)
+{
+    const ProtobufCMessage *request = message_new(client_method(rpc)->request, completions->arena),
+                           *response = NULL;
+    note_gap(completions, repl_call(repl, rpc, request, REPL_TAB_PATIENCE, completions->arena, &response));
+    return response;
+}
+
 static void add_members(struct repl *repl, struct completions *completions)
 {
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    Etcdserverpb__MemberListResponse *response = NULL;
-    struct client_error *error =
-        repl_call(repl, CLIENT_MEMBER_LIST, &request.base, REPL_TAB_PATIENCE, completions->arena, &response);
-    for (size_t i = 0; error == NULL && i < response->n_members; i++) {
+    const Etcdserverpb__MemberListResponse *response = read_list(repl, completions, CLIENT_MEMBER_LIST);
+    for (size_t i = 0; response != NULL && i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
         if (member->name[0] != 0)
             completions_add_string(completions, member->name);
@@ -61,41 +68,28 @@ static void add_members(struct repl *repl, struct completions *completions)
             completions_add_string(completions,
                                    arena_printf(completions->arena, "%llx", (unsigned long long)member->id));
     }
-    note_gap(completions, error);
 }
 
 static void add_leases(struct repl *repl, struct completions *completions)
 {
-    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
-    Etcdserverpb__LeaseLeasesResponse *response = NULL;
-    struct client_error *error =
-        repl_call(repl, CLIENT_LEASE_LEASES, &request.base, REPL_TAB_PATIENCE, completions->arena, &response);
-    for (size_t i = 0; error == NULL && i < response->n_leases; i++)
+    const Etcdserverpb__LeaseLeasesResponse *response = read_list(repl, completions, CLIENT_LEASE_LEASES);
+    for (size_t i = 0; response != NULL && i < response->n_leases; i++)
         completions_add_string(completions, arena_printf(completions->arena, "%016llx",
                                                          (unsigned long long)response->leases[i]->id));
-    note_gap(completions, error);
 }
 
 static void add_users(struct repl *repl, struct completions *completions)
 {
-    Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    Etcdserverpb__AuthUserListResponse *response = NULL;
-    struct client_error *error =
-        repl_call(repl, CLIENT_USER_LIST, &request.base, REPL_TAB_PATIENCE, completions->arena, &response);
-    for (size_t i = 0; error == NULL && i < response->n_users; i++)
+    const Etcdserverpb__AuthUserListResponse *response = read_list(repl, completions, CLIENT_USER_LIST);
+    for (size_t i = 0; response != NULL && i < response->n_users; i++)
         completions_add_string(completions, response->users[i]);
-    note_gap(completions, error);
 }
 
 static void add_roles(struct repl *repl, struct completions *completions)
 {
-    Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
-    Etcdserverpb__AuthRoleListResponse *response = NULL;
-    struct client_error *error =
-        repl_call(repl, CLIENT_ROLE_LIST, &request.base, REPL_TAB_PATIENCE, completions->arena, &response);
-    for (size_t i = 0; error == NULL && i < response->n_roles; i++)
+    const Etcdserverpb__AuthRoleListResponse *response = read_list(repl, completions, CLIENT_ROLE_LIST);
+    for (size_t i = 0; response != NULL && i < response->n_roles; i++)
         completions_add_string(completions, response->roles[i]);
-    note_gap(completions, error);
 }
 
 void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind)

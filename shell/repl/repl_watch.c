@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
+#include "base/thread.h"
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/base/values.h"
@@ -183,7 +184,7 @@ static bool start_thread(struct repl *repl, struct repl_watch *watch)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    watch->has_thread = pthread_create(&watch->thread, NULL, run_commands, watch) == 0;
+    watch->has_thread = thread_start(&watch->thread, "watch", run_commands, watch) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (watch->has_thread) return true;
     blocking_inbox_free(watch->inbox);

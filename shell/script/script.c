@@ -220,12 +220,10 @@ static bool add_statements(struct script_parser *parser, struct line *line, size
     for (size_t i = 0; i < line->count; i++) {
         respell(&line->statements[i], parser->arena);
         if (line->statements[i].words.count == 0) continue;
-        script->statements =
-            array_grow(parser->arena, script->statements, script->count, sizeof(*script->statements));
-        script->statements[script->count] = (struct script_statement){.line = line->statements[i],
-                                                                      .number = number,
-                                                                      .begins_line = script->count == first};
-        script->count++;
+        struct script_statement statement = {.line = line->statements[i],
+                                             .number = number,
+                                             .begins_line = script->count == first};
+        ARRAY_ADD_IN(parser->arena, script->statements, script->count, statement);
     }
     struct bytes rest = bytes_of(script->text.data + parser->at, script->text.size - parser->at);
     if (script->count > first) script->is_one_line = first == 0 && txn_trim(rest).size == 0;

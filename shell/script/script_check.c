@@ -49,11 +49,9 @@ static void warn(const struct check *check, size_t index, const char *text)
 {
     struct script *script = check->parser->script;
     if (script->warning_count == WARNINGS_MAX) return;
-    script->warnings =
-        array_grow(check->parser->arena, script->warnings, script->warning_count, sizeof(*script->warnings));
-    script->warnings[script->warning_count++] =
-        (struct script_message){check->statement->marks[index].at,
-                                arena_string(check->parser->arena, bytes_from_string(text))};
+    ARRAY_ADD_IN(check->parser->arena, script->warnings, script->warning_count,
+                 (struct script_message){check->statement->marks[index].at,
+                                         arena_string(check->parser->arena, bytes_from_string(text))});
 }
 
 /* JSON counts as quoted, but nobody has typed quotes round it. */

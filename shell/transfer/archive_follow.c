@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "client/auth_status.h"
+#include "client/key_pager.h"
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/transfer/metrics_port.h"
@@ -100,24 +101,16 @@ static struct error *hash(void *context, int64_t revision, struct changes_checks
 static struct error *hash_keys(void *context, int64_t revision, uint32_t *sum)
 {
     enum { KEYS_PER_PAGE = 500 };
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.range_end = message_binary(bytes_of("", 1));
-    request.revision = revision;
-    request.limit = KEYS_PER_PAGE;
-
-    struct buf after = {0};
+    struct key_pager pager = key_pager_start(BYTES_EMPTY, bytes_of("", 1), revision, KEYS_PER_PAGE);
     struct error *error = NULL;
     *sum = 0;
-    for (bool has_more = true; has_more;) {
+    while (pager.has_more) {
         const Etcdserverpb__RangeResponse *page;
-        buf_append_byte(&after, 0);
-        request.key = message_binary(buf_bytes(&after));
-        error = call(context, CLIENT_RANGE, &request.base, &page);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && request.limit > 1) {
+        error = call(context, CLIENT_RANGE, &pager.request.base, &page);
+        if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && pager.request.limit > 1) {
             /* The page may be larger than the cluster allows. */
             error_free(error);
-            request.limit = (request.limit + 7) / 8;
-            after.size--;
+            pager.request.limit = (pager.request.limit + 7) / 8;
             continue;
         }
         if (error != NULL || page->n_kvs == 0) break;
@@ -128,12 +121,10 @@ static struct error *hash_keys(void *context, int64_t revision, uint32_t *sum)
                                                                   kv->mod_revision, kv->version,
                                                                   message_bytes(kv->value), kv->lease});
         }
-        has_more = page->more;
-        buf_clear(&after);
-        buf_append_bytes(&after, message_bytes(page->kvs[page->n_kvs - 1]->key));
+        key_pager_advance(&pager, page);
     }
 
-    buf_deinit(&after);
+    key_pager_deinit(&pager);
     return error;
 }
 

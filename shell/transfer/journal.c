@@ -56,10 +56,9 @@ static struct entry *entry_new(struct journal *journal, uint64_t cluster)
 /* `before` is in the entry's arena. */
 static void entry_add(struct entry *entry, struct bytes key, const struct record *before, int64_t revision)
 {
-    entry->changes = array_grow(entry->arena, entry->changes, entry->count, sizeof(*entry->changes));
-    entry->changes[entry->count++] =
-        (struct journal_change){before != NULL ? before->key : arena_copy(entry->arena, key), before,
-                                revision};
+    ARRAY_ADD_IN(entry->arena, entry->changes, entry->count,
+                 (struct journal_change){before != NULL ? before->key : arena_copy(entry->arena, key), before,
+                                         revision});
 }
 
 static void drop(struct journal *journal, struct entry *entry)

@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/list.h"
+#include "client/key_pager.h"
 #include "shell/transfer/record_file.h"
 
 #include "rpc.pb-c.h"
@@ -17,20 +18,18 @@ struct lease_time {
 
 struct keys {
     struct keys_origin origin;
-    int64_t revision;
+    struct arena *arena;
     uint64_t count;
 
     /* For a cluster: read page by page. */
     struct arena *page_arena;
     const Etcdserverpb__RangeResponse *page;
     size_t at;
-    int64_t limit, limit_max; /* for the next page; what the server has accepted after a refusal */
-    struct buf from;
-    bool more;
+    struct key_pager pager;
+    int64_t limit_max; /* keys per page; lowered when the server refuses a page as too large */
     struct lease_time *leases;
 
     /* For a file: all records, sorted. */
-    struct arena *file_arena;
     struct records records;
 };
 
@@ -41,22 +40,12 @@ uint64_t keys_count(const struct keys *keys)
 
 int64_t keys_revision(const struct keys *keys)
 {
-    return keys->revision;
+    return keys->pager.request.revision;
 }
 
 /* ---- From a cluster ---- */
 
-enum { PAGE_BYTES = 4 * 1024 * 1024, LIMIT_FIRST = 256, LIMIT_MAX = 16384 };
-
-/* Adapts the limit so that a page has about PAGE_BYTES, whatever the size of the values. */
-static int64_t next_limit(const Etcdserverpb__RangeResponse *page, int64_t limit, int64_t limit_max)
-{
-    size_t bytes = 1;
-    for (size_t i = 0; i < page->n_kvs; i++) bytes += page->kvs[i]->key.len + page->kvs[i]->value.len + 64;
-    int64_t fitting = (int64_t)((uint64_t)PAGE_BYTES * page->n_kvs / bytes);
-    if (fitting > 4 * limit) fitting = 4 * limit;
-    return fitting < 1 ? 1 : fitting > limit_max ? limit_max : fitting;
-}
+enum { LIMIT_FIRST = 256, LIMIT_MAX = 16384 };
 
 static struct paced paced_of(const struct keys *keys)
 {
@@ -65,31 +54,20 @@ static struct paced paced_of(const struct keys *keys)
 
 static struct error *fetch_page(struct keys *keys)
 {
-    struct bytes prefix = keys->origin.prefix;
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeRequest *request = &keys->pager.request;
+    int64_t asked = request->limit;
     arena_reset(keys->page_arena);
-    request.key = message_binary(keys->from.size > 0 ? buf_bytes(&keys->from) : KEY_OPEN_END);
-    const struct bytes *range_end = keys->origin.range_end;
-    request.range_end =
-        message_binary(range_end != NULL ? *range_end : key_prefix_end(prefix, keys->page_arena));
-    request.limit = keys->limit;
-    request.revision = keys->revision;
     Etcdserverpb__RangeResponse *page = NULL;
-    TRY(paced_error(paced_range(paced_of(keys), &request, keys->page_arena, &page)));
+    TRY(paced_error(paced_range(paced_of(keys), request, keys->page_arena, &page)));
     /* After a stretch of large values, the pages grow again slowly. */
-    keys->limit_max = request.limit < keys->limit ? request.limit : keys->limit_max + keys->limit_max / 8 + 1;
+    keys->limit_max = request->limit < asked ? request->limit : keys->limit_max + keys->limit_max / 8 + 1;
     if (keys->limit_max > LIMIT_MAX) keys->limit_max = LIMIT_MAX;
-    /* All further pages are read at the revision of the first one. */
-    if (keys->revision == 0 && page->header != NULL) keys->revision = page->header->revision;
+
     if (keys->page == NULL) keys->count = (uint64_t)page->count;
     keys->page = page;
     keys->at = 0;
-    keys->more = page->more && page->n_kvs > 0;
-    if (!keys->more) return NULL;
-    keys->limit = next_limit(page, request.limit, keys->limit_max);
-    buf_clear(&keys->from);
-    buf_append_bytes(&keys->from, message_bytes(page->kvs[page->n_kvs - 1]->key));
-    buf_append_byte(&keys->from, 0);
+    key_pager_advance(&keys->pager, page);
+    key_pager_fit_limit(&keys->pager, page, keys->limit_max);
     return NULL;
 }
 
@@ -104,7 +82,7 @@ static struct error *find_time(struct keys *keys, int64_t lease, int64_t *ttl)
         request.id = lease;
         struct client_error *error =
             paced_call(paced_of(keys), CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
-        known = mem_zalloc(1, sizeof(*known));
+        known = arena_zalloc(keys->arena, sizeof(*known));
         known->lease = lease;
         /* The lease may have ended since the revision that is being read. */
         if (error == NULL && response->ttl >= 0) known->ttl = response->grantedttl;
@@ -118,7 +96,8 @@ static struct error *find_time(struct keys *keys, int64_t lease, int64_t *ttl)
 
 static struct error *next_of_cluster(struct keys *keys, struct record *record)
 {
-    while (keys->page == NULL || (keys->at == keys->page->n_kvs && keys->more)) TRY(fetch_page(keys));
+    while (keys->page == NULL || (keys->at == keys->page->n_kvs && keys->pager.has_more))
+        TRY(fetch_page(keys));
     if (keys->at == keys->page->n_kvs) return NULL;
     const Mvccpb__KeyValue *kv = keys->page->kvs[keys->at++];
     *record = paced_record(kv);
@@ -133,10 +112,10 @@ static struct error *read_export(struct keys *keys)
         return error_new(ERROR_INVALID, "%s is not a snapshot, so no revision can be selected",
                          keys->origin.file);
     struct record_file file;
-    TRY(record_file_read(keys->origin.file, RECORD_DETECT, keys->file_arena, &file));
+    TRY(record_file_read(keys->origin.file, RECORD_DETECT, keys->arena, &file));
     for (size_t i = 0; i < file.records.count; i++)
         if (bytes_starts_with(file.records.items[i].key, keys->origin.prefix))
-            records_add(&keys->records, keys->file_arena, &file.records.items[i]);
+            records_add(&keys->records, keys->arena, &file.records.items[i]);
     keys->count = keys->records.count;
     return NULL;
 }
@@ -147,14 +126,14 @@ struct error *keys_open(const struct keys_origin *origin, struct keys **result)
 {
     struct keys *keys = mem_zalloc(1, sizeof(*keys));
     keys->origin = *origin;
-    keys->revision = origin->revision;
-    keys->limit = LIMIT_FIRST;
     keys->limit_max = LIMIT_MAX;
     keys->page_arena = arena_new();
-    keys->file_arena = arena_new();
-    buf_append_bytes(&keys->from, origin->prefix);
-    struct error *error = NULL;
-    if (origin->file != NULL) error = read_export(keys);
+    keys->arena = arena_new();
+    struct bytes end =
+        origin->range_end != NULL ? *origin->range_end : key_prefix_end(origin->prefix, keys->arena);
+    keys->pager = key_pager_start(origin->prefix, end, origin->revision, LIMIT_FIRST);
+
+    struct error *error = origin->file != NULL ? read_export(keys) : NULL;
     if (error != NULL) {
         keys_close(keys);
         return error;
@@ -166,14 +145,10 @@ struct error *keys_open(const struct keys_origin *origin, struct keys **result)
 void keys_close(struct keys *keys)
 {
     if (keys == NULL) return;
-    struct lease_time *lease, *next;
-    HASH_ITER (hh, keys->leases, lease, next) {
-        HASH_DEL(keys->leases, lease);
-        free(lease);
-    }
-    buf_deinit(&keys->from);
+    HASH_CLEAR(hh, keys->leases);
+    key_pager_deinit(&keys->pager);
     arena_free(keys->page_arena);
-    arena_free(keys->file_arena);
+    arena_free(keys->arena);
     free(keys);
 }
 

@@ -1,6 +1,7 @@
 #include "shell/transfer/paced.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 
 #include <time.h>
@@ -48,17 +49,12 @@ struct error *paced_error(struct client_error *error)
 /* ---- Calls ---- */
 
 /* Appends one response of the stream to the whole response. */
-static void add_part(Etcdserverpb__RangeResponse *whole, size_t *capacity,
-                     const Etcdserverpb__RangeResponse *part, struct arena *arena)
+static void add_part(Etcdserverpb__RangeResponse *whole, const Etcdserverpb__RangeResponse *part,
+                     struct arena *arena)
 {
-    if (whole->n_kvs + part->n_kvs > *capacity) {
-        *capacity = 2 * (whole->n_kvs + part->n_kvs);
-        Mvccpb__KeyValue **kvs = arena_alloc(arena, *capacity * sizeof(*kvs));
-        if (whole->n_kvs > 0) memcpy(kvs, whole->kvs, whole->n_kvs * sizeof(*kvs));
-        whole->kvs = kvs;
-    }
     for (size_t i = 0; i < part->n_kvs; i++)
-        whole->kvs[whole->n_kvs++] = (Mvccpb__KeyValue *)message_copy(&part->kvs[i]->base, arena);
+        ARRAY_ADD_IN(arena, whole->kvs, whole->n_kvs,
+                     (Mvccpb__KeyValue *)message_copy(&part->kvs[i]->base, arena));
     if (part->header != NULL)
         whole->header = (Etcdserverpb__ResponseHeader *)message_copy(&part->header->base, arena);
     whole->more = part->more;
@@ -72,7 +68,7 @@ struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeR
     *response = (Etcdserverpb__RangeResponse *)message_new(&etcdserverpb__range_response__descriptor, arena);
     struct blocking_inbox *inbox = blocking_inbox_new(paced.client);
     struct client_error *error = NULL;
-    size_t capacity = 0;
+
     blocking_stream(inbox, CLIENT_RANGE_STREAM, &request->base, &options, NULL);
     for (bool more = true; more;) {
         struct blocking_event event;
@@ -83,7 +79,7 @@ struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeR
         more = event.kind == CLIENT_EVENT_MESSAGE;
         const Etcdserverpb__RangeStreamResponse *part =
             (const Etcdserverpb__RangeStreamResponse *)event.response;
-        if (more && part->range_response != NULL) add_part(*response, &capacity, part->range_response, arena);
+        if (more && part->range_response != NULL) add_part(*response, part->range_response, arena);
         if (!more) {
             error = event.error;
             event.error = NULL;

@@ -84,15 +84,13 @@ struct error *plan_check_leases(struct plan *plan)
             plan->changes[i].after->lease != 0)
             leased[count++] = &plan->changes[i];
     qsort(leased, count, sizeof(*leased), by_lease);
-    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
+
+    bool exists = false;
     for (size_t i = 0; i < count; i++) {
-        if (response == NULL || request.id != leased[i]->after->lease) {
-            request.id = leased[i]->after->lease;
-            TRY(paced_error(paced_call(plan_paced(shell), CLIENT_LEASE_TIME_TO_LIVE, &request.base,
-                                       shell->arena, &response)));
-        }
-        leased[i]->loses_lease = response->ttl < 0;
+        int64_t lease = leased[i]->after->lease;
+        if (i == 0 || lease != leased[i - 1]->after->lease)
+            TRY(keys_of_lease(plan_paced(shell), lease, shell->arena, NULL, &exists));
+        leased[i]->loses_lease = !exists;
     }
     return NULL;
 }
@@ -167,17 +165,13 @@ void plan_show(const struct plan *plan, size_t most)
 size_t plan_show_conflicts(const struct plan *plan)
 {
     size_t count = 0;
-    struct buf key = {0};
     for (size_t i = 0; i < plan->count; i++) {
         if (plan->changes[i].state != PLAN_CONFLICT || count++ >= PLAN_SHOWN_TO_ASK) continue;
-        buf_clear(&key);
-        value_format_line(plan->changes[i].key, &key);
         shell_print_error(plan->shell, "! %s was changed by someone else, and is left unchanged\n",
-                          buf_string(&key));
+                          value_line_text(plan->changes[i].key, plan->shell->arena));
     }
     if (count > PLAN_SHOWN_TO_ASK)
         shell_print_error(plan->shell, "! ... and %zu more\n", count - PLAN_SHOWN_TO_ASK);
-    buf_deinit(&key);
     return count;
 }
 

@@ -271,11 +271,7 @@ static struct error *does_not_fit(void)
 
 static struct error *name_key(struct run *run, struct error *error)
 {
-    struct buf key = {0};
-    value_format_line(run->batch[0]->key, &key);
-    error = error_wrap(error, "%s", buf_string(&key));
-    buf_deinit(&key);
-    return error;
+    return error_wrap(error, "%s", value_line_text(run->batch[0]->key, run->arena));
 }
 
 /* Sends the batch once, and prepares the next attempt if that fails. */

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/array.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "shell/present/difference.h"
 
@@ -56,23 +57,33 @@ static void write_yaml_block(struct buf *out, struct bytes text)
     }
 }
 
-void record_write_member(struct buf *out, const char *name, struct bytes value, enum record_form form)
+/* Writes the separator and the name of a field other than the key. Returns `out`, for the value. */
+static struct buf *begin_field(struct buf *out, const char *name, enum record_form form)
 {
-    bool is_text = form == RECORD_JSON ? text_is_utf8(value) : is_yaml_text(value);
-    const char *quote = form == RECORD_JSON ? "\"" : "";
-    buf_printf(out, "%s%s%s%s:%s", quote, name, is_text ? "" : "_base64", quote,
-               form == RECORD_JSON ? "" : " ");
+    if (form == RECORD_JSON) return json_key(out, name);
+    buf_printf(out, "\n  %s: ", name);
+    return out;
+}
+
+/* Writes a field as text, or else as NAME_base64. */
+static void write_bytes(struct buf *out, const char *name, struct bytes value, enum record_form form)
+{
+    if (form == RECORD_JSON) {
+        json_add_bytes(out, name, value);
+        return;
+    }
+
+    bool is_text = is_yaml_text(value);
+    buf_printf(out, "%s%s: ", name, is_text ? "" : "_base64");
     if (!is_text) {
-        buf_append_byte(out, '"');
-        text_base64(out, value);
-        buf_append_byte(out, '"');
-    } else if (form == RECORD_YAML && is_yaml_block(value)) {
+        json_add_base64(out, NULL, value);
+    } else if (is_yaml_block(value)) {
         write_yaml_block(out, value);
         /* The text already ends its last line. */
         out->size--;
     } else {
         /* Go's escapes for HTML include those two characters. */
-        text_json_quote(out, value, form == RECORD_YAML && has_unicode_break(value));
+        text_json_quote(out, value, has_unicode_break(value));
     }
 }
 
@@ -80,7 +91,7 @@ static void write_decoded(struct buf *out, const struct value *value, enum recor
 {
     struct buf text = {0};
     value_write_label(value, &text);
-    record_write_member(out, "form", buf_bytes(&text), form);
+    write_bytes(out, "form", buf_bytes(&text), form);
     buf_append_string(out, form == RECORD_JSON ? ",\"decoded\":" : "\n  decoded:");
     if (form == RECORD_YAML && value_can_compare(value, value)) {
         buf_clear(&text);
@@ -97,21 +108,21 @@ static void write_decoded(struct buf *out, const struct value *value, enum recor
 
 void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions)
 {
-    const char *next = form == RECORD_JSON ? ",\"" : "\n  ", *colon = form == RECORD_JSON ? "\":" : ": ";
     buf_append_string(out, form == RECORD_JSON ? "{" : "- ");
-    record_write_member(out, "key", record->key, form);
+    write_bytes(out, "key", record->key, form);
     buf_append_string(out, form == RECORD_JSON ? "," : "\n  ");
     if (record->decoded != NULL)
         write_decoded(out, record->decoded, form);
     else
-        record_write_member(out, "value", record->value, form);
+        write_bytes(out, "value", record->value, form);
     if (record->lease != 0)
-        buf_printf(out, "%slease%s\"%016llx\"", next, colon, (unsigned long long)record->lease);
-    if (record->ttl != 0) buf_printf(out, "%sttl%s%lld", next, colon, (long long)record->ttl);
-    if (revisions)
-        buf_printf(out, "%sversion%s%lld%screate_revision%s%lld%smod_revision%s%lld", next, colon,
-                   (long long)record->version, next, colon, (long long)record->create_revision, next, colon,
-                   (long long)record->mod_revision);
+        buf_printf(begin_field(out, "lease", form), "\"%016llx\"", (unsigned long long)record->lease);
+    if (record->ttl != 0) buf_printf(begin_field(out, "ttl", form), "%lld", (long long)record->ttl);
+    if (revisions) {
+        buf_printf(begin_field(out, "version", form), "%lld", (long long)record->version);
+        buf_printf(begin_field(out, "create_revision", form), "%lld", (long long)record->create_revision);
+        buf_printf(begin_field(out, "mod_revision", form), "%lld", (long long)record->mod_revision);
+    }
     buf_append_string(out, form == RECORD_JSON ? "}\n" : "\n");
 }
 
@@ -153,8 +164,7 @@ struct record *record_copy(const struct record *record, struct arena *arena)
 
 void records_add(struct records *records, struct arena *arena, const struct record *record)
 {
-    records->items = array_grow(arena, records->items, records->count, sizeof(*record));
-    records->items[records->count++] = *record;
+    ARRAY_ADD_IN(arena, records->items, records->count, *record);
 }
 
 static int by_key(const void *a, const void *b)

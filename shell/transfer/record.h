@@ -33,9 +33,6 @@ enum record_form { RECORD_JSON, RECORD_YAML };
 
 void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions);
 
-/* Writes `"NAME":"TEXT"`, or `"NAME_base64":"..."`; or the same in YAML. */
-void record_write_member(struct buf *out, const char *name, struct bytes value, enum record_form form);
-
 /* The comments around an export in YAML. Without the last one, a file that was cut short between two lines of a value
  * would pass for whole. */
 #define RECORD_YAML_FIRST "# begin of export"

@@ -192,8 +192,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         return wrong(reader, draft->line,
                      "this is not a lease id; export writes it in hexadecimal, in quotes");
     if (draft->is_from_get) {
-        reader->of_get = array_grow(reader->arena, reader->of_get, reader->of_get_count, sizeof(*draft));
-        reader->of_get[reader->of_get_count++] = *draft;
+        ARRAY_ADD_IN(reader->arena, reader->of_get, reader->of_get_count, *draft);
         return NULL;
     }
     draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;

@@ -1,6 +1,7 @@
 #include "shell/txn/draft.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "mvcc/kv_check.h"
@@ -156,8 +157,7 @@ bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct by
     size_t count = draft->counts[place.part];
     if (count == TXN_LINES_MAX) return false;
     if (place.line > count) place.line = count;
-    struct txn_line *lines = draft->lines[place.part];
-    if ((count & (count - 1)) == 0) lines = mem_realloc(lines, (2 * count + 1) * sizeof(*lines));
+    struct txn_line *lines = array_grow(NULL, draft->lines[place.part], count, sizeof(*lines));
     memmove(lines + place.line + 1, lines + place.line, (count - place.line) * sizeof(*lines));
     lines[place.line] = (struct txn_line){0};
     draft->lines[place.part] = lines;

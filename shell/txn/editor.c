@@ -2,6 +2,7 @@
 
 #include "api/errors.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "client/access.h"
 #include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
@@ -120,8 +121,7 @@ static const char *read_entry(struct bytes text, struct arena *arena, struct ent
     struct line *line = arena_alloc(arena, sizeof(*line));
     struct buf reason = {0};
     enum line_outcome outcome = line_parse(text, arena, line, &reason);
-    const char *mistake = arena_string(arena, buf_bytes(&reason));
-    buf_deinit(&reason);
+    const char *mistake = arena_take_text(arena, &reason);
     if (outcome != LINE_COMPLETE) return outcome == LINE_OPEN ? "the transaction has no `end`" : mistake;
     const struct line_statement *statement = &line->statements[0];
     if (line->count != 1 || !is_plain_command(&statement->words) || statement->input_file != NULL ||

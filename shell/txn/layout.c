@@ -1,5 +1,6 @@
 #include "shell/txn/layout.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "shell/script/highlight.h"
@@ -48,9 +49,7 @@ static void pad_to(struct pen *pen, size_t column)
 
 static struct pen new_row(struct txn_layout *layout, struct txn_row row, size_t indent)
 {
-    if ((layout->count & (layout->count - 1)) == 0)
-        layout->rows = mem_realloc(layout->rows, (2 * layout->count + 1) * sizeof(*layout->rows));
-    layout->rows[layout->count++] = (struct txn_row){.kind = row.kind, .place = row.place};
+    ARRAY_ADD(layout->rows, layout->count, (struct txn_row){.kind = row.kind, .place = row.place});
     struct pen pen = {layout, 0, indent};
     pad_to(&pen, indent);
     return pen;
