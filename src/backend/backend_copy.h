@@ -22,14 +22,15 @@ struct backend_splice {
     struct bytes row;
 };
 
-/* Returns a piece that consists of the frame and the rows. These must be in order, and must come from backend_get since
- * the node side last changed. If `later` is not NULL, the piece is added to that list, and may not be read until the
- * list has been run. Belongs to the node side. */
+/* Returns a piece of a response: the frame with the rows spliced in. The splices must be in order, and their rows
+ * must come from backend_get with no change to the backend since. If `later` is not NULL, the piece is added to that
+ * list, and must not be read until backend_copies_run has filled it. Only the node's thread may call this. */
 struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
                             size_t count, struct backend_copy **later)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* Both empty the list, on any thread, before the backend is closed. Only the first fills the pieces. */
+/* backend_copies_run fills all pieces and empties the list; backend_copies_drop only empties it. Call one of them,
+ * on any thread, before the backend is closed. */
 void backend_copies_run(struct backend_copy **list);
 void backend_copies_drop(struct backend_copy **list);
 /* Fills one piece, if there is any, and takes it off the list. */

@@ -1,4 +1,4 @@
-/* The checksum of the whole database, in slices. */
+/* Computes the CRC-32C of the whole database for the Hash RPC, a few rows per step, in one read transaction. */
 #include "backend/backend_internal.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
@@ -11,7 +11,7 @@ struct backend_hash_job {
     struct backend *backend;
     struct backend_reader reader;
     enum backend_bucket bucket;
-    struct bytes last_key; /* the last one visited in this bucket; empty: none */
+    struct bytes last_key; /* the last key hashed in this bucket; empty: none yet */
     uint32_t hash;
     uint64_t work;
 };
@@ -49,6 +49,7 @@ static struct error *hash_rows(struct backend_hash_job *job, size_t max_rows)
     bolt_cursor_init(&cursor, &bucket);
     TRY(bolt_cursor_seek(&cursor, job->last_key));
     if (job->last_key.size > 0) TRY(bolt_cursor_next(&cursor));
+
     for (size_t bytes = 0; cursor.valid && max_rows > 0 && bytes < SLICE_BYTES; max_rows--) {
         if (is_hashed(job->bucket, cursor.key)) {
             job->hash = crc32c(job->hash, cursor.key.data, cursor.key.size);
@@ -58,6 +59,7 @@ static struct error *hash_rows(struct backend_hash_job *job, size_t max_rows)
         job->last_key = cursor.key;
         TRY(bolt_cursor_next(&cursor));
     }
+
     if (!cursor.valid) enter_bucket(job, job->bucket + 1);
     return NULL;
 }

@@ -1,4 +1,4 @@
-/* Reads a whole bucket with several threads, for the start.
+/* Scans a whole bucket with several threads, to make startup faster.
  *
  *     branch pages   ── K1 ────── K2 ────── K3 ──
  *     rows           ▏ part 0 ▕▏ part 1 ▕▏ part 2 ...
@@ -18,7 +18,7 @@ struct part {
     struct bytes to;     /* empty: the end of the bucket */
     struct bytes first;  /* the first row at or after `from`; empty: none */
     struct bytes behind; /* the first row at or after `to` */
-    bool stopped;        /* by `visit` */
+    bool stopped;        /* `visit` has returned false */
     struct error *error;
 };
 
@@ -60,7 +60,7 @@ bool backend_is_large(const struct backend *backend)
     return pages_in_use(backend) >= BOLT_THREAD_PAGES;
 }
 
-/* Returns the number of parts in *count. */
+/* Divides the bucket into one key range per thread, and sets *count to the number of ranges. */
 static struct error *divide(const struct part *whole, struct part parts[BACKEND_PARTS_MAX], size_t *count)
 {
     size_t wanted = parallel_threads(pages_in_use(whole->backend), BOLT_THREAD_PAGES);
@@ -82,9 +82,11 @@ struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bu
     struct part parts[BACKEND_PARTS_MAX];
     struct error *error = NULL;
     size_t count;
+
     TRY(divide(&whole, parts, &count));
     for (size_t i = 0; i < count; i++) parts[i].context = contexts[i];
     parallel_run(scan_part, parts, sizeof(parts[0]), count);
+
     for (size_t i = 0; i < count; i++) {
         if (error != NULL)
             error_free(parts[i].error);

@@ -1,21 +1,22 @@
-/* observer: tells the owner of a backend about each change on its node side, as it is made. */
+/* observer: callbacks that report each change to a backend as the node makes it, before it is committed. The
+ * continuous archive records rows this way. */
 #ifndef BACKEND_OBSERVER_H
 #define BACKEND_OBSERVER_H
 
 #include "backend/backend.h"
 
 struct backend_observer {
-    /* `value` is NULL for a deletion. Both are borrowed. */
+    /* A row was written, or deleted if `value` is NULL. The key and the value are borrowed. */
     void (*row_changed)(void *context, enum backend_bucket bucket, struct bytes key,
                         const struct bytes *value);
-    /* The changes since the last call were those of this entry (backend_set_consistent). */
+    /* The rows reported since the last call were changed by the log entry at `index`. */
     void (*entry_applied)(void *context, uint64_t index);
-    /* backend_install has replaced the database. An error makes it fail. */
+    /* backend_install has replaced the database. Returning an error makes the installation fail. */
     struct error *(*replaced)(void *context);
     void *context;
 };
 
-/* Belongs to the node side. The observer is copied; NULL: none. */
+/* Sets the observer, which is copied; NULL removes it. Only the node's thread may call this. */
 void backend_observe(struct backend *backend, const struct backend_observer *observer);
 
 #endif

@@ -46,7 +46,7 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
     return (*blocks & bit) != 0;
 }
 
-/* A reader that goes through the file in order gets more each time. */
+/* Records which sections to fetch. The read-ahead doubles while the misses are sequential. */
 static void note_miss(struct bolt_residency *residency, uint64_t first, uint64_t last)
 {
     struct bolt_extent before = residency->missed;
@@ -57,7 +57,7 @@ static void note_miss(struct bolt_residency *residency, uint64_t first, uint64_t
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    if (id >= tx->meta.high_water) return NULL; /* page_open names the damage */
+    if (id >= tx->meta.high_water) return NULL; /* page_open will report the bad page number */
     uint64_t last = ((id + pages) * tx->meta.page_size - 1) / BLOCK;
     for (uint64_t block = id * tx->meta.page_size / BLOCK; block <= last; block++) {
         if (is_cached(tx, block)) continue;
@@ -75,7 +75,7 @@ static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
     return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
 }
 
-/* It reads through the map, which also spares the reader the page faults. */
+/* Touches the pages through the memory map, so that the reader has no page faults later. */
 void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

@@ -21,23 +21,23 @@ struct bolt_extent {
     uint64_t first, count;
 };
 
-/* Starts as all zeros. One thread at a time may use it. */
+/* What is known about which pages are cached. Initialize it with zeros; one thread at a time may use it. */
 struct bolt_residency {
-    struct bolt_extent missed; /* what the last ERROR_WOULD_BLOCK was for */
+    struct bolt_extent missed; /* the sections whose absence caused the last ERROR_WOULD_BLOCK */
     uint32_t *cached;          /* private: for each section, the blocks that were seen in the page cache */
     size_t count;
 };
 
-/* Sets the residency of a read transaction; NULL: it waits for the disk, as it does at first. A cursor that
- * has returned ERROR_WOULD_BLOCK must seek again. */
+/* Makes a read transaction fail instead of waiting for the disk; NULL restores waiting, which is the default. A
+ * cursor that has returned ERROR_WOULD_BLOCK must seek again. */
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
 /* Counts the extent as cached, whatever the system says, so that a repeated read gets further. */
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);
-/* Forgets all answers and frees their memory. */
+/* Forgets which pages are cached, and frees the memory for that. */
 void bolt_residency_clear(struct bolt_residency *residency);
 
-/* Returns when the extents are in the page cache. The disk gets all of them at once. What lies beyond the
- * transaction's pages is ignored. */
+/* Reads the extents into the page cache, all in parallel, and waits for them. Parts beyond the transaction's last
+ * page are ignored. */
 void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count);
 
 #endif

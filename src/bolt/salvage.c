@@ -19,7 +19,7 @@ static bool read_meta(struct bytes file, size_t offset, struct meta *meta)
     return file.size >= offset + META_PAGE_BYTES && meta_decode(file.data + offset, meta) == NULL;
 }
 
-/* With the right size, most pages begin with their own number. */
+/* Guesses the page size without a meta page: with the right size, most pages begin with their own number. */
 static uint32_t guess_page_size(struct bytes file)
 {
     enum { PAGES_TRIED = 4096 };
@@ -55,12 +55,14 @@ void bolt_salvage_init(struct bolt_salvage *salvage, struct bytes file)
     struct meta metas[2];
     size_t count = read_meta(file, 0, &metas[0]);
     *salvage = (struct bolt_salvage){.file = file};
+
     for (uint32_t size = PAGE_SIZE_MIN; size <= PAGE_SIZE_MAX; size *= 2) {
         if (count > 0 && size != metas[0].page_size) continue;
         if (!read_meta(file, size, &metas[count]) || metas[count].page_size != size) continue;
         count++;
         break;
     }
+
     size_t newest = count == 2 && metas[1].txid > metas[0].txid;
     salvage->page_size = count > 0 ? metas[0].page_size : guess_page_size(file);
     salvage->root_count = count;
@@ -132,6 +134,7 @@ static void walk_element(struct walk *walk, const struct page *page, uint32_t in
                                  .depth = place.depth + 1});
         return;
     }
+
     walk->checksum += row_checksum(element->key, element->value, element->is_bucket);
     if (element->is_bucket != (place.bucket.size == 0))
         report_page(walk, place.bucket, page->id, "a row is of the wrong kind");
@@ -145,6 +148,7 @@ static void walk_page(struct walk *walk, const struct page *page, struct place p
 {
     struct bytes previous = BYTES_EMPTY;
     if (page->count == 0 && place.depth > 0) report_page(walk, place.bucket, page->id, "it has no rows");
+
     for (uint32_t i = 0; i < page->count; i++) {
         struct element element = {0};
         if (!page_locate(page, i, &element)) {
@@ -201,7 +205,7 @@ uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
 
 /* ---- scanning ---- */
 
-/* Only the number of elements in the header has to be right: they say themselves where their rows are. */
+/* Of a page's header only the element count must be intact, because each element has the offset of its row. */
 void bolt_salvage_scan(const struct bolt_salvage *salvage, const struct bolt_salvage_visitor *visitor,
                        void (*root)(void *context, uint64_t page))
 {

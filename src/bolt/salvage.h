@@ -11,17 +11,17 @@
 
 #include "base/bytes.h"
 
-/* Where a state of the file begins. */
+/* The root of one committed state of the file, as a meta page describes it. */
 struct bolt_salvage_root {
     uint64_t page;
     bool has_checksum;
-    uint32_t checksum; /* of all its rows */
+    uint32_t checksum; /* the checksum of all rows in this state */
 };
 
 struct bolt_salvage {
     struct bytes file;
     uint32_t page_size; /* guessed if there is no valid meta page */
-    /* Those of the valid meta pages. The first is the state that bolt_open would use. */
+    /* The roots that the valid meta pages name. The first is the one that bolt_open would use. */
     struct bolt_salvage_root roots[2];
     size_t root_count;
     const char *refusal; /* why bolt_open would fail even if all rows are right, or NULL; static */
@@ -35,7 +35,7 @@ struct bolt_salvage_visitor {
     void (*row)(void *context, struct bytes bucket, struct bytes key, struct bytes value);
     /* Rows may be missing after the last one that was visited. */
     void (*fault)(void *context, struct bytes bucket, const char *reason);
-    /* Returns whether its rows and faults are wanted, and count for the checksum. */
+    /* Returns whether to walk this bucket. A skipped bucket's rows do not count for the checksum. */
     bool (*bucket)(void *context, struct bytes bucket);
     void *context;
 };
@@ -43,8 +43,8 @@ struct bolt_salvage_visitor {
 /* Visits the rows of a state, in order. Returns their checksum. */
 uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
                            const struct bolt_salvage_visitor *visitor);
-/* Visits the rows of every page that looks like a leaf, whether a state uses it or not, with `row` alone.
- * `root` is called for the leaves that list buckets, so that a state can be walked without its meta page. */
+/* Calls visitor->row for the rows of every page that looks like a leaf, even a free page. Calls `root` for each leaf
+ * that lists buckets, so that a state can be walked without its meta page. */
 void bolt_salvage_scan(const struct bolt_salvage *salvage, const struct bolt_salvage_visitor *visitor,
                        void (*root)(void *context, uint64_t page));
 

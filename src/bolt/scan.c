@@ -20,10 +20,10 @@ struct scan {
     uint32_t rows;   /* checksum of the rows visited so far */
 };
 
-/* One thread's part of a level. */
+/* One thread's share of the pages of a tree level. */
 struct share {
     struct scan *scan;
-    size_t from, to; /* words */
+    size_t from, to; /* its range of words in the bitmap scan->now */
     struct page page;
     uint64_t wanted;
     uint32_t rows;
@@ -40,14 +40,14 @@ static bool has_bit(const atomic_ulong *bits, uint64_t id)
     return (atomic_load_explicit(&bits[id / 64], memory_order_relaxed) & bit_of(id)) != 0;
 }
 
-/* Returns false if it was already set. */
+/* Sets the bit of a page. Returns false if the bit was already set. */
 static bool set_bit(atomic_ulong *bits, uint64_t id)
 {
     return (atomic_fetch_or_explicit(&bits[id / 64], bit_of(id), memory_order_relaxed) & bit_of(id)) == 0;
 }
 
-/* Another thread may mark the page as seen only after this check. Then scan_page detects it in the next
- * level. */
+/* Queues a child page for the next level. If another thread marks that page as seen just after the check here,
+ * scan_page detects the double reference in the next level. */
 static struct error *scan_want(struct share *share, uint64_t id)
 {
     struct scan *scan = share->scan;
@@ -94,6 +94,7 @@ static struct error *scan_page(struct share *share, uint64_t id)
     struct page *page = &share->page;
     TRY(page_open(page, db->map->data, db->page_size, db->meta.high_water, id));
     if (db->limits_resident) bolt_displace_windows(db, db->map, page);
+
     for (uint64_t i = id; i <= id + page->overflow; i++)
         if (!set_bit(share->scan->seen, i))
             return error_new(ERROR_CORRUPT, "page %" PRIu64 ": referenced more than once", i);
@@ -122,11 +123,13 @@ static struct error *scan_level(struct scan *scan, uint64_t pages)
     struct share shares[PARALLEL_MAX] = {0};
     struct error *error = NULL;
     size_t count = parallel_threads(pages, BOLT_THREAD_PAGES);
+
     for (size_t i = 0; i < count; i++)
         shares[i] = (struct share){.scan = scan,
                                    .from = scan->words * i / count,
                                    .to = scan->words * (i + 1) / count};
     parallel_run(scan_share, shares, sizeof(shares[0]), count);
+
     for (size_t i = 0; i < count; i++) {
         scan->wanted += shares[i].wanted;
         scan->rows += shares[i].rows;
@@ -221,10 +224,12 @@ struct error *bolt_verify(struct bolt *db)
     scan.seen = mem_zalloc(scan.words, sizeof(*scan.seen));
     scan.now = mem_zalloc(scan.words, sizeof(*scan.now));
     scan.next = mem_zalloc(scan.words, sizeof(*scan.next));
+
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
     if (error == NULL && !db->read_only) add_unseen(&scan);
     db->is_verified = error == NULL;
+
     free(scan.seen);
     free(scan.now);
     free(scan.next);

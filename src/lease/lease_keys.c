@@ -13,7 +13,7 @@ static struct lease_key **towards(struct lease_key *parent, const struct lease_k
 void lease_keys_insert(struct lease_key **tree, struct lease_key *key)
 {
     while (*tree != NULL && (*tree)->hh.hashv >= key->hh.hashv) tree = towards(*tree, key);
-    /* The key takes this place. What was there is split into its two subtrees. */
+    /* The new key becomes the root of this subtree, whose keys are split into its two children. */
     struct lease_key *rest = *tree, **before = &key->before, **after = &key->after;
     *tree = key;
     while (rest != NULL) {
@@ -33,7 +33,7 @@ void lease_keys_insert(struct lease_key **tree, struct lease_key *key)
 void lease_keys_remove(struct lease_key **tree, struct lease_key *key)
 {
     while (*tree != key) tree = towards(*tree, key);
-    /* Its two subtrees are merged into its place. */
+    /* Merge the removed key's two subtrees into its place. */
     struct lease_key *before = key->before, *after = key->after;
     while (before != NULL && after != NULL) {
         if (before->hh.hashv >= after->hh.hashv) {

@@ -24,9 +24,9 @@ static inline struct bytes lease_key_bytes(const struct lease_key *key)
     return bytes_of(key->bytes, key->size);
 }
 
-/* The key must already be in the hash table, and no equal one in the tree. */
+/* Inserts a key that the tree lacks. Add it to the lessor's table first, which computes its hash. */
 void lease_keys_insert(struct lease_key **tree, struct lease_key *key);
-/* The key must be in the tree. It is not freed. */
+/* Removes a key that is in the tree, without freeing it. */
 void lease_keys_remove(struct lease_key **tree, struct lease_key *key);
 /* The first key >= `from`, or > `from` if `after` is set; NULL: there is none. */
 const struct lease_key *lease_keys_seek(const struct lease_key *tree, struct bytes from, bool after);

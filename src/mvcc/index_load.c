@@ -55,8 +55,8 @@ void index_rows_deinit(struct index_rows *rows)
  */
 enum { DIGIT_BYTES = 7, DIGIT_CONTINUES = DIGIT_BYTES + 1 };
 
-/* The next bytes of a key, followed by their number, or by DIGIT_CONTINUES if there are more. Sorts like the
- * keys. */
+/* Packs the next 7 bytes of a key into a number that sorts like the key. The lowest byte is the count of those
+ * bytes, or DIGIT_CONTINUES if the key is longer. */
 static uint64_t digit_at(struct bytes key, size_t depth)
 {
     uint8_t digit[DIGIT_BYTES + 1] = {0};
@@ -66,7 +66,7 @@ static uint64_t digit_at(struct bytes key, size_t depth)
     return be64_get(digit);
 }
 
-/* Skips the bytes that all keys share from `depth` on, and returns the new depth. */
+/* Sets each row's digit, skipping the bytes that all keys share from `depth` on. Returns the digits' offset. */
 static size_t take_digits(struct index_row *rows, size_t count, size_t depth)
 {
     struct bytes first = key_record_key(rows[0].record);
@@ -119,7 +119,7 @@ static void sort_rows(struct index_row *rows, size_t count, struct index_row *sp
     }
 }
 
-/* After sorting, the records are all over the memory, so they are requested some rows ahead. */
+/* How many rows ahead to prefetch: after sorting, the records are scattered in memory. */
 enum { PREFETCH = 16 };
 
 void index_rows_load(struct index_rows *rows, struct mvcc_index *index, const struct mvcc_leases *leases)
@@ -127,6 +127,7 @@ void index_rows_load(struct index_rows *rows, struct mvcc_index *index, const st
     struct index_row *spare = mem_alloc(rows->count / 2 * sizeof(*spare));
     sort_rows(rows->items, rows->count, spare, 0);
     free(spare);
+
     for (size_t i = 0; i < rows->count; i++) {
         const struct index_row *row = &rows->items[i];
         if (i + PREFETCH < rows->count) __builtin_prefetch(row[PREFETCH].record);

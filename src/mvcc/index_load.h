@@ -22,8 +22,8 @@ struct index_rows {
     size_t capacity;
 };
 
-/* `created` and `version` come from the row. They are used only for the first row of a key, whose earlier
- * history may be compacted. The first row may be a tombstone. `lease`: 0 for none. The key is copied. */
+/* Adds a row, and copies its key. `created` and `version` matter only for the first row of a key, whose earlier
+ * history may be compacted. That row may be a tombstone. `lease` is 0 if the key has none. */
 void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revision revision, bool tombstone,
                     int64_t created, int64_t version, int64_t lease);
 /* Moves all rows of `newer` to the end of `rows`. */

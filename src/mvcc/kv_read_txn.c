@@ -1,4 +1,5 @@
-/* A read-only transaction in slices. Its operations are all ranges, which are read one after the other. */
+/* Executes a read-only transaction in short steps, between which writes may go on. Its operations are all ranges,
+ * which are read one after the other. */
 #include "base/memory.h"
 #include "mvcc/kv_check.h"
 #include "mvcc/kv_state.h"
@@ -8,15 +9,15 @@
 
 struct kv_txn_job {
     struct kv *kv;
-    int64_t revision; /* of the store when the compares were evaluated */
+    int64_t revision; /* the store's revision when the compares were evaluated */
     int64_t pinned;   /* the lowest revision that a range reads */
     Etcdserverpb__RequestOp *const *operations;
     size_t count, ended;
     uint64_t *span_keys;        /* for each operation: the keys in its span at `revision` */
-    struct kv_range_job *range; /* of the next operation; NULL: it has not begun */
-    uint64_t work, keys;        /* of the ranges that have ended */
+    struct kv_range_job *range; /* the job of the current operation; NULL: not begun yet */
+    uint64_t work, keys;        /* totals of the finished ranges */
     struct blob_list pieces;
-    struct buf out; /* written, but not yet in `pieces` */
+    struct buf out; /* response bytes that are not yet in `pieces` */
 };
 
 static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
@@ -25,7 +26,8 @@ static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
     return asked > 0 ? asked : job->revision;
 }
 
-/* After the next write, the index could count the keys of this revision only by visiting all of them. */
+/* Counts the keys of each range in advance. After the next write, the index could count them at this revision only
+ * by visiting all of them. */
 static void count_keys(struct kv_txn_job *job)
 {
     struct buf single_end = {0};
@@ -46,15 +48,18 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
     *result = NULL;
     TRY(kv_txn_decide(kv, request, &succeeded, status));
     if (*status != API_OK) return NULL;
+
     struct kv_txn_job *job = mem_zalloc(1, sizeof(*job));
     job->kv = kv;
     job->revision = job->pinned = mvcc_revision(kv->store);
     job->operations = succeeded ? request->success : request->failure;
     job->count = succeeded ? request->n_success : request->n_failure;
+
     for (size_t i = 0; i < job->count; i++)
         if (revision_of(job, i) < job->pinned) job->pinned = revision_of(job, i);
     mvcc_pin(kv->store, job->pinned);
     count_keys(job);
+
     kv_header_write(&job->out, header, job->revision);
     if (succeeded) wire_uint_field(&job->out, TXN_SUCCEEDED, 1);
     *result = job;
@@ -83,7 +88,7 @@ static void begin_range(struct kv_txn_job *job)
     if (at == job->revision) kv_range_set_count(job->range, job->span_keys[job->ended]);
 }
 
-/* Small responses are joined. Large ones keep their pieces, so that they are not copied. */
+/* Appends the finished range to the response. A small result is copied; a large one keeps its own buffers. */
 static void end_range(struct kv_txn_job *job)
 {
     struct blob_list response = {0};
@@ -91,6 +96,7 @@ static void end_range(struct kv_txn_job *job)
     job->keys += kv_range_finish(job->range, &response);
     job->range = NULL;
     job->ended++;
+
     wire_tag(&job->out, TXN_RESPONSES, WIRE_LENGTH);
     wire_varint(&job->out, wire_bytes_field_size(RESPONSE_OP_RANGE, response.size));
     wire_tag(&job->out, RESPONSE_OP_RANGE, WIRE_LENGTH);

@@ -16,10 +16,10 @@ struct leased_key {
 };
 
 struct mvcc_stored_keys {
-    uint64_t consistent_index; /* of the backend when it was read */
-    int64_t revision;          /* of the last row; 0: none */
+    uint64_t consistent_index; /* the backend's consistent index when the keys were read */
+    int64_t revision;          /* the revision of the last row; 0: there are no rows */
     struct mvcc_index *index;
-    struct arena *arena; /* for the list */
+    struct arena *arena; /* holds the `leased` list */
     struct leased_key *leased, **leased_end;
 };
 
@@ -37,6 +37,7 @@ static struct error *restore_row(struct restore *restore, struct bytes row, stru
     if (!mvcc_row_key_parse(row, &revision, &tombstone) || revision.main == 0 ||
         revision.main > MVCC_MAIN_MAX || mvcc_revision_compare(restore->last, revision) >= 0)
         return error_new(ERROR_CORRUPT, "bucket key: a row of %zu bytes is not a revision", row.size);
+
     struct mvcc_key_value key_value;
     /* Restoring a snapshot with a raised revision leaves an empty row. */
     if (!mvcc_key_value_parse(value, &key_value) || key_value.key.size > MVCC_KEY_MAX ||
@@ -44,6 +45,7 @@ static struct error *restore_row(struct restore *restore, struct bytes row, stru
         key_value.version > MVCC_MAIN_MAX)
         return error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld is not a KeyValue",
                          (long long)revision.main, (long long)revision.sub);
+
     index_rows_add(&restore->rows, key_value.key, revision, tombstone, key_value.created, key_value.version,
                    key_value.lease);
     if (restore->last.main == 0) restore->first = revision;
@@ -78,7 +80,7 @@ static struct error *join(struct restore parts[BACKEND_PARTS_MAX])
     return error;
 }
 
-/* The leases are not loaded yet. */
+/* Remembers a key's lease for mvcc_stored_keys_move, because the leases are not loaded yet. */
 static void attach_later(void *context, int64_t lease, struct bytes key)
 {
     struct mvcc_stored_keys *keys = context;

@@ -15,7 +15,7 @@ struct mvcc_stored_keys;
  * invalid. */
 struct error *mvcc_stored_keys_read(struct backend *backend, struct mvcc_stored_keys **keys)
     __attribute__((warn_unused_result));
-/* Accepts NULL. */
+/* Frees the keys. Accepts NULL. */
 void mvcc_stored_keys_free(struct mvcc_stored_keys *keys);
 
 #endif

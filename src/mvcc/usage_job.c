@@ -21,7 +21,7 @@ struct size_table {
     struct size *sizes;
     size_t count, capacity;
     struct mvcc_revision next;
-    uint64_t work_end; /* of the current step */
+    uint64_t work_end; /* the current step stops when job->work reaches this */
 };
 
 struct usage_job {
@@ -31,13 +31,13 @@ struct usage_job {
     struct buf prefix;
     int64_t revision, since, compacted;
     uint64_t work;
-    /* Where the next step goes on: at this key, with what its versions before `next` have added up to. */
+    /* The next step resumes at version `next` of `key`. `usage` is the sum of that key's earlier versions. */
     struct buf key;
     struct mvcc_revision next;
     struct usage usage;
 };
 
-/* A row that is looked up costs about as much as eight that are read in order. */
+/* Whether to read all sizes into a table first. Looking up one row costs about as much as scanning eight. */
 static bool is_worth_a_table(const struct mvcc_store *store, struct bytes prefix)
 {
     enum { LOOKUP_COST = 8 };
@@ -58,6 +58,7 @@ struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__Usage
         *status = kv_error_of(mvcc_check_revision(store, request->since, &since));
     if (*status == API_OK && since > revision) *status = kv_error_of(MVCC_FUTURE_REVISION);
     if (*status != API_OK) return NULL;
+
     struct usage_job *job = mem_alloc(sizeof(*job));
     *job = (struct usage_job){.store = store,
                               .tally = usage_tally_new(request),
@@ -66,13 +67,14 @@ struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__Usage
                               .compacted = compacted};
     buf_append_bytes(&job->prefix, message_bytes(request->prefix));
     buf_append_bytes(&job->key, message_bytes(request->prefix));
+
     job->table.is_used = !store->has_size_table && is_worth_a_table(store, buf_bytes(&job->prefix));
     store->has_size_table |= job->table.is_used;
     mvcc_pin(store, compacted);
     return job;
 }
 
-/* A malformed row is left out. It is reported when it is looked up. */
+/* Adds a row's size to the table. A malformed row is skipped here, and reported by read_value_size. */
 static bool note_size(void *context, const struct mvcc_row *row)
 {
     enum { CAPACITY_FIRST = 1024 };
@@ -85,6 +87,7 @@ static bool note_size(void *context, const struct mvcc_row *row)
             mem_resize(table->sizes, table->capacity * sizeof(struct size), capacity * sizeof(struct size));
         table->capacity = capacity;
     }
+
     if (!row->deleted && mvcc_key_value_parse(row->key_value, &parsed))
         table->sizes[table->count++] =
             (struct size){row->revision.main, (uint32_t)row->revision.sub, (uint32_t)parsed.value.size};
@@ -118,6 +121,7 @@ static struct error *read_value_size(const struct usage_job *job, struct mvcc_re
         *size = known->bytes;
         return NULL;
     }
+
     struct bytes row;
     struct mvcc_key_value parsed;
     TRY(mvcc_read(job->store, revision, &row));
@@ -152,6 +156,7 @@ static struct error *count_versions(struct usage_job *job, const struct key_reco
     key_record_past(record, &past);
     uint32_t end = key_past_until(&past, job->revision), since = key_past_until(&past, job->since);
     size_t key_size = key_record_key(record).size;
+
     for (uint32_t i = first_uncounted(job, &past, end); i < end; i++, job->work++) {
         bool is_put = !key_moment_tombstone(&past.moments[i]);
         size_t value_size = 0;
@@ -168,6 +173,7 @@ static struct error *count_versions(struct usage_job *job, const struct key_reco
             job->usage.history_bytes += key_size + value_size;
         }
     }
+
     *done = true;
     return NULL;
 }
@@ -179,6 +185,7 @@ struct error *usage_job_step(struct usage_job *job, size_t max_rows, bool *done)
     *done = false;
     if (job->table.is_used && !job->table.is_complete) TRY(fill_table(job, work_end));
     if (job->work >= work_end) return NULL;
+
     for (;;) {
         const struct key_record *record = mvcc_index_next_record(&cursor);
         if (record == NULL || !bytes_starts_with(key_record_key(record), buf_bytes(&job->prefix))) break;
@@ -198,6 +205,7 @@ struct error *usage_job_step(struct usage_job *job, size_t max_rows, bool *done)
         job->usage = (struct usage){0};
         job->next = (struct mvcc_revision){0};
     }
+
     *done = true;
     return NULL;
 }
@@ -219,6 +227,7 @@ void usage_job_finish(struct usage_job *job, const struct kv_header *header, str
     } else {
         usage_tally_free(job->tally);
     }
+
     if (job->table.is_used) job->store->has_size_table = false;
     mem_release(job->table.sizes, job->table.capacity * sizeof(struct size));
     mvcc_unpin(job->store, job->compacted);

@@ -1,4 +1,4 @@
-/* usage_job: executes a cetcdpb.UsageRequest on the store, in slices.
+/* usage_job: sums up the keys, bytes and history under a prefix, for the Usage RPC, in short steps.
  *
  * It goes through the index in key order and looks up the size of every version that is not compacted. No
  * value is copied. The functions work like those for a range in kv.h: writes may go on between steps, and
@@ -22,7 +22,7 @@ struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__Usage
 /* Visits up to `max_rows` versions. */
 struct error *usage_job_step(struct usage_job *job, size_t max_rows, bool *done)
     __attribute__((warn_unused_result));
-/* The versions visited so far. */
+/* Returns the number of versions visited so far. */
 uint64_t usage_job_work(const struct usage_job *job);
 /* Frees the job. If `response` is NULL, the job is cancelled. Otherwise it must be done, and the encoded
  * UsageResponse is appended. */

@@ -1,17 +1,18 @@
-/* Decides what node_run_briefly may do: work that touches only a few keys, however large the data is. Whatever
- * is not known to be so is left to node_run. That costs the time to wake a thread, and nothing else. */
+/* Decides which entries and reads are short enough for node_run_briefly, which runs on an I/O thread: those that
+ * touch only a few keys, however large the database is. Doubtful cases are left to node_run, which only costs waking
+ * the node's thread. */
 #include "node/node_internal.h"
 
 #include "base/wire.h"
 
 enum {
-    KEYS_MAX = 16,           /* that a transaction compares, reads or writes */
+    KEYS_MAX = 16,           /* keys that a transaction compares, reads or writes */
     ENTRY_BYTES_MAX = 65536, /* larger entries are not even parsed here */
-    WATCHERS_MAX = 20000,    /* each of them may get each change */
-    CHANGES_MAX = 1000,      /* of the previous write, which the next one frees */
+    WATCHERS_MAX = 20000,    /* each change may have to go to every watcher */
+    CHANGES_MAX = 1000,      /* changes of the previous write, which the next write must free */
 };
 
-/* Field numbers. */
+/* Protobuf field numbers, from rpc.proto. */
 enum { TXN_COMPARE = 1, COMPARE_RANGE_END = 64, OP_PUT = 2, OP_TXN = 4, RANGE_END = 2, REVOKE_ID = 1 };
 
 static bool has_field(struct bytes message, uint32_t number)
@@ -23,7 +24,7 @@ static bool has_field(struct bytes message, uint32_t number)
     return false;
 }
 
-/* Ranges and deletes have their end in the same field. */
+/* Whether a RequestOp touches a single key. range_end has the same field number in ranges and deletes. */
 static bool operation_has_one_key(struct bytes operation)
 {
     struct wire_reader reader = wire_reader_of(operation);
@@ -83,6 +84,7 @@ bool node_may_apply(const struct node *node, const struct raft_entry *entry)
     struct watch_stats watches;
     if (node->run_is_long) return false;
     if (!node->run_is_brief) return true;
+
     if (entry->type != RAFT_ENTRY_NORMAL || data.size == 0 || data.size > ENTRY_BYTES_MAX) return false;
     watch_hub_stats(node->watches, &watches);
     if (watches.watchers > WATCHERS_MAX || node->kv.change_count > CHANGES_MAX) return false;

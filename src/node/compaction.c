@@ -29,28 +29,32 @@ static void end_compaction_batch(struct node *node)
     node->seal_now = true; /* commit after each batch, as etcd does, to free the memory of the deleted rows */
 }
 
-/* A batch takes several runs, so that requests are answered in between, however large it is. */
+/* Removes a few compacted rows. A batch is spread over several runs, so that requests are answered in between. */
 struct error *node_compact_some(struct node *node)
 {
     enum { ROWS_PER_RUN = 125 };
     if (!node_can_compact(node) || node->now < node->compaction_next) return NULL;
+
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
     size_t left = node->config.limits.compaction_rows - node->compaction_rows;
     size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
     if (node->compaction_began == 0) node->compaction_began = began;
+
     node_cached_begin(node);
     TRY(node_cached_end(node, mvcc_compact_step(node->store, rows, &finished),
                         &node->scans[NODE_SCAN_COMPACTION].missed));
     metric_add(&node->metrics.compacted_keys, mvcc_compacted_rows(node->store) - before);
     metric_observe(&node->metrics.compaction_pause, node_clock(node) - began);
     if (node_scan_waits(node, NODE_SCAN_COMPACTION)) return NULL;
+
     node->compaction_rows += rows;
     if (rows == left || finished != 0)
         end_compaction_batch(node);
     else
         node->more = true;
+
     if (finished != 0) {
         log_compaction(node, finished, node_clock(node) - node->compaction_began);
         metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction_began);

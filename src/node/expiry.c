@@ -16,6 +16,7 @@ void node_maintain_leases(struct node *node)
 {
     if (node->now < node->expiry_next && !node_has_revoked_portion(node)) return;
     node->expiry_next = node->now + LEASE_LOOK_INTERVAL;
+
     int64_t expired[LESSOR_EXPIRED_MAX];
     size_t count = lessor_expired(node->lessor, node_renewed_until(node), expired);
     for (size_t i = 0; i < count; i++) {
@@ -26,6 +27,7 @@ void node_maintain_leases(struct node *node)
             node->config.observer->on_expiry(node->config.observer->context, id);
     }
     metric_add(&node->metrics.leases_expired, count);
+
     bool is_portion = count == LESSOR_EXPIRED_MAX;
     node->revoked_until = is_portion ? raft_status(node->raft).last_index + node->proposal_count : 0;
     node_propose_due_checkpoints(node);

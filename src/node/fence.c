@@ -1,18 +1,19 @@
-/* Keeps a member from deciding with data that are not what its cluster relies on: its directory was emptied, rolled
- * back to an old copy, or restored alone. Every message from a peer passes through here, and three things can give it
- * away:
+/* Fences a member whose data directory was emptied, rolled back to an old copy, or restored alone, so that it cannot
+ * vote or acknowledge with that data. Every message from a peer passes through here. Three things reveal such a
+ * member:
  *
- * - A witness. A member publishes itself only when an entry from a leader is on its disk. So while it has none,
- *   it should not be known as started. Until a peer has answered that, and whether both began with the same data,
- *   the peer's messages wait. etcd publishes a member earlier, so one that began under etcd may be known already.
+ * - A peer's view of it (struct node_peer_view). A member publishes itself only when an entry from a leader is on
+ *   its disk, so without such an entry no peer should list it as started. A peer's messages wait until the peer has
+ *   said whether it does, and with which revision its data began (the "origin"). etcd publishes a member earlier, so
+ *   a member that began under etcd may be listed already.
  * - A leader that knows more of this member's log than is there (raft/history.c).
- * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
+ * - Any other leader, if this member is the only voter: it has bootstrapped its cluster a second time.
  *
- * If its data are an earlier state of the cluster's, it heals (healing.c). If they belong to another history, or may,
- * the node does nothing more, and node_run or node_stand_in_end returns the reason.
+ * If the member's data are an earlier state of the cluster's, it heals (healing.c). If they may belong to another
+ * history, the node stops, and node_run or node_stand_in_end returns the reason.
  *
- * A member of a restored cluster asks at every start with which data its peers began. One that was left out of the
- * restore has the same ids and a higher term: it would be elected, and undo the restore.
+ * A member of a restored cluster asks for its peers' origins at every start. A peer that was left out of the restore
+ * has the same ids and a higher term: it would be elected, and undo the restore.
  */
 #include "node/node_internal.h"
 
@@ -20,9 +21,10 @@
 
 #include <inttypes.h>
 
-enum { HELD_MAX = 64 }; /* further messages are dropped, and sent again by raft */
+/* Messages that may wait for a peer's view; more are dropped, and raft sends them again. */
+enum { HELD_MAX = 64 };
 
-/* Takes over the reason. */
+/* Stops the node for good. Takes ownership of `reason`. */
 static void fence(struct node *node, struct error *reason)
 {
     node->fence.reason = reason;
@@ -40,7 +42,7 @@ bool node_has_past(const struct node *node)
 
 /* ---- membership changes that are not applied yet ---- */
 
-/* Calls `visit` for those up to index `last`, and returns whether there are any. */
+/* Calls `visit` for each unapplied membership change up to index `last`. Returns whether there may be any. */
 static bool visit_changes(struct node *node, uint64_t last,
                           void (*visit)(struct node *node, const struct raft_entry *entry))
 {
@@ -63,11 +65,11 @@ static void note_removal(struct node *node, const struct raft_entry *entry)
     struct error *error = raft_decode_conf_change(&change, blob_bytes(entry->data));
     if (error == NULL && change.type == RAFT_CONF_CHANGE_REMOVE_NODE)
         raft_ids_insert(&node->fence.ignored, change.node_id);
-    error_free(error); /* applying the entry reports it */
+    error_free(error); /* the error is reported when the entry is applied */
 }
 
-/* --force-new-cluster removes the others by entries that they never saw. They may be running, and must not be
- * heard even before these entries are applied. */
+/* --force-new-cluster removes the other members by entries that they never saw. They may still be running, so their
+ * messages are ignored even before these entries are applied. */
 void node_fence_init(struct node *node, const struct node_recovery *recovery)
 {
     node->fence.origin = recovery->origin;
@@ -85,13 +87,14 @@ void node_fence_deinit(struct node *node)
 
 /* ---- messages ---- */
 
-/* Nobody can join a cluster of one voter without an entry in that voter's log. A member that heals may be replaying the
- * time when it was alone. */
+/* Whether this member is the only voter, and the sender cannot belong to its cluster: nobody joins without an entry
+ * in the voter's log. A healing member is exempt, because it may be replaying the time when it was alone. */
 static bool is_from_stranger(struct node *node, const struct raft_message *message)
 {
     const struct cluster_member *own = cluster_local_member(node->cluster);
     if (own == NULL || own->is_learner || cluster_voter_count(node->cluster) != 1) return false;
-    if (cluster_is_removed(node->cluster, message->from)) return false; /* it may be handing over */
+    /* A removed leader may still be handing over. */
+    if (cluster_is_removed(node->cluster, message->from)) return false;
     if (node_is_healing(node)) return false;
     if (cluster_member(node->cluster, message->from) != NULL &&
         !raft_message_type_is_from_leader(message->type))
@@ -99,7 +102,8 @@ static bool is_from_stranger(struct node *node, const struct raft_message *messa
     return !visit_changes(node, raft_status(node->raft).last_index, NULL);
 }
 
-/* A cluster that has removed members may have been forced, on purpose, out of the stranger's. */
+/* Fences this member if the unknown sender is a leader. A cluster that has removed members is exempt: it may have
+ * been split off the sender's cluster on purpose, with --force-new-cluster. */
 static void meet_stranger(struct node *node, const struct raft_message *message)
 {
     if (!raft_message_type_is_from_leader(message->type) || cluster_removed_count(node->cluster) > 0) return;
@@ -141,23 +145,26 @@ struct error *node_message(struct node *node, const struct raft_message *message
     if (node_log_refuses(node, message) || !node_gate_admits_message(node, message)) return NULL;
     if (node->stand_in.is_in_step && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
+
     if (node_needs_peer_view(node, message->from)) {
         hold(node, message);
         return NULL;
     }
+
     if (node_healing_asks(node)) node_healing_hear(node, message);
-    if (node_healing_asks(node)) return NULL; /* but the request that has completed a proof is answered */
+    if (node_healing_asks(node)) return NULL; /* a message that has ended the asking goes on to raft */
     if (!is_from_stranger(node, message)) return step(node, message);
     meet_stranger(node, message);
     return NULL;
 }
 
-/* ---- witnesses ---- */
+/* ---- the peers' views of this member ---- */
 
 bool node_needs_peer_view(const struct node *node, uint64_t id)
 {
     bool was_restored = node->fence.origin > 1;
-    return node->config.asks_peer_views && (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
+    return node->config.asks_peer_views &&
+           (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
            !raft_ids_contain(&node->fence.agreeing_peers, id);
 }
 
@@ -166,8 +173,8 @@ static bool has_other_origin(const struct node *node, const struct node_peer_vie
     return view->origin != 0 && node->fence.origin != 0 && view->origin != node->fence.origin;
 }
 
-/* Either of the two may be the odd one. A leader is not, and neither is a member with a past: a majority has
- * agreed with them. */
+/* Handles a message from a peer that began with other data. This member is the wrong one only if the sender is a
+ * leader and no leader has written to this member's log. Otherwise the message is ignored. */
 static void meet_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
 {
     if (raft_message_type_is_from_leader(message->type) && !node_has_past(node))
@@ -177,36 +184,34 @@ static void meet_other_origin(struct node *node, const struct raft_message *mess
                         " started from revision %" PRId64 ": the members were not all restored from the same "
                         "snapshot. It can start again once they are",
                         node->fence.origin, message->from, origin));
-    else if (!raft_message_type_is_response(message->type)) /* there is one for each heartbeat */
+    else if (!raft_message_type_is_response(message->type)) /* responses would warn at every heartbeat */
         log_warn(node->logger,
                  "ignored a member that began with other data; restore all members from the same snapshot",
                  LOG_HEX("remote-member-id", message->from), LOG_INT("remote-first-revision", origin),
                  LOG_INT("local-first-revision", node->fence.origin));
 }
 
-/* `view` is NULL if the sender did not answer. */
-static void release(struct node *node, const struct raft_message *message,
-                    const struct node_peer_view *view)
+/* Processes a message that has waited for its sender's view. `view` is NULL if the sender did not answer. */
+static void release(struct node *node, const struct raft_message *message, const struct node_peer_view *view)
 {
     if (view == NULL || node->fence.reason != NULL) return;
     if (!has_other_origin(node, view))
         error_free(node_message(node, message));
-    else if (is_from_stranger(node, message)) /* its past proves nothing: it has elected itself */
+    else if (is_from_stranger(node, message)) /* a lone voter has elected itself, so its log proves nothing */
         meet_stranger(node, message);
     else
         meet_other_origin(node, message, view->origin);
 }
 
-/* The witness knows this member as started, although no leader has written to its log. An empty log fits any history,
- * and the first entries of a founder fit that of a cluster which began with the same data. A restored snapshot may
- * not, even if its revision is the same. */
+/* Heals or fences this member, which a peer lists as started although no leader has written to its log. An empty log
+ * fits any history, and bootstrap entries fit a cluster that began with the same data: these heal. A restored
+ * snapshot may not fit, even if its revision is the same. */
 static void meet_past(struct node *node, const struct node_peer_view *view)
 {
-    /* If a leader shows that it has lost entries after all, it begins to heal, and asks the witnesses again. */
+    /* If a leader later shows that entries were lost after all, healing begins and asks the peers again. */
     if (node->fence.may_be_published && !node_is_healing(node)) return;
 
-    bool is_founder =
-        node->snapshot_index == 0 && view->origin != 0 && view->origin == node->fence.origin;
+    bool is_founder = node->snapshot_index == 0 && view->origin != 0 && view->origin == node->fence.origin;
     if (raft_memory_storage_last_index(node->log) > 0 && !is_founder)
         fence(node, cluster_refuse_published(node->config.member_id));
     else if (!node_is_healing(node))
@@ -217,15 +222,17 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
 {
     struct raft_messages held = node->fence.held;
     node->fence.held = (struct raft_messages){0};
-    /* The peer may have moved, which only its messages can tell. */
+
+    /* A silent peer may have a new address, which this member can only learn from that peer's messages. */
     static const struct node_peer_view nothing_against_it = {0};
     if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &nothing_against_it;
     if (view != NULL && node->fence.reason == NULL && !has_other_origin(node, view)) {
-        /* With a past, it may have published itself since the question was sent. */
+        /* A member with entries from a leader may have published itself since it asked. */
         if (view->has_started && !node_has_past(node)) meet_past(node, view);
         node_healing_learn_view(node, id, view);
         raft_ids_insert(&node->fence.agreeing_peers, id);
     }
+
     for (size_t i = 0; i < held.count; i++) {
         if (held.items[i].from == id)
             release(node, &held.items[i], view);

@@ -1,10 +1,10 @@
-/* Reads of pages that are not in the page cache. If the node waited for the disk, all requests and heartbeats
- * would wait with it. So it sets the read aside and lets the caller fetch the pages:
+/* Handles reads of pages that are not in the page cache. If the node waited for the disk, all requests and
+ * heartbeats would wait with it. So it sets the read aside and lets the caller fetch the pages:
  *
- *     a miss ─▶ reads_missed ─▶ reads_fetching, node_ready.fetch ─▶ node_fetched ─▶ jobs or reads_local
+ *     a miss ─▶ cache.reads_missed ─▶ cache.reads_fetching, node_ready.fetch ─▶ node_fetched ─▶ jobs or reads_local
  *
- * Entries cannot be set aside, because they are applied in order. They read rows only to compare them, to
- * keep a part of them, or to return them as previous values. The node also waits for the compares of read-only
+ * Log entries cannot be set aside, because they are applied in order. They read rows only to compare them, to keep a
+ * part of them, or to return them as previous values. The node also waits for the disk in the compares of read-only
  * transactions, and for the previous values of watchers that catch up.
  */
 #include "node/node_internal.h"
@@ -53,6 +53,7 @@ const struct node_fetch *node_next_fetch(struct node *node)
     struct node_fetch *fetch = &node->fetch;
     struct node_request *request;
     if (fetch->count > 0 || node->stopped) return NULL;
+
     for (enum node_scan i = 0; i < NODE_SCANS; i++) {
         node->scans[i].is_fetching = node_scan_waits(node, i);
         if (node->scans[i].is_fetching) fetch->extents[fetch->count++] = node->scans[i].missed;
@@ -73,6 +74,7 @@ void node_fetched(struct node *node)
     for (size_t i = 0; i < node->fetch.count; i++)
         bolt_residency_add(&node->residency, node->fetch.extents[i]);
     node->fetch.count = 0;
+
     for (enum node_scan i = 0; i < NODE_SCANS; i++)
         if (node->scans[i].is_fetching) node->scans[i] = (struct node_scan_wait){0};
     while ((request = TAILQ_FIRST(&node->reads_fetching)) != NULL) {

@@ -20,7 +20,7 @@ static struct version since_3_5(struct bytes message)
     return version_of(3, 5);
 }
 
-/* Field numbers. */
+/* Protobuf field numbers, from rpc.proto. */
 enum { TXN_SUCCESS = 2, TXN_FAILURE = 3, OP_PUT = 2, OP_DELETE = 3, OP_TXN = 4 };
 enum { KEY = 1, RANGE_END = 2, PUT_IGNORE_VALUE = 5, PUT_IGNORE_LEASE = 6 };
 
@@ -60,7 +60,8 @@ static bool reuses_deleted_row(struct bytes txn, struct bytes *deleted, unsigned
     return false;
 }
 
-/* We answer "key not found" where etcd panics. */
+/* No etcd can apply a transaction that reuses a row which it has deleted: etcd panics where we answer "key not
+ * found". */
 static struct version release_for_txn(struct bytes message)
 {
     return reuses_deleted_row(message, &(struct bytes){0}, 0) ? NODE_NO_RELEASE : version_of(0, 0);
@@ -97,16 +98,17 @@ static struct version older(struct version one, struct version other)
     return version_compare(one, other) < 0 ? one : other;
 }
 
-/* Zero: unknown. A member that is away counts with its last release: if it comes back as an older one, it gets a
- * snapshot instead of what it could not apply. One that is connected gets every entry, so its past does not count. */
+/* The release that a peer counts as; zero: unknown. A disconnected peer counts with its last known release: if it
+ * returns as an older one, it gets a snapshot instead of the entries that it cannot apply. A connected peer gets
+ * every entry, so only its current release counts. */
 static struct version release_of(const struct node *node, const struct node_peer *peer)
 {
     if (cluster_is_removed(node->cluster, peer->id)) return version_of(0, 0);
     return version_is_zero(peer->version) && peer->active_since == 0 ? peer->last_version : peer->version;
 }
 
-/* A member that joins hears from the others before it has applied the entries that list them. So all reports count,
- * and the list of members only shows which are missing. */
+/* Whether a started member has not reported its release. The member list only shows which reports are missing: a
+ * joining member hears from peers before it has applied the entries that list them, and their reports count. */
 static bool has_unknown_member(const struct node *node)
 {
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
@@ -119,7 +121,7 @@ static bool has_unknown_member(const struct node *node)
     return false;
 }
 
-/* Whether a member runs an etcd of this release or a later one. Ours also report a limit. */
+/* Whether a peer runs the original etcd, of release `first` or later. Only cetcd reports a version limit. */
 static bool has_etcd_since(const struct node *node, struct version first)
 {
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++)

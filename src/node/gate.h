@@ -30,9 +30,10 @@ struct version node_first_release(uint32_t field, struct bytes message);
 
 /* The oldest release that a member runs, or may run if it has reported none. */
 struct version node_oldest_member(const struct node *node);
-/* The same, but it also counts an etcd of the cluster's version, which may replace a member at any time. */
+/* The oldest release that may read the log: node_oldest_member, or an etcd of the cluster's version, which may
+ * replace a member at any time. */
 struct version node_oldest_reader(const struct node *node);
-/* Whether that is an etcd 3.4. */
+/* Whether etcd 3.4 may have to read the log. */
 bool node_logs_for_3_4(const struct node *node);
 /* Whether to log attributes and versions as requests of the v2 API. etcd 3.4 knows no other form, and etcd 3.7
  * has dropped this one. */
@@ -40,9 +41,9 @@ bool node_logs_v2_requests(const struct node *node);
 
 /* Whether every member can apply this entry. A refusal is logged. */
 bool node_gate_admits(const struct node *node, struct bytes entry);
-/* The same for the entries of a forwarded proposal. Other messages always pass. */
+/* Whether every member can apply the entries of a forwarded proposal. Other messages always pass. */
 bool node_gate_admits_message(const struct node *node, const struct raft_message *message);
-/* Whether every member would decide alike about one more learner. */
+/* Whether all members would agree on accepting or refusing one more learner. */
 bool node_gate_admits_learner(const struct node *node);
 
 #endif

@@ -1,21 +1,24 @@
-/* A member that has lost a part of its log takes part again once it has all that the others still hold of
- * what it may have promised.
+/* Healing lets a member that has lost a part of its log rejoin safely. It votes again only when it has recovered
+ * everything that it may have acknowledged and that the other members still hold.
  *
  *     sound ─▶ raises its fence ─▶ asks ─▶ catches up ─▶ lifts the fence ─▶ sound
  *
- * The fence is a file (member/past.h), so a restart begins again with asking. While it asks, raft gets no messages:
- * the member votes for nobody, and counts for no leader. Either of two proofs gives it a floor (raft_set_floor):
+ * The fence is a file in the data directory, so a restart begins again with asking. While the member asks, raft gets
+ * no messages: it votes for nobody, and counts toward no quorum. Asking finds the "floor", the log position that the
+ * member must reach (raft_set_floor). Either of two proofs gives the floor:
  *
- * - A leader was elected since the loss, and has committed an entry without this member. It then has every committed
- *   entry, and no election that holds a forgotten vote can succeed any more. The member asks for a read index, which a
- *   majority without it must confirm. It has the first leader that answers elected anew, in one round trip, and takes
- *   the index of a later term as its floor. That also ends the leader's belief that it has the lost entries.
+ * - A leader was elected since the loss, and has committed an entry without this member. That leader has every
+ *   committed entry, and no election that holds a forgotten vote can succeed any more. The member asks for a read
+ *   index, which a majority without it must confirm. It makes the first leader that answers stand for re-election,
+ *   which takes one round trip, and takes the read index of a later term as its floor. The new term also ends the
+ *   leader's belief that the member has the lost entries.
  * - Every other voter has asked for votes since the loss. Then none of them leads any more, and their requests show
- *   where all surviving logs end. The floor is the furthest. Members that heal send such requests, too, without
- *   counting the answers. So this works even if most members have lost something; what only they had is gone.
+ *   where all surviving logs end. The floor is the furthest end. Healing members send such requests, too, without
+ *   counting the answers. So this works even if most members have lost entries; what only they had is gone.
  *
- * All of this is in the messages of etcd's raft library, so the others need not know of it. It assumes that no message
- * from before the loss arrives after it; connections do not outlast a process. tests/model/healing.pml is its model.
+ * Healing uses only the messages of etcd's raft library, so the other members need not support it. It assumes that
+ * no message from before the loss arrives after it, as connections do not outlast a process. tests/model/healing.pml
+ * is its model.
  */
 #include "node/node_internal.h"
 
@@ -23,8 +26,9 @@
 #include <stdlib.h>
 
 enum {
-    QUESTION_SIZE = 16,     /* the seed and a number. Contexts of reads have another size */
-    PATIENCE_ELECTIONS = 8, /* election timeouts without a leader until it warns, or asks again */
+    /* A ReadIndex context of the seed and a counter; those of ordinary reads have another size. */
+    QUESTION_SIZE = 16,
+    PATIENCE_ELECTIONS = 8, /* election timeouts without a leader until the member warns, or asks again */
 };
 
 static int64_t election_timeout(const struct node *node)
@@ -51,7 +55,7 @@ static struct node_healing_peer *find_peer(const struct node *node, uint64_t id)
     return NULL;
 }
 
-/* Returns NULL if there are too many. */
+/* Returns NULL if the table of peers is full. */
 static struct node_healing_peer *find_or_add_peer(struct node *node, uint64_t id)
 {
     struct node_healing *healing = &node->healing;
@@ -99,7 +103,8 @@ static const struct node_healing_peer *find_furthest(const struct node *node)
     return furthest;
 }
 
-/* This member's own list may be as old as its log, so that of the furthest one counts. */
+/* Returns the ids of the other voters. This member's own list may be as old as its log, so the list of the peer with
+ * the furthest log is preferred. */
 static struct raft_ids other_voters(const struct node *node)
 {
     const struct node_healing_peer *furthest = find_furthest(node);
@@ -131,7 +136,7 @@ static void write_fence(struct node *node, int change)
     node_write_log(node, write);
 }
 
-/* Forgets what it has heard. */
+/* Enters the asking stage, and forgets what the peers have said so far. */
 static void ask_anew(struct node *node)
 {
     struct node_healing *healing = &node->healing;
@@ -171,8 +176,8 @@ void node_healing_resume(struct node *node)
     begin(node, "the file member/fenced in its data directory says so");
 }
 
-/* The entries that it is about to get include its own, which it has forgotten. They must not pass for its present
- * publication, or for its present writes: a machine that was resumed from a snapshot uses the same ids again. */
+/* The member is about to receive entries that it proposed itself and has forgotten. They must not be mistaken for
+ * its current publication or writes: a virtual machine resumed from a snapshot uses the same request ids again. */
 void node_healing_start_over(struct node *node)
 {
     node->healing.has_just_begun = false;
@@ -231,12 +236,15 @@ static void hear_candidate(struct node *node, const struct raft_message *request
 {
     struct node_healing_peer *peer = find_or_add_peer(node, request->from);
     if (peer == NULL || peer->is_unasked) return;
-    uint64_t term = request->term - (request->type == RAFT_PRE_VOTE); /* which asks for the next one */
+
+    /* A pre-vote carries the sender's next term. */
+    uint64_t term = request->term - (request->type == RAFT_PRE_VOTE);
     struct raft_position end = {request->log_term, request->index};
     if (peer->term < term) peer->term = term;
     if (raft_position_is_before(peer->end, end)) peer->end = end;
     peer->has_campaigned = true;
     if (!all_have_campaigned(node)) return;
+
     for (size_t i = 0; i < node->healing.peer_count; i++)
         if (term < node->healing.peers[i].term) term = node->healing.peers[i].term;
     const struct node_healing_peer *furthest = find_furthest(node);
@@ -294,6 +302,7 @@ static void warn_of_waiting(struct node *node)
     for (size_t i = 0; i < voters.count; i++)
         if (!has_campaigned(node, voters.items[i]))
             buf_printf(&silent, "%s%" PRIx64, silent.size > 0 ? "," : "", voters.items[i]);
+
     log_warn(
         node->logger,
         "this member has lost its log, and cannot catch up: other members may have newer writes",
@@ -307,8 +316,8 @@ static void warn_of_waiting(struct node *node)
     raft_ids_deinit(&voters);
 }
 
-/* What it has heard may be out of date: a voter may have been removed since, or the member that has set the floor may
- * have lost its log, too. */
+/* Asks the peers again after a long time without progress. Their answers may be out of date: a voter may have been
+ * removed since, or the member that set the floor may have lost its log, too. */
 static void lose_patience(struct node *node)
 {
     if (node->healing.stage == NODE_CATCHING_UP) {
@@ -319,7 +328,8 @@ static void lose_patience(struct node *node)
     node->fence.agreeing_peers.count = 0;
 }
 
-/* The log is written in order, so the fence goes only after the entries, the term and the spent vote are durable. */
+/* Ends healing. Log writes are ordered, so the fence file is removed only after the entries, the term and the vote
+ * are durable. */
 static void lift_fence(struct node *node)
 {
     struct raft_position end = own_end(node);
@@ -343,11 +353,13 @@ void node_heal(struct node *node)
         lift_fence(node);
         return;
     }
+
     bool hears_leader = node->soft.lead != RAFT_NONE &&
                         raft_status(node->raft).election_elapsed < node->config.election_ticks;
     if (!hears_leader && node->now >= healing->announce_at) announce_log(node);
     if (healing->leader != RAFT_NONE && healing->stage == NODE_ASKING && node->now >= healing->ask_at)
         ask_leader(node);
+
     bool is_being_fed = hears_leader && own_end(node).term < node->term;
     if (!is_being_fed && node->now < healing->patient_until) return;
     healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);

@@ -1,5 +1,6 @@
-/* Reads of the database. A single key is read at once. Everything else is a job, which is read in slices with
- * other work in between. Most jobs are small and end in their first slice. */
+/* Serves reads of the database. A single key is read at once. Any other read is a job, which advances by one slice
+ * of rows at a time, with other work in between. Most jobs end in their first slice. Long jobs take turns: each runs
+ * for a quantum of several slices, and then goes to the back of the queue. */
 #include "node/node_internal.h"
 
 #include "base/wire.h"
@@ -7,10 +8,11 @@
 
 /* What differs between the kinds of jobs. The job itself is request->node.job. */
 struct job_kind {
-    /* Creates the job, unless it sets an error for the client. */
+    /* Creates the job, or sets *status to an error for the client. */
     struct error *(*begin)(struct node *node, struct node_request *request, enum api_error *status);
     struct error *(*step)(void *job, size_t max_rows, bool *done);
-    /* NULL: each slice is full and a quantum of its own, and the response is small. */
+    /* Returns the work done so far. If this is NULL, each step counts as a full slice and ends the job's turn, and
+     * the response must be small. */
     struct kv_progress (*progress)(const void *job);
     /* Frees a job that is done and puts its response into request->response_rest. */
     void (*finish)(struct node *node, struct node_request *request);
@@ -131,7 +133,7 @@ static struct error *step_hash_kv(void *job, size_t max_rows, bool *done)
     return mvcc_hash_step(job, max_rows, done);
 }
 
-/* A HashResponse has only the first of these fields. */
+/* Writes a HashKVResponse, or a HashResponse, which has only the header and `hash`. */
 static void write_hash(struct node *node, struct node_request *request, const struct mvcc_hash *hash)
 {
     struct kv_header header = node_kv_header(node);
@@ -171,7 +173,8 @@ static struct error *step_hash(void *job, size_t max_rows, bool *done)
     return backend_hash_step(job, max_rows, done);
 }
 
-/* It gets whole quanta, because the pages that it sees cannot be reused until it ends. */
+/* Reporting progress gives a Hash job whole quanta. It should end soon, because the pages that it reads cannot be
+ * reused until then. */
 static struct kv_progress hash_progress(const void *job)
 {
     return (struct kv_progress){.work = backend_hash_work(job)};
@@ -181,7 +184,7 @@ static void finish_hash(struct node *node, struct node_request *request)
 {
     struct mvcc_hash hash = {.hash = backend_hash_finish(request->node.job),
                              .current_revision = request->node.revision};
-    request->read_work = 0; /* like HashKV, it is not charged to the client */
+    request->read_work = 0; /* like HashKV, Hash is not charged to the client */
     metric_observe(&node->metrics.hash, node_clock(node) - request->node.began);
     write_hash(node, request, &hash);
 }
@@ -282,11 +285,11 @@ void node_job_resume(struct node *node, struct node_request *request)
     if (node->quantum_holder == request) node->quantum_holder = NULL;
 }
 
-/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
- * stays below the 4 MiB that gRPC clients accept by default. */
+/* One part of a streamed range ends with the slice that reaches this size. With one more value of the default
+ * maximum size, it stays below the 4 MiB that gRPC clients accept by default. */
 enum { PART_BYTES = 2 * 1024 * 1024 };
 
-/* Ends a part that is full. Returns false for a whole response that has to be refused. */
+/* Cuts a streamed range when its part is full. Returns false if an unstreamed response exceeds the limits. */
 static bool limit_size(const struct node *node, struct node_request *request, struct kv_progress size)
 {
     const struct node_limits *limits = &node->config.limits;
@@ -309,13 +312,16 @@ static struct error *work_on(struct node *node, struct node_request *request)
     size_t slice = node->config.limits.range_slice;
     uint64_t before = progress_of(request).work;
     bool done = false;
+
     node_cached_begin(node);
     TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
     struct kv_progress progress = progress_of(request);
     count_work(node, request, progress.work - before);
     if (kind->progress == NULL) node->read_work += slice;
+
     bool stays_first = before > 0 && progress.work < request->node.quantum_end;
     if (!stays_first) request->node.quantum_end = progress.work + QUANTUM_WORK;
+
     if (!limit_size(node, request, progress))
         answer(node, request, API_ERROR_RANGE_TOO_LARGE);
     else if (done)
@@ -346,12 +352,14 @@ static struct error *serve_single_key(struct node *node, struct node_request *re
     struct kv_header header = node_kv_header(node);
     enum api_error status = API_OK;
     buf_clear(&node->scratch);
+
     node_cached_begin(node);
     struct error *error =
         kv_range(&node->kv, request->message, &header, &node->scratch, &request->response_count, &status);
     TRY(node_cached_end(node, error, &request->node.missed));
     count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
     if (node_waits_for_fetch(node, request)) return NULL;
+
     metric_add(&node->metrics.ranges, 1);
     observe_range(node, request, node->scratch.size, status);
     node_reply(node, request, status);
@@ -364,6 +372,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     if (request->node.began == 0) request->node.began = request->node.working_since;
     request->node.revision = mvcc_revision(node->store);
     if (is_single_key(request)) return serve_single_key(node, request);
+
     TRY(kinds[request->operation].begin(node, request, &status));
     if (status != API_OK)
         node_reply(node, request, status);
@@ -381,9 +390,8 @@ static struct node_request *next_job(const struct node *node)
     return node->quantum_holder == NULL ? TAILQ_FIRST(&node->jobs) : NULL;
 }
 
-/* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already
- * read enough, it leaves the jobs to the next one, but not twice in a row: new requests must not hold up the
- * old ones forever. */
+/* Whether to postpone the jobs to the next run. They would delay the output that leaves at the end of this run, or
+ * the run may have read enough. They are never postponed twice in a row, so new requests cannot starve them. */
 static bool leaves_jobs(struct node *node)
 {
     bool has_output =
@@ -393,7 +401,7 @@ static bool leaves_jobs(struct node *node)
     return node->jobs_waited;
 }
 
-/* Reads at least one slice. */
+/* Advances the jobs until this run has read enough, but by at least one slice. */
 static struct error *step_jobs(struct node *node)
 {
     struct node_request *request = next_job(node);

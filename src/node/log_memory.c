@@ -22,14 +22,14 @@
 /* How long the log is kept for a member that has received a snapshot, counted from its last progress. */
 #define KEPT_AFTER_SNAPSHOT (30 * SECOND)
 
-enum { ENTRIES_PER_RUN = 4096, BYTES_PER_RUN = 8 << 20 }; /* dropped at most */
+enum { ENTRIES_PER_RUN = 4096, BYTES_PER_RUN = 8 << 20 }; /* the most that one run drops from the log */
 
 /* The entries after index `after` stay, as far as their data fits into `bytes`. */
 struct retention {
     uint64_t after, bytes;
 };
 
-/* `bytes` is the data of this entry and all later ones. */
+/* Whether the entry at `index` stays. `bytes` is the size of its data and that of all later entries. */
 static bool retains(struct retention retention, uint64_t index, uint64_t bytes)
 {
     return index > retention.after && bytes <= retention.bytes;
@@ -80,7 +80,7 @@ static struct retention retention_for_members(const struct node *node, uint64_t 
     return (struct retention){is_sending ? 0 : slowest, by_snapshot ? half : bytes};
 }
 
-/* A member may take as long as it needs for the entries after its snapshot, if it gets on. */
+/* Keeps the log longer for a member that is catching up after a snapshot, as long as it makes progress. */
 static void extend_for_progress(struct node *node, uint64_t slowest)
 {
     bool is_far_behind = node->log->payload > node->config.limits.log_memory_bytes;
@@ -95,11 +95,11 @@ static void note_snapshot(struct node *node, uint64_t index)
     struct raft_conf_state conf_state = {0};
     raft_conf_state_now(node->raft, &conf_state);
     enum raft_result result = raft_memory_storage_create_snapshot(node->log, index, &conf_state, NULL);
-    assert(result == RAFT_OK || result == RAFT_SNAPSHOT_OUT_OF_DATE); /* there may be a newer one */
+    assert(result == RAFT_OK || result == RAFT_SNAPSHOT_OUT_OF_DATE); /* a newer snapshot may exist */
     raft_conf_state_deinit(&conf_state);
 }
 
-/* Drops the oldest entries, up to the first that is retained. Returns true if it stopped before that one. */
+/* Drops the oldest entries, up to the first that is retained. Returns true if more are left for the next run. */
 static bool drop_some(struct node *node, struct retention usual, struct retention for_members)
 {
     uint64_t first = raft_memory_storage_first_index(node->log);
@@ -108,6 +108,7 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
     uint64_t bytes = node->log->payload, index = first;
     bool is_enough = false;
     uint64_t replicated = replicated_index(node);
+
     while (!is_enough && index <= most) {
         bool is_unneeded = index <= replicated && bytes > node->config.limits.replicated_log_bytes;
         bool stays = (retains(usual, index, bytes) && !is_unneeded) || retains(for_members, index, bytes);
@@ -116,6 +117,7 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
         is_enough = index - first == ENTRIES_PER_RUN || node->log->payload - bytes >= BYTES_PER_RUN;
     }
     if (index == first) return false;
+
     note_snapshot(node, most);
     enum raft_result result = raft_memory_storage_compact(node->log, index - 1);
     assert(result == RAFT_OK);
@@ -149,8 +151,8 @@ void node_leave_overfull_log(struct node *node)
     node->leave_again_at = node->now + node->request_timeout;
 }
 
-/* Raft sends the entries again. If nothing can be applied, they may be what a commit is waiting for. During
- * an installation they are taken, so that the leader need not keep them. */
+/* Dropping an append is safe, because the leader sends it again. Appends are still accepted if nothing is left to
+ * apply, as a commit may depend on them, and while a snapshot is installed, so that the leader need not keep them. */
 bool node_log_refuses(const struct node *node, const struct raft_message *message)
 {
     return message->type == RAFT_APP && message->entries.count > 0 && node->committed > node->applied &&
@@ -165,6 +167,7 @@ void node_compact_log(struct node *node)
                   node->log->payload > limits->log_memory_bytes ||
                   node->log->payload > limits->replicated_log_bytes * 5 / 4;
     if (node_is_installing(node) || !is_due) return;
+
     uint64_t slowest = slowest_member_has(node);
     node->log_compacted_at = node->applied;
     node->log_has_surplus = drop_some(node, usual_retention(node), retention_for_members(node, slowest));

@@ -1,6 +1,9 @@
-/* observer: is told what the node does for whom, so that the server can account for clients and write an audit
- * log. No decision of the node depends on it. All arguments are borrowed for the call, which is made on the node's
- * thread and must not take long. Times are by node_config.now. */
+/* observer: callbacks through which the node reports what it does and for which client. The server uses them for
+ * accounting and the audit log; no decision of the node depends on them.
+ *
+ * They run on the node's thread and must return quickly. All arguments are borrowed for the call. Times come from
+ * the clock node_config.now.
+ */
 #ifndef NODE_OBSERVER_H
 #define NODE_OBSERVER_H
 
@@ -12,43 +15,44 @@ struct mvcc_change;
 /* A request is leaving the node, with its result. */
 struct node_outcome {
     const struct node_request *request;
-    int64_t began; /* when the node first worked on it, after all agreement; 0: never */
+    int64_t began; /* when the node first worked on the request, after consensus; 0: never */
     int64_t ended;
-    int64_t worked;    /* for how long */
-    int64_t page_time; /* for how long it has waited for pages */
-    uint64_t proposal; /* the id of its entry; 0: none */
-    bool is_applied;   /* otherwise that entry may be applied later */
-    int64_t revision;  /* that it has read; 0: none */
+    int64_t worked;    /* nanoseconds that the node worked on the request */
+    int64_t page_time; /* nanoseconds that the request waited for pages from the disk */
+    uint64_t proposal; /* the id of the request's log entry; 0: none */
+    bool is_applied;   /* false: the request's entry may still be applied later */
+    int64_t revision;  /* the revision that the request read; 0: none */
 };
 
 /* An entry other than a change of members was applied, whichever member has proposed it. */
 struct node_effect {
     uint64_t proposal, index;
     enum node_apply_kind kind;
-    const struct node_request *request; /* NULL: nobody waits for it on this member */
+    const struct node_request *request; /* the request that waits for the entry on this member, or NULL */
     struct bytes user;
     struct bytes encoded; /* the message in the entry */
-    int64_t lease;        /* that was granted or revoked; 0: none */
+    int64_t lease;        /* the lease that the entry granted or revoked; 0: none */
     enum api_error status;
     int64_t at;
-    int64_t revision; /* of the store afterwards */
+    int64_t revision; /* the store's revision after the entry */
     const struct mvcc_change *changes;
     size_t change_count;
 };
 
-/* Where the node stands when the entries before have had no on_effect, or none will follow. */
+/* The node's position in the log at a point where the sequence of on_effect calls begins, jumps or ends. */
 struct node_position {
     enum node_position_event {
-        NODE_STARTED,   /* it has opened its data */
+        NODE_STARTED,   /* the node has opened its data */
         NODE_INSTALLED, /* a received snapshot has replaced the state */
-        NODE_STOPPING,  /* it may be told again; the last one counts */
+        NODE_STOPPING,  /* may be reported several times; the last report counts */
     } event;
-    uint64_t index; /* of the last entry whose effects the state has */
+    uint64_t index; /* the index of the last applied entry */
     int64_t revision;
     uint64_t next_proposal;
 };
 
-/* Which member has made a proposal, by the last bits of its id. This holds across restarts, and for etcd. */
+/* Whether this member made the proposal. A proposal's id begins with the low 16 bits of the member's id, across
+ * restarts and in etcd, too. */
 static inline bool node_proposal_is_of(uint64_t proposal, uint64_t member_id)
 {
     return proposal != 0 && proposal >> 48 == (member_id & 0xffff);
@@ -70,15 +74,15 @@ struct node_observer {
     /* Appends the fields after the header to the response to a NODE_ASK_OBSERVER. */
     void (*answer)(void *context, struct node *node, const struct node_request *request,
                    struct buf *response);
-    /* Appends who has made the request, for the log; or nothing. */
+    /* Appends the name of the request's client for a log message, if it is known. */
     void (*name_caller)(void *context, struct node *node, const struct node_request *request,
                         struct buf *out);
     void *context;
 };
 
-int64_t node_now(const struct node *node); /* when its run began */
+int64_t node_now(const struct node *node); /* the time at which the node's current run began */
 bool node_has_lease(const struct node *node, int64_t id);
-/* The keys stay valid until the node applies an entry. */
+/* Calls `visit` for each key that has a lease. The keys stay valid until the node applies an entry. */
 void node_visit_leased_keys(const struct node *node,
                             void (*visit)(void *context, struct bytes key, int64_t lease), void *context);
 

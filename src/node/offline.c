@@ -1,12 +1,12 @@
-/* A node over data that no longer change (node_config.is_offline). Nobody else has a say, so requests need neither
- * a leader nor the log, and whoever can read the files has root's permissions. */
+/* Serves requests from a snapshot or a stopped member's data (node_config.is_offline). There is no cluster, so
+ * requests need neither a leader nor the log, and whoever can read the files has root's permissions. */
 #include "node/node_internal.h"
 
 #include "mvcc/kv_check.h"
 
 #include <assert.h>
 
-/* These change nothing, but etcd passes them through the log. */
+/* Whether the request is one that changes nothing, but that etcd still passes through the log. */
 static bool is_logged_read(const struct node_request *request)
 {
     switch (request->operation) {

@@ -72,7 +72,7 @@ static void submit_txn(struct node *node, struct node_request *request)
         node_propose(node, request);
 }
 
-/* Used in the column of checks if the check is made at another time. */
+/* operations.def names these in place of a check function if the permission is checked at another time. */
 #define WHEN_SUBMITTED NULL
 #define WHEN_APPLIED   NULL
 

@@ -17,7 +17,7 @@ struct node_peer *node_find_peer(struct node *node, uint64_t id)
     return NULL;
 }
 
-/* The id of a removed member is never used again. */
+/* Whether a peer's record is still needed. The id of a removed member is never used again. */
 static bool is_worth_keeping(const struct node *node, const struct node_peer *peer)
 {
     if (cluster_member(node->cluster, peer->id) != NULL) return true;
@@ -29,10 +29,12 @@ struct node_peer *node_find_or_add_peer(struct node *node, uint64_t id)
 {
     struct node_peer *peer = node_find_peer(node, id);
     if (peer != NULL) return peer;
+
     size_t kept = 0;
     for (size_t i = 0; i < node->peer_count; i++)
         if (is_worth_keeping(node, &node->peers[i])) node->peers[kept++] = node->peers[i];
     node->peer_count = kept;
+
     if (node->peer_count == NODE_PEERS_MAX) return NULL;
     peer = &node->peers[node->peer_count++];
     *peer = (struct node_peer){.id = id};
@@ -48,7 +50,8 @@ int64_t node_connected_for(void *context, uint64_t id)
     return node->now > peer->active_since ? node->now - peer->active_since : 0;
 }
 
-/* The answers to the next heartbeat take a round trip, which is far less than an election timeout. */
+/* A quorum check clears raft's recent_active flags. Active peers keep counting as active for a quarter of an
+ * election timeout, which is ample for their answers to the next heartbeat. */
 void node_remember_active_peers(struct node *node)
 {
     if (node->soft.role != RAFT_LEADER) return;
@@ -70,9 +73,11 @@ static void advance_initial_ticks(struct node *node)
         node->may_advance_ticks = false;
         return;
     }
+
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++)
         active += node_connected_for(node, cluster_member_at(node->cluster, i)->id) >= 0;
     if (active < 2) return;
+
     node->may_advance_ticks = false;
     unsigned most = node->config.election_ticks - 2, elapsed = raft_status(node->raft).election_elapsed;
     unsigned ticks = elapsed < most ? most - elapsed : 0;
@@ -85,8 +90,8 @@ static void advance_initial_ticks(struct node *node)
     for (unsigned i = 0; i < ticks && node->soft.lead == RAFT_NONE; i++) raft_tick(node->raft);
 }
 
-/* No write is appended during a transfer of leadership, so it does not wait for a member that has gone. One that an
- * operator has ordered fails; the leader's own goes to the next best member. */
+/* Aborts a leadership transfer to a member that has disconnected, because writes wait during a transfer. An
+ * operator's transfer then fails; one that the leader began itself goes to the next best member. */
 static void transfer_elsewhere(struct node *node, uint64_t gone)
 {
     if (raft_status(node->raft).lead_transferee != gone) return;
@@ -122,7 +127,8 @@ void node_peer_election_timeout(struct node *node, uint64_t id, int64_t timeout)
     if (peer != NULL) peer->election_timeout = timeout;
 }
 
-/* etcd and earlier releases do not tell theirs. Assume the shortest that another member has told, or the default. */
+/* A peer's election timeout. etcd and earlier cetcd releases do not report theirs: assume the shortest that any peer
+ * has reported, or the default. */
 static int64_t election_timeout_of(const struct node *node, const struct node_peer *peer)
 {
     if (peer->election_timeout != 0) return peer->election_timeout;
@@ -135,8 +141,8 @@ static int64_t election_timeout_of(const struct node *node, const struct node_pe
     return shortest == INT64_MAX ? DEFAULT_ELECTION_TIMEOUT : shortest;
 }
 
-/* How long this member lets the voter `id` try alone. Without the fast election, a member campaigns within two of its
- * timeouts. So one that has not won after three probably cannot, because its log is behind. */
+/* How long this member waits so that voter `id` can campaign first. Without the fast election, a member campaigns
+ * within two of its timeouts. So one that has not won after three probably cannot, because its log is behind. */
 static int64_t head_start_of(struct node *node, uint64_t id)
 {
     if (node_connected_for(node, id) < 0) return 0;
@@ -154,6 +160,7 @@ void node_peer_gone(struct node *node, uint64_t id)
     (void)raft_forget_leader(node->raft);
     node->expects_leader_until = node->now + node->config.tick * node->config.election_ticks;
     if (status.is_learner) return;
+
     int64_t step = node->config.tick / 2, before = 0, others = 0, head_start = 0;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status other = raft_progress_at(node->raft, i);
@@ -162,9 +169,11 @@ void node_peer_gone(struct node *node, uint64_t id)
         before += other.id < status.id;
         if (head_start < head_start_of(node, other.id)) head_start = head_start_of(node, other.id);
     }
+
     node->succession = (struct node_succession){
         .term = status.hard_state.term,
-        .delay = head_start + step / 5 + before * step, /* the first gives the others time to notice */
+        /* Even the first candidate waits a little, so that the others notice the loss. */
+        .delay = head_start + step / 5 + before * step,
         .period = (others + 1) * step,
         .next = node->now,
     };
@@ -174,11 +183,12 @@ void node_succeed_when_due(struct node *node)
 {
     struct node_succession *succession = &node->succession;
     if (succession->next == 0 || node->now < succession->next) return;
-    if (succession->end == 0) { /* only a tick tells the time of the report */
+    if (succession->end == 0) { /* schedule here, because node->now was stale in node_peer_gone */
         succession->next = node->now + succession->delay;
         succession->end = succession->next + node->config.tick * node->config.election_ticks;
         return;
     }
+
     struct raft_status status = raft_status(node->raft);
     bool is_vacant = status.hard_state.term == succession->term && status.soft_state.lead == RAFT_NONE;
     succession->next = is_vacant && node->now < succession->end ? node->now + succession->period : 0;

@@ -15,7 +15,7 @@
 
 #define READ_RETRY   (500 * MILLISECOND)
 #define LONG_ROUND   (700 * MICROSECOND)
-#define TIMED_PERIOD SECOND /* the shortest round of two such periods tells the distance */
+#define TIMED_PERIOD SECOND /* the shortest round of two such periods estimates the round-trip time */
 
 enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
 
@@ -32,6 +32,7 @@ static void ask(struct node *node)
     /* Without a leader raft would drop the request, so leave it to the retry. */
     node->read_retry = node->now + READ_RETRY;
     if (node->soft.lead == RAFT_NONE) return;
+
     if (node->read_ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
     uint64_t id = node_next_id(node);
     node->read_asks[node->read_ask_count++] =
@@ -87,7 +88,7 @@ static bool is_for_lease(const struct node_request *request)
 static void fail(struct node *node, struct node_request *request, enum api_error error)
 {
     node_queue_remove(request);
-    if (node_is_member_change(request)) { /* it has no timeout */
+    if (node_is_member_change(request)) { /* membership changes have no timeout */
         node_queue_put(&node->changes_held, request);
         return;
     }
@@ -121,7 +122,8 @@ static void ask_again(struct node *node)
     ask(node);
 }
 
-/* The member's disk hangs, or it is far behind. Clients take a timeout to another member. */
+/* Times out confirmed reads whose index is still not applied, because the disk hangs or the member is far behind.
+ * Clients then try another member. */
 static void fail_unapplied(struct node *node)
 {
     struct node_request *request;
@@ -150,6 +152,7 @@ static void confirm(struct node *node, uint64_t round, uint64_t index)
 {
     struct node_request *request = TAILQ_FIRST(&node->reads_asked);
     if (request == NULL || request->node.round > round) return;
+
     if (index > node->read_index) node->read_index = index;
     if (!node->read_round.waits)
         node->read_round = (struct node_read_round){.asked_at = request->node.asked_at,
@@ -157,6 +160,7 @@ static void confirm(struct node *node, uint64_t round, uint64_t index)
                                                     .index = node->read_index,
                                                     .applied = node->applied,
                                                     .waits = true};
+
     while ((request = TAILQ_FIRST(&node->reads_asked)) != NULL && request->node.round <= round) {
         request->node.read_index = node->read_index;
         node_wait_for(node, request, node->read_index > node->applied ? WAIT_APPLY : WAIT_PROCESSOR);
@@ -182,7 +186,8 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 
 /* ---- another leader ---- */
 
-/* The former leader may have given an index that it had not committed, and that the log does not reach again. */
+/* Makes confirmed reads beyond the commit index ask again. The former leader may have given them an uncommitted
+ * index, which the log may never reach. */
 static void take_back_confirmed(struct node *node)
 {
     struct node_request *request;
@@ -196,7 +201,8 @@ static void take_back_confirmed(struct node *node)
     if (node->read_round.index > node->committed) node->read_round.waits = false;
 }
 
-/* A round for a lease has to prove that this member leads, so another leader's answer is of no use. */
+/* Fails the waiting reads after a change of leader. With shortcuts, only lease calls and membership changes are
+ * affected: a lease call must prove that this member leads, so another leader's answer is of no use. */
 static void fail_for_new_leader(struct node *node)
 {
     bool has_failed = false;
@@ -213,7 +219,7 @@ static void fail_for_new_leader(struct node *node)
 void node_read_leader_changed(struct node *node)
 {
     if (node->config.shortcuts) take_back_confirmed(node);
-    /* Otherwise the round has only waited for a leader. */
+    /* If no request was sent yet, the round has only waited for a leader, and can go on. */
     if (node->read_ask_count > 0) fail_for_new_leader(node);
     node->read_ask_count = 0;
     if (!TAILQ_EMPTY(&node->reads_asked)) ask(node);

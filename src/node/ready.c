@@ -1,4 +1,4 @@
-/* Takes what raft has ready: changes of leader and term, confirmed reads, and messages. */
+/* Processes raft's output (struct raft_ready): changes of leader and term, confirmed reads, and messages. */
 #include "node/node_internal.h"
 
 #include <stdio.h>
@@ -10,7 +10,7 @@ static void leader_changed(struct node *node)
     node_read_leader_changed(node);
 }
 
-/* These are the log messages of etcd's raft library. */
+/* Logs a change of leader in the words of etcd's raft library. */
 static void log_leader(struct node *node, uint64_t lead, uint64_t term)
 {
     char text[128];
@@ -78,9 +78,10 @@ void node_send(struct node *node, struct raft_message message)
 void node_route_messages(struct node *node, struct raft_messages *messages)
 {
     hold_vote_requests(messages);
+
     for (size_t i = 0; i < messages->count; i++) {
         struct raft_message *message = &messages->items[i];
-        if (message->to == RAFT_NONE) continue; /* it was moved by hold_vote_requests */
+        if (message->to == RAFT_NONE) continue; /* hold_vote_requests has moved this message */
         if (message->to == RAFT_APPEND_THREAD) {
             node_storage_append(node, message);
         } else if (message->to == RAFT_APPLY_THREAD) {

@@ -12,7 +12,7 @@
 /* Fails like node_new if the backend contains something that a member could not serve. */
 struct error *node_replay_new(const struct node_config *config, struct backend *backend, struct node **node)
     __attribute__((warn_unused_result));
-/* An entry up to the backend's consistent index has no effect. Entries may be left out. */
+/* Applies one entry. Entries up to the backend's consistent index have no effect. The caller may skip entries. */
 struct error *node_replay_entry(struct node *node, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
 

@@ -57,6 +57,7 @@ static void write_log(struct buf *out, const struct raft *raft)
     if (status.last_index >= low + ENTRIES_SHOWN) low = status.last_index - ENTRIES_SHOWN + 1;
     bool readable = status.last_index >= low && raft_entries_between(raft, low, status.last_index + 1,
                                                                      ENTRIES_BYTES, &entries) == RAFT_OK;
+
     buf_append_string(out, "\"raft.log\": [");
     for (size_t i = 0; readable && i < entries.count; i++) {
         const struct raft_entry *entry = &entries.items[i];

@@ -1,4 +1,5 @@
-/* Keeps raft going while the node does long work on the applied state (node.h).
+/* The stand-in is a second thread that keeps raft running while the node is busy with one long step, so that
+ * heartbeats, votes and log writes go on. The node lends it raft around each step that may be long:
  *
  *     the node       ─ node_lend_raft ─▶ one entry, one read, watchers that catch up ─▶ node_reclaim_raft ─
  *     the stand-in                         ticks, messages, log writes
@@ -20,7 +21,7 @@
 #include <stdlib.h>
 
 struct node_kept_ready {
-    struct raft_ready ready; /* without its messages */
+    struct raft_ready ready; /* its messages have already been routed */
     STAILQ_ENTRY(node_kept_ready) link;
 };
 
@@ -43,9 +44,9 @@ void node_reclaim_raft(struct node *node)
     node->stand_in.raft = NULL;
 }
 
-/* Renewals that arrived during the run have waited outside the node. Others may wait at members that apply the
- * same entries, or behind these on their streams. They get as much time again to arrive. If one long run
- * follows the other, `since` still advances, so that leases end. */
+/* Backdates lease renewals after a long run, so that the stall expires no lease. Renewals have waited outside the
+ * node, at members that apply the same entries, or behind other renewals on their streams. They get the run's
+ * duration again to arrive. If long runs follow each other, `since` still advances, so that leases do end. */
 static void excuse_renewals(struct node *node, int64_t now)
 {
     struct node_excuse *excuse = &node->excuse;
@@ -98,7 +99,8 @@ void node_stand_in_begin(struct node *node, int64_t now)
     raft_tick(node->raft);
 }
 
-/* The leader relies on this member to check permissions, which takes the applied state. */
+/* Renewals are not forwarded while authentication is enabled: the leader relies on this member to check permissions,
+ * and that needs the applied state. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now)
 {
     struct raft_soft_state state = raft_status(node->raft).soft_state;
@@ -118,6 +120,7 @@ static void take_ready(struct node *node)
     node_route_messages(node, &ready.messages);
     raft_messages_deinit(&ready.messages);
     ready.messages = (struct raft_messages){0};
+
     if (!ready.has_soft_state && !ready.has_hard_state && ready.read_states.count == 0) {
         raft_ready_deinit(&ready);
         return;
@@ -132,7 +135,7 @@ struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
     struct error *error = node_check_fence(node);
     *ready = (struct node_ready){.wake_at = node->next_tick};
     if (error == NULL) {
-        /* Renewals are forwarded to the leader that is shown here. */
+        /* The server forwards lease renewals to the leader that this gauge names. */
         metric_set(&node->metrics.leader, (int64_t)raft_status(node->raft).soft_state.lead);
         while (raft_has_ready(node->raft)) take_ready(node);
         ready->log_writes = node_outbox_take(&node->log_writes);

@@ -6,6 +6,7 @@ void node_status(const struct node *node, struct node_status *status)
     struct watch_stats watches;
     watch_hub_stats(node->watches, &watches);
     struct raft_status raft = raft_status(node->raft);
+
     *status = (struct node_status){
         .leader = node->soft.lead,
         .term = node->term,
@@ -47,6 +48,7 @@ void node_update_gauges(struct node *node)
     struct node_metrics *metrics = &node->metrics;
     node_status(node, &status);
     take_counts(metrics, &node->kv.counts);
+
     metric_set(&metrics->has_leader, status.leader != 0);
     metric_set(&metrics->expects_leader, status.leader != 0 || node->now < node->expects_leader_until);
     metric_set(&metrics->is_leader, node->soft.role == RAFT_LEADER);
@@ -57,6 +59,7 @@ void node_update_gauges(struct node *node)
     metric_set(&metrics->proposals_applied, (int64_t)status.applied);
     metric_set(&metrics->proposals_pending, (int64_t)status.proposals_pending);
     metric_set(&metrics->saved_snapshot, (int64_t)node->snapshot_index);
+
     metric_set(&metrics->keys, (int64_t)status.keys);
     metric_set(&metrics->watchers, (int64_t)status.watchers);
     metric_set(&metrics->slow_watchers, (int64_t)status.slow_watchers);
@@ -65,16 +68,19 @@ void node_update_gauges(struct node *node)
     metric_set(&metrics->leases, (int64_t)status.leases);
     metric_set(&metrics->revision, status.revision);
     metric_set(&metrics->compact_revision, status.compact_revision);
+
     metric_set(&metrics->db_size, (int64_t)status.backend_size);
     metric_set(&metrics->db_size_in_use, (int64_t)status.backend_size_in_use);
     if (!node_backend_is_away(node))
         metric_set(&metrics->open_read_transactions, (int64_t)backend_open_read_transactions(node->backend));
     node_show_alarms(node);
+
     metric_set(&metrics->applying_snapshot, node_is_installing(node));
     metric_set(&metrics->log_waits, node_log_waits(node));
     metric_set(&metrics->auth_enabled, status.auth_enabled);
     metric_set(&metrics->auth_revision, (int64_t)status.auth_revision);
     metric_set(&metrics->published, node->published);
+
     struct version version;
     int64_t cluster = cluster_version(node->cluster, &version) ? version.major * 1000 + version.minor : 0;
     int64_t schema = node->schema.major * 1000 + node->schema.minor;

@@ -24,7 +24,7 @@
 
 #define VERSION_INTERVAL (4 * SECOND)
 #define VERSION_PATIENCE SECOND
-#define RELEASE_PATIENCE (5 * SECOND) /* for a member that is connected */
+#define RELEASE_PATIENCE (5 * SECOND) /* how long to wait for a connected member to report its release */
 
 static const struct {
     struct version unsettled; /* version of a cluster in which some members have not reported theirs */
@@ -72,7 +72,7 @@ char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
     }
     node_stored_version(node, text);
     if (text[0] != '\0' || !node_settled_version(node, &cluster)) return text;
-    /* These schema versions are not stored. A stopped member's log is not looked at. */
+    /* Schema versions up to 3.5 are not stored. An offline node derives one without examining the log. */
     node_format_version(text, node->config.is_offline && is_oldest(cluster) ? cluster : versions.unnamed);
     return text;
 }
@@ -98,13 +98,13 @@ void node_note_v2_entry(struct node *node, const struct raft_entry *entry)
     if (cluster_is_v2_request(blob_bytes(entry->data))) node->bare_v2_index = entry->index;
 }
 
-/* An etcd that takes over this directory will not replay the entries up to this index. */
+/* Requests a snapshot that covers `index`, so that an etcd which takes over this directory does not replay it. */
 static void cover_by_snapshot(struct node *node, uint64_t index)
 {
     if (index > node->newer_index) node->newer_index = index;
 }
 
-/* A member that lacks entries up to this index will get a snapshot instead. */
+/* Drops the entries up to `index` from memory, so that a member that lacks them gets a snapshot instead. */
 static void stop_sending(struct node *node, uint64_t index)
 {
     if (index <= node->unreadable_index) return;
@@ -130,7 +130,7 @@ void node_note_member_change(struct node *node, uint64_t index)
     stop_sending(node, index);
 }
 
-/* Until it has started, a founder may turn out to be any release. */
+/* Whether an initial member has neither connected nor reported its release, and so may be any release. */
 static bool lacks_founder(struct node *node)
 {
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
@@ -160,6 +160,7 @@ void node_follow_cluster_version(struct node *node)
         if (lacks_founder(node)) stop_sending(node, node->after_3_4_index);
         return;
     }
+
     leave_v2_entries_behind(node, cluster);
     if (is_oldest(cluster)) {
         cover_by_snapshot(node, node->after_3_4_index);
@@ -172,7 +173,7 @@ void node_follow_cluster_version(struct node *node)
     int order = version_compare_minor(cluster, node->schema);
     if ((order == 0 && node->schema_batch == 0) || node->newer_index > node->snapshot_index) return;
     if (order < 0 && node->applied < backend_consistent_index(node->backend))
-        return; /* not all are noted yet */
+        return; /* the replay has not yet seen all entries that may need a snapshot */
 
     /* The operator may kill this member as soon as it shows the lower version, so that is committed first. */
     if (store_version(node, cluster) && order < 0) {
@@ -182,6 +183,7 @@ void node_follow_cluster_version(struct node *node)
     if (node->batches_committed < node->schema_batch) return;
     node->schema_batch = 0;
     node->schema = cluster;
+
     if (order >= 0) return;
     node_format_version(text, cluster);
     log_info(node->logger, "The server is ready to downgrade", LOG_STRING("target-version", text),
@@ -220,7 +222,7 @@ void node_note_version_entry(struct node *node, struct version version, uint64_t
 {
     struct version present;
     if (!cluster_version(node->cluster, &present)) return;
-    /* If it has lowered the version, the last snapshot has the higher one. */
+    /* If the entry lowered the version, the last snapshot still has the higher one. */
     if (version_compare_minor(present, version) < 0 || cluster_downgrade(node->cluster).enabled)
         cover_by_snapshot(node, index);
 }
@@ -233,12 +235,14 @@ struct error *node_set_cluster_version(struct node *node, struct version version
     bool had = cluster_version(node->cluster, &before);
     cluster_set_version(node->cluster, node->backend, version);
     node->membership_changed = true;
+
     snprintf(text, sizeof(text), "%u.%u", version.major, version.minor);
     log_info(node->logger, had ? "updated cluster version" : "set initial cluster version",
              LOG_HEX("cluster-id", node->config.cluster_id),
              LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("cluster-version", text));
     log_info(node->logger, "enabled capabilities for version", LOG_STRING("cluster-version", text));
     log_info(node->logger, "cluster version is updated", LOG_STRING("cluster-version", text));
+
     if (!had || version_compare_minor(version, before) >= 0) return NULL;
     cover_by_snapshot(node, index);
     stop_sending(node, index - 1);
@@ -260,8 +264,9 @@ void node_log_version(struct node *node)
     if (version_compare_minor(cluster, own) >= 0 || cluster_downgrade(node->cluster).enabled ||
         !version_is_zero(node->returns_to))
         return;
+
     if (version_compare_minor(cluster, CLUSTER_OLDEST_VERSION) < 0)
-        cluster = CLUSTER_OLDEST_VERSION; /* it rises so far */
+        cluster = CLUSTER_OLDEST_VERSION; /* the version rises to this one by itself */
     snprintf(present, sizeof(present), "%u.%u", cluster.major, cluster.minor);
     snprintf(flag, sizeof(flag), "--max-cluster-version=%u.%u", own.major, own.minor);
     log_info(node->logger,
@@ -342,7 +347,7 @@ void node_downgrade_changes(struct node *node, bool enabled)
     node->returns_to = returns ? from : (struct version){0};
 }
 
-/* Whether this member, if it became the leader, would leave a cluster at 3.4. */
+/* Returns API_OK if member `id`, as the leader, would keep the cluster version at 3.4. */
 static enum api_error check_stays_at_oldest(struct node *node, uint64_t id)
 {
     if (version_is_zero(node_release_of(node, id))) return API_ERROR_DOWNGRADE_MEMBER_SILENT;
@@ -355,11 +360,12 @@ static enum api_error check_stays_at_oldest(struct node *node, uint64_t id)
 enum api_error node_check_downgrade_members(struct node *node, struct version target)
 {
     if (!is_oldest(target)) {
-        /* As in etcd, this goes one release down, and waits for members that are away. */
+        /* As in etcd, a downgrade goes one release down, and waits for members that are away. */
         struct version lowest = lowest_version(node);
         bool fits = lowest.minor <= target.minor + 1;
         return fits ? API_OK : API_ERROR_INVALID_DOWNGRADE_TARGET_VERSION;
     }
+
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
         uint64_t id = cluster_member_at(node->cluster, i)->id;
         enum api_error error = check_stays_at_oldest(node, id);
@@ -396,8 +402,8 @@ static bool all_run(struct node *node, struct version version)
     return true;
 }
 
-/* The members came from a later release. Until the downgrade has ended, the cluster cannot be upgraded
- * again. */
+/* Proposes the end of a downgrade once all members run its target release. Until then, the cluster cannot be
+ * upgraded again. */
 static void end_downgrade(struct node *node)
 {
     struct cluster_downgrade downgrade = cluster_downgrade(node->cluster);
@@ -419,17 +425,20 @@ void node_agree_on_version(struct node *node)
     /* Give members that have just started a moment to report their version before assuming the lowest. */
     if (!has_version && version_is_zero(lowest) && node->now < node->leader_since + VERSION_PATIENCE) return;
     if (node_awaits_releases(node)) return;
+
     node->version_next = node->now + version_interval(node);
     end_downgrade(node);
     if (!cluster_decide_version(node->cluster, lowest, &decided)) return;
     if (cluster_downgrade(node->cluster).enabled && node_check_downgrade_members(node, decided) != API_OK)
         return;
+
     char text[NODE_VERSION_SIZE];
     snprintf(text, sizeof(text), "%u.%u", decided.major, decided.minor);
     log_info(node->logger,
              has_version ? "updating cluster version using v3 API"
                          : "setting up initial cluster version using v3 API",
              LOG_STRING("cluster-version", text));
+
     node_format_version(text, decided);
     buf_clear(&node->scratch);
     if (version_compare_minor(decided, CLUSTER_OLDEST_VERSION) <= 0 && node_logs_v2_requests(node)) {

@@ -1,7 +1,7 @@
-/* Accounts the time of clients' requests by what they wait for (api/wait.h). No decision depends on it.
+/* Attributes the latency of clients' requests to what they wait for (api/wait.h). No decision depends on it.
  *
- * A request knows what it waits for, and up to when its time is accounted. That time moves on when the request changes
- * hands, when it leaves, and at each tick while it waits long. No clock is read for it.
+ * A request records what it waits for, and up to when its time has been counted. More is counted when it enters
+ * another stage, when it is answered, and at each tick during a long wait. No extra clock is read. The stages are:
  *
  *     a write   processor ─▶ quorum, but log while this member's log is synced ─▶ apply, once raft hands it out
  *     a read    processor ─▶ quorum ─▶ apply, but log while this member's log is synced ─▶ processor ⇄ pages
@@ -19,7 +19,7 @@ static void add(metric_counter *counter, int64_t amount)
     atomic_store_explicit(counter, metric_read(counter) + (uint64_t)amount, memory_order_relaxed);
 }
 
-/* How much of this time the log's latest sync has taken, or the one that is under way. Earlier ones are not
+/* How much of the time from `from` to `until` overlaps the log's latest or current sync. Earlier syncs are not
  * remembered: had they held the request up, it would have gone on when they ended. */
 static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int64_t until)
 {
@@ -28,7 +28,8 @@ static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int6
     return last > present ? last : present;
 }
 
-/* Returns when the node began to work on the request, or `until`. */
+/* Counts the time spent waiting for the quorum, the log and the apply queue. Returns when the node began to work on
+ * the request, or `until`. */
 static int64_t account_agreement(struct node *node, const struct node_request *request, int64_t from,
                                  int64_t until)
 {
@@ -36,6 +37,7 @@ static int64_t account_agreement(struct node *node, const struct node_request *r
     const struct node_pipeline pipeline = node_pipeline(node);
     int64_t began = (int64_t)request->node.first_worked_at, log;
     began = began == 0 ? until : clamp(began, from, until);
+
     if (request->node.id != 0) {
         int64_t agreed = clamp(pipeline.handed_at, from, began);
         log = log_time(&pipeline, from, agreed);
@@ -54,14 +56,17 @@ static void account(struct node *node, struct node_request *request, int64_t unt
 {
     const struct node_origin *origin = &request->identity.origin;
     if (!origin->is_accounted || request->is_trial) return;
+
     int64_t from = origin->began != 0 ? origin->began : request->submitted_at;
     if (from < request->accounted_until) from = request->accounted_until;
     if (until <= from) return;
-    if (from < request->submitted_at) { /* it comes again if its client had no room for the answer */
+    /* A request is submitted again if its client had no room for the answer. */
+    if (from < request->submitted_at) {
         add(&node->metrics.waited[request->accounted_until == 0 ? WAIT_PROCESSOR : WAIT_READER],
             request->submitted_at - from);
         from = request->submitted_at;
     }
+
     request->accounted_until = until;
     if (request->node.id != 0 || request->node.wait == WAIT_QUORUM || request->node.wait == WAIT_APPLY)
         from = account_agreement(node, request, from, until);

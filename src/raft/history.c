@@ -1,6 +1,6 @@
-/* Raft is safe only while every member remembers its term, its vote and its log (Raft paper, figure 2). A
- * member whose disk was emptied or rolled back does not, and cannot tell by itself. But a leader's messages show
- * what the leader has been told:
+/* Detects that this member has lost a part of its log, or has the log of another cluster. Raft is safe only while
+ * every member remembers its term, its vote and its log (Raft paper, figure 2). A member whose disk was emptied or
+ * rolled back does not, and cannot tell by itself. But a leader's messages obey two rules:
  *
  * - The commit index of a heartbeat is never beyond what this member has acknowledged to that leader. An
  *   acknowledgement is sent only when its term and entries are durable.
@@ -43,7 +43,7 @@ void raft_history_acknowledge(struct raft *raft, uint64_t index)
     if (history->matched < index) history->matched = index;
 }
 
-/* The last committed entry with data that clients or members have chosen; 0: none is in memory. */
+/* Returns the index of the last committed normal entry that has data; 0: none is in memory. */
 static uint64_t find_anchor(const struct raft *raft)
 {
     bool found = false;
@@ -60,7 +60,7 @@ static uint64_t find_anchor(const struct raft *raft)
 
 uint64_t raft_history_trusted(const struct raft *raft)
 {
-    /* An anchor that has left the memory cannot be compared any more. */
+    /* An anchor entry that was compacted away cannot be compared any more. */
     return raft->anchor >= raft_log_first_index(&raft->log) ? raft->anchor - 1 : RAFT_NO_LIMIT;
 }
 
@@ -88,8 +88,8 @@ bool raft_history_is_below_floor(const struct raft *raft)
     return raft_position_is_before(end_of_log(raft), raft->floor);
 }
 
-/* An old copy of the log may be long enough, and still hold entries that the leader has replaced since. So it
- * commits nothing before an append has shown that it matches. */
+/* Limits a heartbeat's commit index to the entries that an append has shown to match. An old copy of the log may be
+ * long enough, and still hold entries that the leader has replaced since. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit)
 {
     return raft->config.checks_history ? smaller(commit, raft->history.matched) : commit;
@@ -100,8 +100,9 @@ static enum raft_result check_heartbeat(struct raft *raft, const struct raft_mes
     struct raft_history *history = &raft->history;
     uint64_t last = raft_log_last_index(&raft->log), most = last;
     bool is_stale = message->term < raft->term;
-    /* Below its floor, a former leader can tell it nothing new. */
+    /* A member below its floor already knows of its loss, so a former leader's heartbeat adds nothing. */
     if (is_stale && (!raft->config.checks_history || raft_history_is_below_floor(raft))) return RAFT_OK;
+
     if (raft->config.checks_history && !is_stale)
         most = message->term == history->term ? history->acknowledged : 0;
     if (message->commit > smaller(most, last)) {
@@ -111,6 +112,7 @@ static enum raft_result check_heartbeat(struct raft *raft, const struct raft_mes
                    raft->id, message->commit, smaller(most, last));
         return RAFT_LOG_LOST;
     }
+
     if (message->term == history->term && history->claimed < message->commit)
         history->claimed = message->commit;
     return RAFT_OK;
@@ -125,7 +127,8 @@ static bool has_other_term(const struct raft *raft, uint64_t index, uint64_t ter
     return raft_log_term(&raft->log, index, &own) == RAFT_OK && own != term;
 }
 
-/* Clusters that began alike and then went separate ways count the same terms. */
+/* Whether this member's entry at the same index has other data. Terms are not enough to compare: clusters that began
+ * alike and then diverged count the same terms. */
 static bool has_other_data(const struct raft *raft, const struct raft_entry *entry)
 {
     struct raft_entries own = {0};
@@ -190,7 +193,8 @@ static void veto(struct raft *raft, const struct raft_message *request)
                                           .reject = true});
 }
 
-/* Whatever its term: the election may have begun since. */
+/* Ends this member's campaign if a voter has committed entries that it lacks. The response's term is ignored,
+ * because the real election may have begun since the pre-vote. */
 static void hear_veto(struct raft *raft, const struct raft_message *response)
 {
     bool campaigns = raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE;
@@ -207,6 +211,7 @@ enum raft_result raft_history_check(struct raft *raft, const struct raft_message
     if (raft->config.shortcuts && (message->type == RAFT_PRE_VOTE || message->type == RAFT_VOTE))
         veto(raft, message);
     if (raft->config.shortcuts && message->type == RAFT_PRE_VOTE_RESP) hear_veto(raft, message);
+
     if (!raft_message_type_is_from_leader(message->type)) return RAFT_OK;
     enum raft_result result = message->type == RAFT_HEARTBEAT ? check_heartbeat(raft, message) : RAFT_OK;
     if (result != RAFT_OK || !raft->config.checks_history || message->term < raft->term) return result;

@@ -1,4 +1,5 @@
-/* What members with raft_config.shortcuts do beyond the Raft paper. None of it depends on a clock.
+/* Extensions to the Raft paper that save round trips and messages, enabled by raft_config.shortcuts. None of them
+ * depends on a clock.
  *
  * The offer. Such a leader repeats its term in the log_term of its heartbeats, which etcd ignores. Only a follower
  * that has seen this in the present term uses what follows, and the leader only towards one that has used it.
@@ -59,7 +60,7 @@ void raft_report_reconnected(struct raft *raft, uint64_t id)
     struct raft_progress *progress = raft_members_find(&raft->members, id);
     if (raft->role != RAFT_LEADER || progress == NULL) return;
     progress->has_reconnected = true;
-    /* It is possibly a new process, which has missed what was announced, or an etcd, which ignores it. */
+    /* The follower may be a new process, which has missed the announcements, or an etcd, which ignores them. */
     progress->takes_shortcuts = false;
     progress->announced = 0;
 }
@@ -67,20 +68,22 @@ void raft_report_reconnected(struct raft *raft, uint64_t id)
 void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, struct raft_message *heartbeat)
 {
     if (!raft->config.shortcuts) return;
-    /* Without the pause, a connection that keeps breaking could make every proposal late. */
+    /* Without a pause between epochs, a connection that keeps breaking could make every proposal miss its epoch. */
     if (progress->has_reconnected && progress->epoch_pause == 0) {
         progress->epoch.number++;
         progress->epoch.after = raft_log_last_index(&raft->log);
         progress->epoch_pause = raft->config.election_tick;
         progress->has_reconnected = false;
     }
+
     heartbeat->log_term = raft->term;
     heartbeat->reject = !raft->config.fast_election;
     heartbeat->reject_hint = progress->epoch.number;
     heartbeat->vote = progress->epoch.after;
 }
 
-/* A follower may now hear nothing for two intervals, which must be a small part of its timeout. */
+/* Allows heartbeats to this follower to be skipped. It may then hear nothing for two intervals, which must be a
+ * small part of its election timeout. */
 void raft_shortcuts_answered(const struct raft *raft, struct raft_progress *progress)
 {
     bool has_margin = raft->config.election_tick >= 10 * raft->config.heartbeat_tick;
@@ -107,7 +110,7 @@ bool raft_shortcuts_is_late(struct raft *raft, const struct raft_message *propos
 
 bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *request)
 {
-    /* It may have waited in pending_reads since an earlier term. */
+    /* The request may have waited in pending_reads since an earlier term. */
     return request->term == raft->term && is_majority_with(raft, request->from);
 }
 
@@ -125,7 +128,8 @@ void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message)
     if (message->type == RAFT_PROP) raft->shortcuts.awaited = raft_log_last_index(&raft->log);
 }
 
-/* Only entries for which a follower waits are worth the messages, and the delay of reads. */
+/* Tells followers how much of the log is on the leader's disk. That costs messages and delays reads, so it is done
+ * only for entries that a follower has proposed. */
 void raft_shortcuts_announce(struct raft *raft, uint64_t stored)
 {
     uint64_t index = stored < raft->shortcuts.awaited ? stored : raft->shortcuts.awaited;
@@ -142,7 +146,8 @@ void raft_shortcuts_announce(struct raft *raft, uint64_t stored)
     }
 }
 
-/* A transfer that fails begins no new term, so nobody would repeat what was dropped during it. */
+/* Holds a forwarded proposal during a leadership transfer. A failed transfer begins no new term, so the follower
+ * would never resend a dropped proposal. */
 bool raft_shortcuts_hold(struct raft *raft, const struct raft_message *proposal)
 {
     struct raft_shortcuts *shortcuts = &raft->shortcuts;
@@ -169,7 +174,7 @@ void raft_shortcuts_release(struct raft *raft)
 void raft_shortcuts_bind(const struct raft *raft, struct raft_message *message)
 {
     bool is_own = message->from == raft->id && message->entries.count > 0;
-    /* Nobody would propose a change of members again. */
+    /* Membership changes are not bound to a term, because nothing would resend a lost one. */
     if (!raft->shortcuts.are_offered || !is_own || message->entries.items[0].type != RAFT_ENTRY_NORMAL)
         return;
     message->term = raft->term;

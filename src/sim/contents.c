@@ -32,6 +32,7 @@ static bool take_row(void *context, struct bytes row, struct bytes value)
     contents->is_wrong =
         !mvcc_row_key_parse(row, &revision, &is_deleted) || !mvcc_key_value_parse(value, &key_value);
     if (contents->is_wrong) return false;
+
     size_t at = find(contents, key_value.key, &found);
     if (!found) {
         contents->is_wrong = contents->count == KEYS_MAX;
@@ -41,6 +42,7 @@ static bool take_row(void *context, struct bytes row, struct bytes value)
         memmove(&contents->is_deleted[at + 1], &contents->is_deleted[at], contents->count - at);
         contents->count++;
     }
+
     contents->keys[at] = key_value;
     contents->is_deleted[at] = is_deleted;
     return true;
@@ -72,6 +74,7 @@ struct error *sim_contents_read(struct fs *fs, const char *path, uint64_t *index
     struct contents contents = {0};
     struct backend *backend;
     TRY(backend_open(fs, path, &options, &backend));
+
     *index = backend_consistent_index(backend);
     struct error *error = backend_scan(backend, BUCKET_KEY, BYTES_EMPTY, BYTES_EMPTY, take_row, &contents);
     if (error == NULL && contents.is_wrong) error = error_new(ERROR_CORRUPT, "a row is invalid");

@@ -1,4 +1,5 @@
-/* contents: what a database file contains, to be compared with the model. */
+/* contents: reads the keys of a database file, such as a backup, so that the simulator can compare them with its
+ * model. */
 #ifndef SIM_CONTENTS_H
 #define SIM_CONTENTS_H
 

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#define RETRY      (100 * MILLISECOND) /* until a message that could not be delivered is tried again */
+#define RETRY      (100 * MILLISECOND) /* the delay before an undelivered message is sent again */
 #define FIRST_TIME INT64_C(1700000000) /* seconds since 1970 at which the members' clocks start */
 
 enum { LETTERS_MAX = 256, IN_10000 = 10000 };
@@ -21,11 +21,11 @@ struct round {
     int64_t until; /* on the leader's clock; INT64_MAX: no question is waiting for answers */
 };
 
-/* The process of a member. */
+/* The maintenance state of one member's process, which a restart resets. */
 struct process {
-    uint64_t life; /* sim_member_lives; 0: it was never started */
+    uint64_t life; /* which start of the member this is (sim_member_lives); 0: it was never started */
     struct maintainer maintainer;
-    int64_t next_step; /* these are times on the member's clock */
+    int64_t next_step; /* this and `done` are times on the member's clock */
     int64_t done[SIM_CHORES];
     struct round round;
     enum { NOT_BACKING_UP, CATCHING_UP, CANCELING, ANSWERED, COPYING, HANGING } backup;
@@ -33,11 +33,11 @@ struct process {
     int64_t hangs_since;
 };
 
-/* A question, or the answer to it. */
+/* A message in flight: the leader's question about maintenance, or a member's answer. */
 struct letter {
     bool is_used, is_answer;
     size_t from, to;
-    uint64_t life; /* of the receiver */
+    uint64_t life; /* which start of the receiver the message is meant for */
     int64_t arrives;
     struct schedule_question question;
     struct schedule_answer answer;
@@ -118,7 +118,7 @@ static struct maintainer_view look(const struct sim_maintainer *maintainer, size
     };
 }
 
-/* Begins a new life. A member that cannot read its backups begins without any. */
+/* Resets the state for a member that has just started. If it cannot read its backups, it begins without any. */
 static void start(struct sim_maintainer *maintainer, size_t member)
 {
     struct process *process = &maintainer->processes[member];
@@ -126,11 +126,13 @@ static void start(struct sim_maintainer *maintainer, size_t member)
     struct backup_origin origin = {0};
     struct backend_reader reader;
     int64_t newest = 0;
+
     struct error *error = backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader);
     if (error == NULL) error = backup_origin_read(reader.tx, &origin);
     backend_read_end(&reader);
     error_free(error != NULL ? error : backup_look(&place, &origin, &newest));
     backup_origin_deinit(&origin);
+
     *process = (struct process){
         .life = life_of(maintainer, member),
         .next_step = clock_of(maintainer, member) + maintainer->options.policy.step,
@@ -149,7 +151,7 @@ static bool is_connected(const struct sim_maintainer *maintainer, size_t a, size
     return !sim_network_link(network, a, b)->cut && !sim_network_link(network, b, a)->cut;
 }
 
-/* What the network loses is sent again, so it arrives late. */
+/* Queues a message. As with TCP, packet loss delays it but does not drop it. */
 static void send(struct sim_maintainer *maintainer, struct letter letter)
 {
     const struct sim_link *link =
@@ -159,6 +161,7 @@ static void send(struct sim_maintainer *maintainer, struct letter letter)
     letter.arrives = sim_cluster_now(maintainer->cluster) + link->delay + 1 +
                      (int64_t)rng_below(&maintainer->rng, (uint64_t)link->jitter + 1);
     while (rng_chance(&maintainer->rng, link->loss, IN_10000)) letter.arrives += RETRY;
+
     for (size_t i = 0; i < LETTERS_MAX; i++) {
         if (maintainer->letters[i].is_used) continue;
         maintainer->letters[i] = letter;
@@ -166,7 +169,7 @@ static void send(struct sim_maintainer *maintainer, struct letter letter)
     }
 }
 
-/* The one to be delivered next. Those for a paused member wait. */
+/* Returns the message that arrives next, or NULL. Messages for a paused member wait. */
 static struct letter *first_letter(const struct sim_maintainer *maintainer)
 {
     const struct letter *first = NULL;
@@ -216,17 +219,19 @@ static const char *obstacle(struct sim_maintainer *maintainer, size_t member)
     return maintainer_backup_obstacle(&maintainer->processes[member].maintainer, &view);
 }
 
-/* Returns false if the backup ends here. */
+/* Starts the copying stage of a backup. Returns false if the backup must be given up. */
 static bool begin_copy(struct sim_maintainer *maintainer, size_t member)
 {
     struct process *process = &maintainer->processes[member];
     struct backend_reader reader;
     uint64_t index = 0;
     if (process->catch_up.error != API_OK || obstacle(maintainer, member) != NULL) return false;
+
     struct error *error = backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader);
     if (error == NULL) error = backend_reader_index(&reader, &index);
     backend_read_end(&reader);
-    error_free(error); /* the copy meets it again */
+    error_free(error); /* back_up will get the same error, and report it */
+
     int64_t hangs = maintainer->options.on_copy(maintainer->options.context, member, index);
     schedule_end(maintainer, member, SIM_BACK_UP);
     process->done[SIM_BACK_UP] += hangs;
@@ -269,7 +274,7 @@ static struct error *back_up(struct sim_maintainer *maintainer, size_t member, s
     return error;
 }
 
-/* The data is copied at the end of the work's time. */
+/* Carries out a defragmentation or backup at the end of its simulated duration. */
 static void end(struct sim_maintainer *maintainer, size_t member, enum sim_chore chore)
 {
     struct process *process = &maintainer->processes[member];
@@ -277,6 +282,7 @@ static void end(struct sim_maintainer *maintainer, size_t member, enum sim_chore
     if (chore == SIM_BACK_UP && process->backup == ANSWERED && begin_copy(maintainer, member)) return;
     struct error *error = chore == SIM_BACK_UP ? back_up(maintainer, member, &made)
                                                : sim_member_defragment(member_at(maintainer, member));
+
     process->done[chore] = INT64_MAX;
     if (chore == SIM_BACK_UP) {
         process->backup = NOT_BACKING_UP;
@@ -366,6 +372,7 @@ static void deliver(struct sim_maintainer *maintainer, struct letter *letter)
         letter->arrives = sim_cluster_now(maintainer->cluster) + RETRY;
         return;
     }
+
     letter->is_used = false;
     struct letter answer = {.is_answer = true,
                             .from = letter->to,

@@ -28,11 +28,11 @@ struct sim_maintainer_options {
     /* The leader has sent this question, which is still on its way. */
     void (*on_ask)(void *context, size_t leader, const struct schedule_question *question);
     void (*on_begin)(void *context, size_t member, enum sim_chore chore);
-    /* The member may copy its database, which has this index now. Returns for how many nanoseconds its
-     * directory will hang first. */
+    /* A backup is about to copy the member's database, whose consistent index is `index`. Returns for how many
+     * nanoseconds the backup directory hangs first. */
     int64_t (*on_copy)(void *context, size_t member, uint64_t index);
-    /* Not called if the member goes down first. `error` is borrowed; NULL: success. The member may have gone
-     * down because of it. `made` is set after a successful backup. */
+    /* A task has ended; this is not called if the member goes down first. `error` is borrowed, NULL on success, and
+     * may have brought the member down. `made` is set after a successful backup. */
     void (*on_end)(void *context, size_t member, enum sim_chore chore, const struct error *error,
                    const struct backup_made *made);
     void *context;
@@ -41,15 +41,15 @@ struct sim_maintainer_options {
 struct sim_maintainer *sim_maintainer_new(struct sim_cluster *cluster,
                                           const struct sim_maintainer_options *options)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Free the cluster first, which returns the last requests. */
+/* Free the cluster first, because it still answers the maintainer's pending requests. */
 void sim_maintainer_free(struct sim_maintainer *maintainer); /* accepts NULL */
 
 int64_t sim_maintainer_next(const struct sim_maintainer *maintainer);
 void sim_maintainer_run(struct sim_maintainer *maintainer);
-/* Takes a reply of a member. Returns false if the request is somebody else's. */
+/* Handles a member's reply. Returns false if the request is not the maintainer's. */
 bool sim_maintainer_reply(struct sim_maintainer *maintainer, size_t member, struct node_request *request);
 
-/* Whether the member is at work. A paused member is not if it will give up as soon as it continues. */
+/* Whether the member is running this task. A paused backup that has passed its deadline does not count. */
 bool sim_maintainer_is_busy(const struct sim_maintainer *maintainer, size_t member, enum sim_chore chore);
 bool sim_maintainer_is_hanging(const struct sim_maintainer *maintainer, size_t member);
 

@@ -5,13 +5,13 @@
 
 enum { FIELDS = 5 };
 
-/* A frame as its body describes it. */
+/* A WAL frame, parsed from its body alone, because its length header may be damaged. */
 struct frame {
     uint64_t type;
     uint32_t crc;
     struct bytes data;
-    size_t end;       /* offset of the next one */
-    bool size_agrees; /* with the size in its header */
+    size_t end;       /* the offset of the next frame */
+    bool size_agrees; /* the body is as long as the header says */
 };
 
 static bool take_field(struct wire_reader *reader, uint32_t number, enum wire_type type,
@@ -24,11 +24,13 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
 {
     size_t begin = offset + WAL_FRAME_HEADER;
     if (begin >= segment.size) return false;
+
     struct wire_reader reader = wire_reader_of(bytes_of(segment.data + begin, segment.size - begin));
     struct wire_field type, crc, data = {0};
     if (!take_field(&reader, 1, WIRE_VARINT, &type) || !take_field(&reader, 2, WIRE_VARINT, &crc))
         return false;
     if (type.value != WAL_CRC && !take_field(&reader, 3, WIRE_LENGTH, &data)) return false;
+
     uint64_t size = segment.size - begin - reader.rest.size;
     uint64_t told = le64_get(segment.data + offset) & WAL_FRAME_SIZE_MASK;
     if (told == size + WAL_NOTE_SIZE) size = told;
@@ -40,7 +42,7 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
     return true;
 }
 
-/* Whether the frame at `offset` continues this checksum. */
+/* Whether the CRC of the frame at `offset` follows from the running CRC `chain`. */
 static bool continues(struct bytes segment, size_t offset, uint32_t chain)
 {
     struct frame frame;
@@ -48,7 +50,8 @@ static bool continues(struct bytes segment, size_t offset, uint32_t chain)
            crc32c(chain, frame.data.data, frame.data.size) == frame.crc;
 }
 
-/* An entry and a hard state begin with three numbers (wal_files.c), the position of a snapshot with two. */
+/* Decodes a record, inferring its type from its fields: an entry and a hard state begin with three numbers
+ * (wal_files.c), a snapshot's position with two. */
 static bool decode(const struct frame *frame, bool is_second, struct wal_salvaged *record)
 {
     struct wire_reader reader = wire_reader_of(frame->data);
@@ -56,6 +59,7 @@ static bool decode(const struct frame *frame, bool is_second, struct wal_salvage
     while (wire_next(&reader, &field))
         if (field.number < FIELDS) fields[field.number] = field;
     if (reader.failed) return false;
+
     if (fields[3].number == 0 || fields[3].type != WIRE_VARINT) {
         record->type = is_second || frame->type == WAL_METADATA ? WAL_METADATA : WAL_SNAPSHOT;
         record->index = fields[1].value;
@@ -76,7 +80,7 @@ static bool decode(const struct frame *frame, bool is_second, struct wal_salvage
     return true;
 }
 
-/* Most of the newest segment is zeros. */
+/* Returns the segment's size without its trailing zeros, which fill most of the newest segment. */
 static size_t used_size(struct bytes segment)
 {
     static const uint8_t zeros[4096];
@@ -94,7 +98,7 @@ struct salvage {
     uint32_t chain;
     bool has_chain;
     bool is_in_fault;
-    size_t second; /* offset of the metadata */
+    size_t second; /* the offset of the second record, which holds the metadata */
 };
 
 static void note_fault(struct salvage *salvage, size_t offset)
@@ -119,10 +123,12 @@ static bool take_frame(struct salvage *salvage, size_t offset, size_t *next)
 {
     struct frame frame;
     if (!parse_frame(salvage->segment, offset, &frame)) return false;
+
     uint32_t computed = crc32c(salvage->chain, frame.data.data, frame.data.size);
     bool is_right = salvage->has_chain && frame.data.size > 0 &&
                     (computed == frame.crc || continues(salvage->segment, frame.end, computed));
     if (!is_right && !frame.size_agrees) return false;
+
     bool is_continued = is_right || continues(salvage->segment, frame.end, frame.crc);
     if (offset == 0)
         salvage->second = frame.end;
@@ -130,6 +136,7 @@ static bool take_frame(struct salvage *salvage, size_t offset, size_t *next)
         pass_on(salvage, &frame, offset, is_right);
     else
         note_fault(salvage, offset);
+
     salvage->chain = is_right ? computed : frame.crc;
     salvage->has_chain = is_continued;
     *next = frame.end;

@@ -1,8 +1,8 @@
-/* wal_salvage: reads what can be read of a segment that may be damaged.
+/* wal_salvage: recovers the readable records of a damaged segment of the write-ahead log.
  *
- * wal.h stops at the first fault. This goes on with the next record that can be recognized. A record's checksum
- * continues that of the record before it, so the first one after a fault often cannot be checked. Its type and
- * the size in its frame have no checksum at all: they are taken from the content.
+ * The normal reader (wal.h) stops at the first fault; this one goes on with the next record that it recognizes. A
+ * record's checksum continues that of the record before it, so the first record after a fault often cannot be
+ * checked. A record's type and length have no checksum at all, and are inferred from its content.
  */
 #ifndef WAL_WAL_SALVAGE_H
 #define WAL_WAL_SALVAGE_H
@@ -13,8 +13,9 @@
 struct wal_salvaged {
     enum wal_record_type type; /* never WAL_CRC */
     bool is_checked;
-    uint64_t term, index; /* of an entry or a snapshot; of a hard state, `index` is the commit index */
-    uint64_t vote;        /* of a hard state */
+    /* The position of an entry or snapshot; in a hard state, `index` is the commit index. */
+    uint64_t term, index;
+    uint64_t vote; /* only set in a hard state */
     enum raft_entry_type entry_type;
     struct bytes data; /* an entry's data, or the metadata; points into the segment */
 };
@@ -26,8 +27,8 @@ struct wal_salvage_visitor {
     void *context;
 };
 
-/* Returns whether the segment has unused space after its last record. The newest segment of a log has, unless
- * it was cut short or its disk was full. */
+/* Visits the segment's records and faults. Returns whether unused space follows the last record, as it does in a
+ * log's newest segment unless that was truncated or the disk was full. */
 bool wal_salvage(struct bytes segment, const struct wal_salvage_visitor *visitor);
 
 #endif

@@ -7,10 +7,10 @@
 
 enum {
     CHUNK = 256 << 10,
-    LEAST_SPACE = 3, /* in segments */
+    LEAST_SPACE = 3, /* the free space that a spare requires, in segments */
 };
 
-/* The last space of a disk is left to the database. */
+/* Fails if the disk is nearly full, so that the remaining space is left to the database. */
 static struct error *check_space(const struct wal_spare *spare)
 {
     char *directory = fs_parent(spare->path);

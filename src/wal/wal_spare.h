@@ -20,8 +20,8 @@ struct wal_spare {
     struct fs *fs;
     char *path;
     uint64_t size;
-    struct fs_file *file; /* NULL: not made yet, or failed */
-    struct error *error;  /* why it failed */
+    struct fs_file *file; /* the segment; NULL before wal_spare_make, or if that failed */
+    struct error *error;  /* why wal_spare_make failed */
     /* Optional; called while the segment is being filled, after every 256 KiB. It may wait, to leave the disk
      * to others. */
     void (*rest)(void *context);

@@ -9,7 +9,8 @@ static uint64_t revisions_behind(const struct watcher *watcher)
     return watcher->state == WATCHER_SYNCED || behind < 0 ? 0 : (uint64_t)behind;
 }
 
-/* etcd's gRPC proxy watches from nearly the highest revision, only to learn when the leader is lost. */
+/* Returns a future revision at which a watcher starts, or 0. Huge revisions are ignored: etcd's gRPC proxy watches
+ * from one only to learn when the leader is lost. */
 static uint64_t revision_awaited(const struct watch_stream *stream)
 {
     enum { LOOKED_AT = 64 };

@@ -1,5 +1,5 @@
-/* watch_inspect: what the watchers of one stream are, and how far behind. It changes nothing. Only the node's
- * thread may call it. */
+/* watch_inspect: reports which keys the watchers of a stream watch, and how far they lag, for the statistics about
+ * clients. It changes nothing. Only the node's thread may call it. */
 #ifndef WATCH_WATCH_INSPECT_H
 #define WATCH_WATCH_INSPECT_H
 
@@ -9,18 +9,18 @@ struct watch_stream;
 
 struct watch_backlog {
     uint64_t watchers;
-    uint64_t slow_watchers; /* those that wait until the client reads */
-    uint64_t bytes;         /* not yet delivered */
-    uint64_t revisions;     /* by which the first of the slow ones is behind */
-    uint64_t awaited; /* a revision beyond the next, at which one of the first watchers starts; 0: none */
+    uint64_t slow_watchers; /* watchers that wait for the client to read */
+    uint64_t bytes;         /* bytes not yet delivered */
+    uint64_t revisions;     /* how many revisions the first slow watcher lags */
+    uint64_t awaited;       /* a future revision at which one of the first watchers starts; 0: none */
 };
 
-/* Takes the same time for any number of watchers. */
+/* Summarizes a stream's backlog, in constant time. */
 struct watch_backlog watch_stream_backlog(const struct watch_stream *stream);
 
 struct watch_watcher {
-    struct bytes key, range_end; /* as in api/keys.h */
-    uint64_t behind;             /* revisions */
+    struct bytes key, range_end; /* the watched range, as in api/keys.h */
+    uint64_t behind;             /* how many revisions the watcher lags */
 };
 
 /* Calls `visit` for each watcher that was not compacted, until it returns false. */

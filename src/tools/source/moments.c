@@ -13,11 +13,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* each takes a trial replay */ };
+enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* locating a revision takes a replay */ };
 
 /* ---- states ---- */
 
-/* The file loses its name once it is open, so nothing stays behind however the process ends. */
+/* Restores the archive at `revision` into a temporary database, and opens that. The file is unlinked once it is
+ * open, so nothing stays behind however the process ends. */
 static struct error *restore_state(const struct moments *moments, int64_t revision, struct stored *stored)
 {
     struct arena *arena = arena_new();
@@ -29,11 +30,13 @@ static struct error *restore_state(const struct moments *moments, int64_t revisi
                                             .output = arena_printf(arena, "%s/db", folder),
                                             .purpose = ARCHIVE_FOR_READING};
     struct archive_restored restored = {0};
+
     if (error == NULL) {
         error = archive_restore(&restore, arena, &restored);
         if (error == NULL) error = stored_open(restore.output, stored);
         error_free(fs_remove_tree(fs_real(), folder));
     }
+
     for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
         buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
     arena_free(arena);
@@ -75,6 +78,7 @@ struct error *moments_find(struct moments *moments, int64_t revision, struct mom
     struct moment_state *spare = NULL;
     *state = &moments->states[0];
     if (!moments->is_archive || revision <= 0 || revision >= (*state)->oldest) return NULL;
+
     for (size_t i = 1; i < MOMENTS_MAX; i++) {
         *state = &moments->states[i];
         if ((*state)->stored.node != NULL && (*state)->oldest <= revision && revision <= (*state)->newest) {
@@ -83,6 +87,7 @@ struct error *moments_find(struct moments *moments, int64_t revision, struct mom
         }
         if ((*state)->requests == 0 && (spare == NULL || (*state)->used_at < spare->used_at)) spare = *state;
     }
+
     if (spare == NULL) return error_new(ERROR_LIMIT, "too many old revisions are being read at once");
     stored_close(&spare->stored);
     spare->used_at = ++moments->uses;
@@ -92,6 +97,7 @@ struct error *moments_find(struct moments *moments, int64_t revision, struct mom
 
 /* ---- times ---- */
 
+/* Whether the archive has this revision in more than one history. */
 static bool has_rival(const struct moments *moments, int64_t revision)
 {
     const struct archive_place place = moments->place;
@@ -105,8 +111,8 @@ static bool has_rival(const struct moments *moments, int64_t revision)
     return has_one;
 }
 
-/* Whether a read at the revision of this moment gives its keys. A client asks for the revision of a time and then
- * reads that, but after a restore the same revision may stand for other keys. */
+/* Checks whether a read at the revision of `moment` returns the keys of that moment. A client asks for the revision
+ * of a time and then reads it, but after a restore the same revision may stand for other keys. */
 static struct error *is_readable(struct moments *moments, const struct archive_restored *moment, bool *is_it)
 {
     struct moment_state *state;
@@ -117,11 +123,13 @@ static struct error *is_readable(struct moments *moments, const struct archive_r
     if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
     error_free(error);
     if (!*is_it) return NULL;
+
     /* A compaction may have removed the last row of its own revision. */
     if (moment->revision == state->oldest) {
         *is_it = !has_rival(moments, moment->revision);
         return NULL;
     }
+
     TRY(backend_read_begin(state->stored.backend, &reader));
     error = rows_read_digest(&reader, moment->revision, &digest);
     backend_read_end(&reader);
@@ -135,6 +143,7 @@ static struct error *check_history(struct moments *moments, const struct archive
     if (moment->series == NULL) return NULL;
     TRY(is_readable(moments, moment, &is_right));
     if (is_right) return NULL;
+
     struct buf folder = {0};
     shell_word_append(&folder, moment->series);
     struct error *error =
@@ -157,6 +166,7 @@ static struct error *times_of_archive(struct moments *moments, const Cetcdpb__Re
         error_free(error);
     }
     if (request->n_revisions > 0) return NULL;
+
     int64_t time = request->time != 0 ? request->time : response->now - request->ago;
     TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
     const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
@@ -173,6 +183,7 @@ static struct error *read_times(const struct moments *moments, struct revision_t
     if (member == NULL)
         return error_new(ERROR_NOT_FOUND,
                          "a snapshot does not know the times of its revisions: give a revision instead");
+
     struct buf file = {0};
     char *path = mem_printf("%s/" REVISION_TIMES_FILE, member);
     struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);

@@ -40,7 +40,7 @@ static void refuse_change(struct grpc_call *call)
                    service_of(call)->moments.path);
 }
 
-/* Takes the error, which concerns only this call. */
+/* Fails one call with `error`, and frees the error. */
 static void refuse(struct grpc_call *call, struct error *error)
 {
     grpc_call_fail(call, error_is(error, ERROR_INVALID) ? GRPC_INVALID_ARGUMENT : GRPC_FAILED_PRECONDITION,
@@ -48,7 +48,7 @@ static void refuse(struct grpc_call *call, struct error *error)
     error_free(error);
 }
 
-/* Returns NULL after it has ended the call. */
+/* Decodes the call's request. If that fails, or the data are damaged, it fails the call and returns NULL. */
 static const void *decode(struct grpc_call *call, struct bytes *message, struct arena *arena)
 {
     struct error *error = NULL;
@@ -78,6 +78,7 @@ static void answer(struct question *question)
     struct blob_list *rest = &request->response_rest;
     question->is_answered = true;
     question->state->requests--;
+
     if (request->error == API_ERROR_PERMISSION_DENIED) {
         refuse_change(question->call);
     } else if (request->error_text != NULL) {
@@ -93,6 +94,7 @@ static void answer(struct question *question)
         rest->count = 0;
         free(parts);
     }
+
     blob_list_deinit(rest);
     grpc_call_unref(question->call);
 }
@@ -121,16 +123,19 @@ static void on_question(struct grpc_call *call, struct bytes message)
     request->raw = arena_copy(arena, message);
     request->message = decode(call, &request->raw, arena);
     if (request->message == NULL) return;
+
     struct error *error = moments_find(&service->moments, revision_of(request), &question->state);
     if (error != NULL) {
         refuse(call, error);
         return;
     }
+
     service->failure = node_submit_offline(question->state->stored.node, request);
     if (service->failure != NULL) {
         refuse_damaged(call);
         return;
     }
+
     question->state->requests++;
     question->call = grpc_call_ref(call);
     grpc_call_set_context(call, question);
@@ -166,7 +171,7 @@ static void on_times(struct grpc_call *call, struct bytes message)
 
 struct watching {
     struct watch_stream *stream;
-    size_t unreported; /* bytes that were sent */
+    size_t unreported; /* bytes that were sent, but not yet reported to the node as delivered */
 };
 
 static void on_watch_writable(struct grpc_call *call)
@@ -220,7 +225,7 @@ static void on_watch_close(struct grpc_call *call)
 
 /* ---- running the node ---- */
 
-/* Returns whether work is left. */
+/* Runs a node once, and sends its events and replies. Returns whether work is left. */
 static bool run_node(struct source_service *service, struct stored *stored)
 {
     struct node_ready ready = {0};
@@ -230,6 +235,7 @@ static bool run_node(struct source_service *service, struct stored *stored)
         node_collect(stored->node, &ready);
         ready.more = false;
     }
+
     for (struct mail *mail = ready.watch_messages, *next; mail != NULL; mail = next) {
         next = mail->next;
         send_events(CONTAINER(mail, struct watch_message, mail));
@@ -250,7 +256,7 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
         struct stored *stored = &service->moments.states[i].stored;
         bool had_failed = service->failure != NULL;
         if (stored->node == NULL) continue;
-        /* After a failure, the nodes that have run already give their requests back. */
+        /* After a failure, run once more, so that the earlier nodes fail their pending requests, too. */
         if (run_node(service, stored) || had_failed != (service->failure != NULL))
             loop_defer_to_next_turn(loop, deferred);
     }
@@ -276,7 +282,7 @@ static const struct {
 static struct grpc_method rows[API_METHOD_COUNT];
 static const struct grpc_method *methods[API_METHOD_COUNT];
 
-/* Clients fall back on other calls if these are missing, as they are in etcd. */
+/* Answers UNIMPLEMENTED for a method that etcd may lack, too, so that the client falls back on other calls. */
 static void refuse_optional(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_UNIMPLEMENTED, "%s does not support %s: this needs a running cluster",
@@ -294,6 +300,7 @@ static void make_methods(void)
                                         .on_open = is_optional ? refuse_optional : refuse_change};
         methods[id] = &rows[id];
     }
+
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
         struct grpc_method *row = &rows[questions[i].method];
         row->on_open = NULL;
@@ -301,6 +308,7 @@ static void make_methods(void)
         row->on_cancel = on_question_canceled;
         row->extra = &questions[i].operation;
     }
+
     rows[API_METHOD_REVISION_TIMES].on_open = NULL;
     rows[API_METHOD_REVISION_TIMES].on_message = on_times;
     struct grpc_method *watch = &rows[API_METHOD_WATCH];

@@ -59,6 +59,7 @@ static struct error *start(const char *path, struct source **result)
     source_service_configure(&source->service, &config);
     source->loop = loop_new();
     source->server = grpc_server_new(source->loop, &config);
+
     struct error *error = moments_open(&source->service.moments, source->path);
     if (error == NULL) error = loop_start(source->loop, "source");
     if (error != NULL) {
@@ -113,6 +114,7 @@ void source_close(struct source *source)
     if (is_last) LIST_REMOVE(source, link);
     pthread_mutex_unlock(&lock);
     if (!is_last) return;
+
     source->close.run = close_server;
     loop_post(source->loop, &source->close);
     loop_join(source->loop);

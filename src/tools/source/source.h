@@ -22,12 +22,13 @@ struct source;
 bool source_is_at(const char *path);
 
 struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
-/* The last one to close it breaks the connections. Accepts NULL. */
+/* Releases a source. Its last user's call closes the connections and the files. Accepts NULL. */
 void source_close(struct source *source);
 
 /* The first and the last revision that can be read. *oldest is 0 for an archive, which has earlier ones on request. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
-/* What the reader should know about these data, as one line. Only the first call returns it; NULL: nothing. */
+/* Returns a one-line warning about the data, such as an unreadable log. Returns NULL if there is none, and on all
+ * later calls. */
 const char *source_take_remark(struct source *source);
 
 /* Connects to the open source with this path, for client_options.dial_file. */

@@ -24,7 +24,7 @@
 
 enum { UNKNOWN_MEMBER = 1, SECTOR = 512, READ_SLICE = 20000 };
 
-/* What was found on the disk. */
+/* The files of a snapshot or data directory, and what was read from them. */
 struct found {
     struct datadir directory; /* all NULL for a snapshot file */
     char *database;
@@ -35,7 +35,7 @@ struct found {
 
 /* ---- the files ---- */
 
-/* A member's database stands for its directory. */
+/* Finds the data directory that `path` belongs to. The path may also name the database, member/snap/db. */
 static void find_directory(const char *path, struct datadir *directory)
 {
     char real[PATH_MAX];
@@ -67,6 +67,7 @@ static struct error *find_files(const char *path, struct found *found)
 {
     struct stat status;
     if (stat(path, &status) != 0 || access(path, R_OK) != 0) return error_system(errno, "open %s", path);
+
     find_directory(path, &found->directory);
     if (found->directory.root == NULL && S_ISDIR(status.st_mode))
         return error_new(ERROR_NOT_FOUND,
@@ -79,11 +80,13 @@ static struct error *find_files(const char *path, struct found *found)
         return error_new(ERROR_INVALID,
                          "%s is compressed with gzip: decompress it first, for example with `gunzip -k`",
                          path);
+
     found->database = mem_strdup(found->directory.root != NULL ? found->directory.database : path);
     return NULL;
 }
 
-/* The snapshot is newer than the database if the member stopped between receiving and installing one. */
+/* Switches to the database that came with the newest snapshot. It is newer than `db` if the member stopped between
+ * receiving and installing it. */
 static void prefer_received(struct found *found)
 {
     char *path = snap_database_path(found->directory.snap, found->snapshot.index);
@@ -132,10 +135,12 @@ static struct error *read_log(struct found *found, const struct wal_options *opt
     bool exists = false;
     TRY(wal_exists(options->fs, found->directory.wal, &exists));
     if (!exists) return error_new(ERROR_NOT_FOUND, "%s has no segments", found->directory.wal);
+
     TRY(wal_valid_snapshots(options, found->directory.wal, 0, &valid));
     struct error *error = snap_load_newest(&snap, found->directory.snap, &valid, &found->snapshot, &exists);
     wal_snapshots_deinit(&valid);
     if (error != NULL) return error;
+
     found->log.thinning =
         (struct wal_thinning){.up_to = applied, .bytes = 1, .is_needed = cluster_replays_entry};
     TRY(wal_read(options, found->directory.wal, found->snapshot.index, found->snapshot.term, &found->log));
@@ -144,7 +149,8 @@ static struct error *read_log(struct found *found, const struct wal_options *opt
     return read_ids(found);
 }
 
-/* Without its log, the database is still a true state of the past. */
+/* Reads the log of a data directory. An unreadable log is only a warning, because the database alone is still a
+ * consistent earlier state. */
 static struct error *open_directory(struct found *found, struct stored *stored)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
@@ -159,6 +165,7 @@ static struct error *open_directory(struct found *found, struct stored *stored)
         wal_content_deinit(&found->log);
         return NULL;
     }
+
     if (backend_consistent_index(stored->backend) >= found->snapshot.index) return NULL;
     struct backend *received = NULL;
     prefer_received(found);
@@ -172,7 +179,7 @@ static bool is_only_voter(struct backend *backend, uint64_t id)
 {
     struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = &log_discard});
     struct raft_conf_state state = {0};
-    error_free(cluster_load(cluster, backend)); /* node_new reports it */
+    error_free(cluster_load(cluster, backend)); /* node_new will report the same error */
     cluster_conf_state(cluster, &state);
     bool is_only = state.voters.count == 1 && state.voters.items[0] == id;
     raft_conf_state_deinit(&state);
@@ -180,7 +187,8 @@ static bool is_only_voter(struct backend *backend, uint64_t id)
     return is_only;
 }
 
-/* The commit index is written late. But all that the only voter has logged is committed, up to a change of members. */
+/* Returns the last index that is known to be committed. The stored commit index lags, but everything that a single
+ * voter has logged is committed, up to a membership change. */
 static uint64_t committed_index(const struct found *found, struct backend *backend)
 {
     uint64_t applied = backend_consistent_index(backend), committed = found->log.hard_state.commit;
@@ -189,6 +197,7 @@ static uint64_t committed_index(const struct found *found, struct backend *backe
     if (committed < applied) committed = applied;
     if (committed > last) return last;
     if (!is_only_voter(backend, found->member_id)) return committed;
+
     for (size_t i = 0; i < entries->count; i++) {
         const struct raft_entry *entry = &entries->items[i];
         if (entry->index <= applied) continue;
@@ -217,6 +226,7 @@ static struct raft_memory_storage *log_after_database(const struct found *found,
     raft_memory_storage_init(log);
     log->compacted_index = applied;
     log->compacted_term = backend_consistent_term(stored->backend);
+
     if (found->log.entries.count > 0) {
         committed = committed_index(found, stored->backend);
         mention_uncommitted(found, committed, &stored->remark);
@@ -271,6 +281,7 @@ static struct error *start_node(const struct found *found, struct stored *stored
         mvcc_stored_keys_free(recovery.keys);
         return error;
     }
+
     const struct node_config config = offline_config(found);
     recovery.log = log_after_database(found, stored);
     TRY(node_new(&config, &recovery, 1, 0, &stored->node));
@@ -299,6 +310,7 @@ struct error *stored_open(const char *path, struct stored *stored)
         error_free(fault);
     }
     if (error != NULL) stored_close(stored);
+
     datadir_deinit(&found.directory);
     free(found.database);
     raft_snapshot_deinit(&found.snapshot);

@@ -1,6 +1,7 @@
-/* stored: a node over a snapshot file or the data directory of a stopped member. Nothing is written.
+/* offline_member: opens a snapshot file or a stopped member's data directory as a node that serves reads. Nothing is
+ * written.
  *
- * The database of a member that was killed lacks its last moments. So the committed entries of the log are applied
+ * The database of a member that was killed lacks its last changes. So the committed entries of the log are applied
  * again, in memory. Files are checked as at the start of a member, and damaged ones are refused.
  */
 #ifndef TOOLS_SOURCE_STORED_H
@@ -11,18 +12,19 @@
 
 struct stored {
     struct backend *backend;
-    struct node *node;   /* offline (node.h) */
-    char *member_folder; /* of a data directory; NULL: it is a snapshot */
-    struct buf remark;   /* what the reader should know, such as a missing log; empty: nothing */
+    struct node *node;   /* runs with node_config.is_offline */
+    char *member_folder; /* the path of member/ in a data directory; NULL for a snapshot file */
+    struct buf remark;   /* a warning for the user, such as a missing log; may be empty */
 };
 
 /* Whether the path is a data directory or a part of one. */
 bool stored_is_directory(const char *path);
-/* `path` may also be a folder or the database inside a data directory. While it is open, the member cannot start. */
+/* Opens a snapshot file, a data directory, or a folder or the database inside one. A member cannot start while its
+ * directory is open here. */
 struct error *stored_open(const char *path, struct stored *stored) __attribute__((warn_unused_result));
 /* Runs the node once, and fetches what it needs from the disk. ready->more: call it again. */
 struct error *stored_run(struct stored *stored, struct node_ready *ready) __attribute__((warn_unused_result));
-/* No request may be under way. */
+/* Frees the node and closes the database. No request may be in progress. */
 void stored_close(struct stored *stored);
 
 #endif

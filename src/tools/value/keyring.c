@@ -13,7 +13,7 @@
 
 enum { AES_BLOCK = 16, GCM_NONCE = 12, GCM_TAG = 16 };
 
-/* `tag` is empty for CBC. */
+/* Decrypts with AES in `mode`, "CBC" or "GCM", and appends the result to `plain`. `tag` is empty for CBC. */
 static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, struct bytes text,
                     struct bytes tag, struct bytes authenticated, struct buf *plain)
 {
@@ -22,6 +22,7 @@ static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, st
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
     uint8_t *at = buf_reserve(plain, text.size + AES_BLOCK);
     int size = 0, last = 0;
+
     bool is_open =
         cipher != NULL && EVP_DecryptInit(cipher, EVP_get_cipherbyname(name), secret.data, iv) == 1;
     if (is_open && tag.size > 0)
@@ -31,6 +32,7 @@ static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, st
     is_open = is_open && EVP_DecryptUpdate(cipher, at, &size, text.data, (int)text.size) == 1 &&
               EVP_DecryptFinal_ex(cipher, at + size, &last) == 1;
     if (is_open) plain->size += (size_t)size + (size_t)last;
+
     EVP_CIPHER_CTX_free(cipher);
     ERR_clear_error();
     return is_open;
@@ -69,7 +71,7 @@ static bool open_box(struct bytes secret, struct bytes key, struct bytes data, s
 static const struct provider {
     const char *name;
     bool (*open)(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain);
-    size_t least; /* bytes in a key; it may have 8 or 16 more, up to 32 */
+    size_t least; /* the shortest key, in bytes; longer ones go up to 32 in steps of 8 */
 } providers[] = {{"aescbc", open_cbc, 16}, {"aesgcm", open_gcm, 16}, {"secretbox", open_box, SECRETBOX_KEY}};
 
 /* ---- the configuration ---- */
@@ -90,6 +92,7 @@ static struct error *add_key(const struct provider *provider, const json_t *key,
     struct bytes text = tree_text(json_object_get(key, "secret"));
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] != '\n' && text.data[i] != '\r') buf_append_byte(&encoded, text.data[i]);
+
     struct error *error = NULL;
     if (!text_parse_base64(buf_bytes(&encoded), &secret))
         error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" is not base64", provider->name,
@@ -98,10 +101,12 @@ static struct error *add_key(const struct provider *provider, const json_t *key,
         error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" has %zu bytes instead of %s",
                           provider->name, buf_string(&name), secret.size,
                           provider->least == SECRETBOX_KEY ? "32" : "16, 24 or 32");
+
     struct keyring *added = arena_alloc(arena, sizeof(*added));
     *added = (struct keyring){provider, arena_copy(arena, buf_bytes(&name)),
                               arena_copy(arena, buf_bytes(&secret)), *keyring};
     *keyring = added;
+
     buf_deinit(&name);
     buf_deinit(&encoded);
     buf_deinit(&secret);
@@ -125,6 +130,7 @@ struct error *keyring_parse(struct bytes text, struct arena *arena, const struct
     json_t *tree = NULL;
     bool is_whole;
     TRY(tree_from_yaml(text, &tree, &is_whole));
+
     const json_t *resources = json_object_get(tree, "resources");
     struct error *error = NULL;
     const struct keyring *keys = arena_zalloc(arena, sizeof(*keys));
@@ -143,6 +149,7 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
     enum { FILE_MAX = 1024 * 1024 };
     FILE *file = fopen(path, "re");
     if (file == NULL) return error_system(errno, "encryption configuration %s", path);
+
     struct buf text = {0};
     text.size = fread(buf_reserve(&text, FILE_MAX + 1), 1, FILE_MAX + 1, file);
     struct error *error = ferror(file)           ? error_system(errno, "read")
@@ -155,7 +162,7 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
 
 /* ---- values ---- */
 
-/* Takes the text up to the next colon. */
+/* Moves the text before the next colon from *rest to *part. Returns false if it is missing or unprintable. */
 static bool take_part(struct bytes *rest, struct bytes *part)
 {
     const uint8_t *colon = bytes_find_byte(*rest, ':');

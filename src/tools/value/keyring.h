@@ -1,4 +1,5 @@
-/* keyring: the keys of a Kubernetes API server's EncryptionConfiguration, and the values that they open.
+/* keyring: decrypts the values that Kubernetes encrypts at rest, with the keys of the API server's
+ * EncryptionConfiguration. An encrypted value has this form:
  *
  *     "k8s:enc:" provider ":v1:" name ":" data
  *
@@ -20,25 +21,25 @@ struct keyring;
 /* Parses the file of --encryption-provider-config, in YAML or JSON, into `arena`. Errors never quote a key. */
 struct error *keyring_parse(struct bytes text, struct arena *arena, const struct keyring **keyring)
     __attribute__((warn_unused_result));
-/* The same for a file, which may be a pipe. */
+/* Reads and parses an EncryptionConfiguration from a file or a pipe. */
 struct error *keyring_load(const char *path, struct arena *arena, const struct keyring **keyring)
     __attribute__((warn_unused_result));
 
-/* The parts of an encrypted value, which point into it. */
+/* The parts of an encrypted value. They point into the value's bytes. */
 struct sealed {
     struct bytes provider, version, name, data;
 };
 
-/* Returns false if the value is not encrypted. */
+/* Splits an encrypted value into its parts. Returns false if the value is not encrypted. */
 bool sealed_parse(struct bytes value, struct sealed *sealed);
 
 enum keyring_result {
     KEYRING_OPENED,
-    KEYRING_NO_KEY,    /* none has this provider and name */
-    KEYRING_WRONG_KEY, /* or the value is damaged */
+    KEYRING_NO_KEY,    /* the keyring has no key with this provider and name */
+    KEYRING_WRONG_KEY, /* the key does not fit, or the value is damaged */
 };
 
-/* Appends the plain text of the value of `key`, if it can be opened. */
+/* Decrypts the value that is stored under the etcd key `key`, and appends the plain text on success. */
 enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key, const struct sealed *sealed,
                                  struct buf *plain);
 

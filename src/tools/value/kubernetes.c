@@ -1,4 +1,4 @@
-/* What is known about objects, however they were encoded. */
+/* Recognizes and describes decoded Kubernetes objects, and finds and masks the Secrets in them. */
 #include "tools/value/kubernetes.h"
 
 #include <ctype.h>
@@ -9,7 +9,7 @@ static bool contains(struct bytes text, const char *part)
     return bytes_find(text, bytes_from_string(part)) != NULL;
 }
 
-/* PowerShell writes manifests in UTF-16. This fits both orders of its bytes. */
+/* Looks for "apiVersion" in UTF-16 of either byte order, in which PowerShell writes manifests. */
 static bool names_a_version_in_utf16(struct bytes text)
 {
     const struct bytes name = BYTES_LITERAL("a\0p\0i\0V\0e\0r\0s\0i\0o\0n");
@@ -48,7 +48,7 @@ void kubernetes_describe(struct buf *out, const json_t *object)
     buf_append_bytes(out, name);
 }
 
-/* Removes a member and returns it; NULL if there is none. */
+/* Removes a member from a JSON object and returns it; NULL if there is none. */
 static json_t *take(json_t *object, const char *name)
 {
     json_t *member = json_incref(json_object_get(object, name));
@@ -71,16 +71,18 @@ static void rename_paths(json_t *columns)
                             take(json_array_get(columns, i), "JSONPath"));
 }
 
-/* Version v1beta1 has once what is equal in all versions of the resource. */
+/* Converts a CustomResourceDefinition from v1beta1 to v1. v1beta1 stores once the fields that all versions of the
+ * resource share; v1 repeats them in each version. */
 static void convert_definition(json_t *definition)
 {
-    enum { VERSIONS_MAX = 32 }; /* each gets a copy */
+    enum { VERSIONS_MAX = 32 }; /* limits the output: each version repeats the shared fields */
     static const char *const shared[][2] = {{"validation", "schema"},
                                             {"subresources", "subresources"},
                                             {"additionalPrinterColumns", "additionalPrinterColumns"},
                                             {"selectableFields", "selectableFields"}};
     json_t *spec = json_object_get(definition, "spec"), *versions = json_object_get(spec, "versions");
     if (json_array_size(versions) == 0 || json_array_size(versions) > VERSIONS_MAX) return;
+
     for (size_t i = 0; i < sizeof(shared) / sizeof(shared[0]); i++) {
         json_t *member = take(spec, shared[i][0]);
         for (size_t k = 0; member != NULL && k < json_array_size(versions); k++)
@@ -89,9 +91,11 @@ static void convert_definition(json_t *definition)
     }
     for (size_t k = 0; k < json_array_size(versions); k++)
         rename_paths(json_object_get(json_array_get(versions, k), "additionalPrinterColumns"));
+
     json_object_del(spec, "version");
     if (json_is_false(json_object_get(spec, "preserveUnknownFields")))
         json_object_del(spec, "preserveUnknownFields");
+
     json_t *conversion = json_object_get(spec, "conversion"), *webhook = json_object();
     json_object_set_new(webhook, "clientConfig", take(conversion, "webhookClientConfig"));
     json_object_set_new(webhook, "conversionReviewVersions", take(conversion, "conversionReviewVersions"));
@@ -103,7 +107,7 @@ static void convert_definition(json_t *definition)
 void kubernetes_complete(json_t *object, int64_t revision)
 {
     json_t *metadata = json_object_get(object, "metadata");
-    /* Without a uid, it is a manifest that somebody else has put here. */
+    /* An object without a uid was not stored by an API server, and stays as it is. */
     if (json_object_get(metadata, "uid") == NULL) return;
     if (revision > 0 && json_object_get(metadata, "resourceVersion") == NULL)
         json_object_set_new(metadata, "resourceVersion", json_sprintf("%" PRId64, revision));
@@ -119,9 +123,9 @@ bool kubernetes_is_secret(const json_t *object)
 
 static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
 
-/* kubectl keeps a copy of each object in an annotation. Its words do not tell a reference to a Secret from a
- * Secret, but its tree does. JSON within that JSON is not read, which bounds the work: there is no
- * unpacker then. */
+/* Whether a string contains a Secret, as kubectl's copy of an object in an annotation may. Only parsing the string
+ * tells a Secret from a reference to one. JSON nested within that JSON is not parsed, which bounds the work;
+ * `unpacker` is NULL at that level. */
 static bool text_has_secret(struct bytes text, const struct kubernetes_unpacker *unpacker)
 {
     if (unpacker != NULL && unpacker->finds(unpacker->context, text)) return true;
@@ -136,13 +140,15 @@ static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
 {
     const json_t *kind = json_object_get(tree, "kind");
     if (json_is_string(tree)) return text_has_secret(tree_text(tree), unpacker);
-    if (tree_is(kind, "CustomResourceDefinition")) return false; /* its descriptions have examples */
-    if (tree_is(kind, "SecretList")) return true;                /* its items do not say their kind */
-    /* A reference to a Secret has no data. They are field 2 if the version is not known. */
+    /* A definition may quote Secrets as examples. */
+    if (tree_is(kind, "CustomResourceDefinition")) return false;
+    if (tree_is(kind, "SecretList")) return true; /* the items of a list have no kind of their own */
+    /* A mere reference to a Secret has no data. In an unknown apiVersion, the data appear as field "2". */
     if (tree_is(kind, "Secret") &&
         (json_object_get(tree, "data") != NULL || json_object_get(tree, "stringData") != NULL ||
          json_object_get(tree, "2") != NULL))
         return true;
+
     for (size_t i = 0; i < json_array_size(tree); i++)
         if (has_secret(json_array_get(tree, i), unpacker)) return true;
     for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
@@ -197,6 +203,7 @@ bool kubernetes_may_be_secret(struct bytes value)
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
     if (!names_a_version_in_utf16(value)) return has_fields_of_secret(value);
+
     struct buf ascii = {0};
     for (size_t i = 0; i < value.size; i++)
         if (value.data[i] != 0) buf_append_byte(&ascii, value.data[i]);
@@ -214,7 +221,7 @@ static json_t *mask_of(const json_t *content, bool is_base64)
     return json_sprintf("(masked, %zu byte%s)", size, size == 1 ? "" : "s");
 }
 
-/* Tools keep a copy of what they have applied in an annotation, some of them compressed. */
+/* Whether an annotation may hold a copy of the Secret. Tools keep what they have applied there, some compressed. */
 static bool is_copy(struct bytes name, const json_t *content)
 {
     return contains(name, "applied") || contains(name, "/original") || contains(name, "token-secret.value") ||
@@ -244,7 +251,7 @@ json_t *kubernetes_mask(json_t *secret)
     json_t *copy = json_object(), *content;
     const char *name;
     size_t size;
-    /* Nobody knows what a field with a number holds. */
+    /* Fields that the schema lacks are named by number. They may hold anything, so they are masked. */
     json_object_keylen_foreach(secret, name, size, content)
     {
         tree_set(copy, bytes_of(name, size),

@@ -1,4 +1,5 @@
-/* kubernetes: the objects that an API server stores, as it would serve them.
+/* kubernetes: decodes the objects that a Kubernetes API server stores in etcd into the form in which it would serve
+ * them, and masks Secrets.
  *
  * Built-in kinds are protobuf after "k8s\0": a runtime.Unknown { 1 typeMeta { 1 apiVersion, 2 kind }, 2 raw }.
  * Custom resources and their definitions are JSON or CBOR. Private to src/tools/value. */
@@ -9,23 +10,24 @@
 
 #define KUBERNETES_MAGIC BYTES_LITERAL("k8s\0")
 
-/* Fields that the table lacks are named by their numbers. Returns NULL if the value is malformed. */
+/* Decodes a built-in object. Fields that the schema lacks are named by their numbers. Returns NULL if the value is
+ * malformed. */
 json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget);
 
-/* A quick look at JSON or YAML. If it returns false, the text has no object in it. */
+/* Whether JSON or YAML text contains "apiVersion". If not, it holds no object and need not be parsed. */
 bool kubernetes_names_a_version(struct bytes text);
 /* Whether the tree has an apiVersion and a kind. Accepts NULL. */
 bool kubernetes_is_object(const json_t *tree);
-/* Adds and moves what the API server does when it reads: the resourceVersion, unless `revision` is 0, and the
- * layout of version v1 for the definition of a custom resource, which is stored as v1beta1. */
+/* Makes the changes that the API server makes when it reads an object: sets resourceVersion, unless `revision` is 0,
+ * and converts a CustomResourceDefinition from the stored v1beta1 to v1. */
 void kubernetes_complete(json_t *object, int64_t revision);
-/* Appends "Pod v1 default/web-0". */
+/* Appends the object's kind, version and name, such as "Pod v1 default/web-0". */
 void kubernetes_describe(struct buf *out, const json_t *object);
 /* Removes metadata.managedFields and returns it; NULL if there is none. */
 json_t *kubernetes_take_managed_fields(json_t *object);
 
 bool kubernetes_is_secret(const json_t *object);
-/* Says whether a text has a Secret in some other encoding within it. */
+/* A callback that says whether a string contains a Secret in another encoding, such as base64. */
 struct kubernetes_unpacker {
     bool (*finds)(void *context, struct bytes text);
     void *context;
@@ -34,7 +36,7 @@ struct kubernetes_unpacker {
 bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
 /* Whether an API server keeps a Secret under this key. */
 bool kubernetes_is_key_of_secret(struct bytes key);
-/* Whether a value that is not decoded into one object must be taken to contain a Secret. */
+/* Whether raw bytes look as if they contain a Secret. This is for values that do not decode into one object. */
 bool kubernetes_may_be_secret(struct bytes value);
 /* A copy of a Secret with "(masked, 12 bytes)" in place of all that may be secret. */
 json_t *kubernetes_mask(json_t *secret);

@@ -30,7 +30,7 @@ static bool is_well_formed(struct bytes message)
     return !reader.failed;
 }
 
-/* ---- messages that are no objects ---- */
+/* ---- messages whose JSON is not an object ---- */
 
 static json_t *time_of(struct bytes bytes, bool with_microseconds)
 {
@@ -66,7 +66,7 @@ static json_t *embedded_of(struct bytes raw, struct tree_budget *budget)
     return tree != NULL || budget->is_exceeded ? tree : tree_base64(raw);
 }
 
-/* Takes the object. */
+/* Returns the last field of a union that is set, and releases `object`. */
 static json_t *union_of(const struct schema_message *message, json_t *object)
 {
     json_t *chosen = json_null();
@@ -155,6 +155,7 @@ static bool read_field(json_t *object, const struct schema_field *field, const s
         return read_entry(collection_of(object, field), field, wire->bytes, budget);
     if (wire->type != wire_type_of(field))
         return read_packed(collection_of(object, field), field, wire->bytes, budget);
+
     bool is_empty = wire->type == WIRE_LENGTH ? wire->bytes.size == 0 : wire->value == 0;
     if (is_empty && (field->flags & SCHEMA_OMIT_EMPTY) != 0) return true;
     json_t *content = content_of(field, wire, budget);
@@ -163,7 +164,7 @@ static bool read_field(json_t *object, const struct schema_field *field, const s
     return json_object_set_new_nocheck(object, field->name, content) == 0;
 }
 
-/* NULL if the table lacks it, or has another type for it. */
+/* Looks up a field in the schema. Returns NULL if its number is unknown, or its wire type does not fit. */
 static const struct schema_field *find_field(const struct schema_message *message,
                                              const struct wire_field *wire)
 {
@@ -181,14 +182,16 @@ static bool read_fields(json_t *object, const struct schema_message *message, st
     struct wire_reader reader = wire_reader_of(bytes);
     struct wire_field wire;
     if (!is_well_formed(bytes)) return false;
+
     while (wire_next(&reader, &wire)) {
         const struct schema_field *field = find_field(message, &wire);
         if (!tree_enter(budget)) return false;
-        /* Content that does not fit the table may be of another release. */
+        /* A field that does not fit the schema may come from another Kubernetes release: show it by number. */
         if (field == NULL || !read_field(object, field, &wire, budget))
             tree_add_numbered(object, &wire, budget);
         tree_leave(budget);
     }
+
     for (const struct schema_field *field = message->fields; field->number != 0; field++)
         if ((field->flags & SCHEMA_OR_NULL) != 0 && json_object_get(object, field->name) == NULL)
             json_object_set_new_nocheck(object, field->name, json_null());
@@ -210,6 +213,7 @@ static json_t *read_message(const struct schema_message *message, struct bytes b
 {
     if (message->form == SCHEMA_OBJECT || message->form == SCHEMA_UNION)
         return read_object(message, bytes, budget);
+
     if (!is_well_formed(bytes)) return NULL;
     struct wire_field first = field_of(bytes, 1);
     switch (message->form) {

@@ -12,24 +12,24 @@
 /* How a message appears in JSON. */
 enum schema_form {
     SCHEMA_OBJECT,
-    SCHEMA_TIME,          /* a string, in seconds */
-    SCHEMA_MICRO_TIME,    /* a string, in microseconds */
+    SCHEMA_TIME,          /* a timestamp string, in whole seconds */
+    SCHEMA_MICRO_TIME,    /* a timestamp string with microseconds */
     SCHEMA_DURATION,      /* a string, as Go writes it */
-    SCHEMA_QUANTITY,      /* its string */
-    SCHEMA_INT_OR_STRING, /* the field that its first one selects */
-    SCHEMA_EMBEDDED,      /* the JSON in its bytes */
-    SCHEMA_UNION,         /* its last field that is set */
+    SCHEMA_QUANTITY,      /* the string in field 1 */
+    SCHEMA_INT_OR_STRING, /* field 2 or field 3, as field 1 selects */
+    SCHEMA_EMBEDDED,      /* the object that is encoded in field 1 */
+    SCHEMA_UNION,         /* the last of the message's fields that is set */
 };
 
-/* Greater numbers are messages. */
+/* The scalar values of schema_field.type. Values from SCHEMA_SCALARS on stand for messages. */
 enum { SCHEMA_BOOL, SCHEMA_INTEGER, SCHEMA_DOUBLE, SCHEMA_STRING, SCHEMA_BYTES, SCHEMA_SCALARS };
 
 enum schema_flag {
     SCHEMA_LIST = 1,
-    SCHEMA_MAP = 2,        /* from strings to the field's type */
-    SCHEMA_INLINE = 4,     /* its fields count as those of the message around it */
-    SCHEMA_OMIT_EMPTY = 8, /* protobuf has it always, JSON not if it is zero, false or empty */
-    SCHEMA_OR_NULL = 16,   /* JSON has null if protobuf lacks it */
+    SCHEMA_MAP = 2,        /* a map from strings to the field's type */
+    SCHEMA_INLINE = 4,     /* JSON puts the nested fields into the enclosing object */
+    SCHEMA_OMIT_EMPTY = 8, /* JSON omits the field if it is zero, false or empty */
+    SCHEMA_OR_NULL = 16,   /* JSON has null if the field is absent */
 };
 
 struct schema_field {
@@ -46,7 +46,7 @@ struct schema_message {
 
 /* The message of a field; NULL if it is a scalar. */
 const struct schema_message *schema_of_field(const struct schema_field *field);
-/* A kind that is not known gets a message with only its metadata. */
+/* Returns the schema of a kind. An unknown kind gets a schema with only `metadata`. */
 const struct schema_message *schema_of_kind(struct bytes api_version, struct bytes kind);
 
 #endif

@@ -114,7 +114,7 @@ static size_t read_digits(struct bytes name, size_t at, double *number)
     return at;
 }
 
-/* At the first difference, letters come last, and digits count as the number that they begin. */
+/* Orders names as kubectl's YAML does: at the first difference, letters come last, and digits compare as numbers. */
 static int compare_names(const void *first, const void *second)
 {
     struct bytes a = ((const struct tree_member *)first)->name,
@@ -124,6 +124,7 @@ static int compare_names(const void *first, const void *second)
     if (at == a.size || at == b.size) return bytes_compare(a, b);
     if (is_letter(a.data[at]) != is_letter(b.data[at])) return is_letter(a.data[at]) ? 1 : -1;
     if (is_letter(a.data[at])) return bytes_compare(a, b);
+
     double a_number = 0;
     for (size_t i = at; (a.data[at] == '0' || b.data[at] == '0') && i > 0 && isdigit(a.data[i - 1]); i--)
         if (a.data[i - 1] != '0') a_number = 1; /* the zero is not a leading one */
@@ -149,7 +150,7 @@ struct tree_member *tree_sorted_members(json_t *object)
 
 /* ---- JSON ---- */
 
-/* The fewest digits that give the same number again, with an exponent where Go writes one. */
+/* Writes the fewest digits that parse back to the same number, with an exponent where Go writes one. */
 static void write_real(struct buf *out, double number)
 {
     enum { DIGITS_MAX = 17, EXPONENT_MIN = -4, EXPONENT_MAX = 5 };
@@ -157,6 +158,7 @@ static void write_real(struct buf *out, double number)
     int digits = 0;
     do snprintf(text, sizeof(text), "%.*e", digits++, number);
     while (digits < DIGITS_MAX && strtod(text, NULL) != number);
+
     int exponent = (int)strtol(strchr(text, 'e') + 1, NULL, 10);
     if (number == floor(number) && fabs(number) < 0x1p63)
         buf_printf(out, "%.0f", number);
@@ -203,7 +205,7 @@ void tree_write_json(struct buf *out, json_t *tree)
     }
 }
 
-/* jansson has no limit on the size, so the tokens are counted first. */
+/* Whether JSON text stays within the budget. jansson has no size limit, so the tokens are counted before parsing. */
 static bool fits(struct bytes text, struct tree_budget *budget)
 {
     size_t outside = budget->depth;
@@ -218,7 +220,7 @@ static bool fits(struct bytes text, struct tree_budget *budget)
     return !budget->is_exceeded;
 }
 
-/* jansson refuses an integer beyond 64 bits. Kubernetes takes it for a real number, so it is written as one. */
+/* Copies JSON text, adding ".0" to integers beyond 64 bits. jansson refuses them; Kubernetes reads them as reals. */
 static void widen_integers(struct bytes text, struct buf *out)
 {
     for (struct bytes token; (token = json_token(&text)).size > 0; buf_append_byte(out, ' ')) {
@@ -238,6 +240,7 @@ json_t *tree_from_json(struct bytes text, struct tree_budget *budget)
     json_error_t error;
     json_t *tree = json_loadb(chars_of(text), text.size, FLAGS, &error);
     if (tree != NULL || json_error_code(&error) != json_error_numeric_overflow) return tree;
+
     struct buf widened = {0};
     widen_integers(text, &widened);
     tree = json_loadb(buf_string(&widened), widened.size, FLAGS, NULL);

@@ -1,5 +1,6 @@
-/* tree: what every structured value is decoded into. It is a jansson value, whose strings and names may be any
- * bytes. Decoders return a new reference, or NULL if the input is malformed or beyond the limits.
+/* tree: the common form into which JSON, YAML, CBOR and protobuf values are decoded. A tree is a jansson value whose
+ * strings and names may be any bytes. Decoders return a new reference, or NULL if the input is malformed or beyond
+ * the limits.
  *
  * Private to src/tools/value. */
 #ifndef TOOLS_VALUE_TREE_H
@@ -18,10 +19,10 @@
     json_object_foreach(object, name, value) if ((size) = strlen(name), true)
 #endif
 
-/* Ten times the nodes and twice the depth of large custom resource definitions. */
+/* The limits of a tree: ten times the nodes and twice the depth of large custom resource definitions. */
 enum { TREE_NODES_MAX = 500 * 1000, TREE_DEPTH_MAX = 128 };
 
-/* What a decoder has used up. Zero-initialised: nothing. */
+/* Counts a decoder's nodes and depth against the limits. Initialize it with zeros. */
 struct tree_budget {
     size_t nodes, depth;
     bool is_exceeded;
@@ -36,15 +37,15 @@ static inline void tree_leave(struct tree_budget *budget)
 
 json_t *tree_string(struct bytes text);
 json_t *tree_base64(struct bytes bytes);
-/* A number; as a string if JSON has no such number. */
+/* These return a JSON number, or a string for NaN, infinities and integers above INT64_MAX. */
 json_t *tree_real(double number);
 json_t *tree_unsigned(uint64_t number);
-/* Empty if it is no string. Accepts NULL. */
+/* Returns the bytes of a string node; empty for any other node, and for NULL. */
 struct bytes tree_text(const json_t *tree);
 bool tree_is(const json_t *tree, const char *text);
-/* Sets a member, and takes the reference. */
+/* Sets a member of an object, and takes over the reference to `member`. */
 void tree_set(json_t *object, struct bytes name, json_t *member);
-/* Borrows a member; NULL if there is none. */
+/* Returns a borrowed member of an object; NULL if there is none. */
 json_t *tree_get(const json_t *object, struct bytes name);
 
 struct tree_member {
@@ -61,15 +62,15 @@ void tree_write_literal(struct buf *out, const json_t *tree);
 /* ---- formats ---- */
 
 json_t *tree_from_json(struct bytes text, struct tree_budget *budget);
-/* On one line. */
+/* Appends the tree as JSON on one line, with sorted names. */
 void tree_write_json(struct buf *out, json_t *tree);
 
-/* Reads the first document, which must have no aliases. `is_whole` tells whether the tree has all that the text
- * says, which it has not if another document follows or a name is repeated. */
+/* Parses the first YAML document, which must have no aliases. *is_whole becomes false if the tree lacks a part of
+ * the text, because another document follows or a name is repeated. */
 struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
     __attribute__((warn_unused_result));
-/* With the order, quotes and line breaks of `kubectl get -o yaml`. It is cut after so many bytes, because the
- * indentation of a deep tree can multiply its size by a hundred. */
+/* tree_write_yaml uses the order, quotes and line breaks of `kubectl get -o yaml`. It stops after TREE_YAML_MAX
+ * bytes, because the indentation of a deep tree can multiply its size by a hundred. */
 enum { TREE_YAML_MAX = 32 * 1024 * 1024 };
 void tree_write_yaml(struct buf *out, json_t *tree);
 
@@ -80,11 +81,11 @@ json_t *tree_from_cbor(struct bytes bytes, struct tree_budget *budget);
 /* Reads protobuf without a schema. Fields are named by their numbers. As almost any short byte string is valid
  * protobuf, it also returns NULL for what no usual encoder writes. */
 json_t *tree_from_protobuf(struct bytes bytes, struct tree_budget *budget);
-/* Adds one such field to an object. A number that comes again makes a list. */
+/* Adds a protobuf field to an object, named by its number. A repeated number makes a list. */
 struct wire_field;
 void tree_add_numbered(json_t *object, const struct wire_field *field, struct tree_budget *budget);
 
-/* Whether it is UTF-8 without other control characters than tabs and line breaks. */
+/* Whether the bytes are UTF-8 with no control characters except tabs and line breaks. */
 bool tree_is_printable(struct bytes bytes);
 
 #endif

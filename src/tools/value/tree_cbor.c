@@ -1,4 +1,4 @@
-/* CBOR. Kubernetes writes its strings as byte strings, and marks those that JSON has in base64 with a tag. */
+/* Decodes CBOR into a tree. Kubernetes writes its strings as byte strings, and tags those that JSON has in base64. */
 #include "tools/value/tree.h"
 
 #include "base/text.h"
@@ -42,7 +42,7 @@ static bool read_head(struct reader *reader, struct head *head)
     return true;
 }
 
-/* Whether an item has another part after `count` of them. */
+/* Whether an array, map or chunked string goes on after `count` elements. Consumes the closing BREAK byte. */
 static bool has_more(struct reader *reader, const struct head *head, uint64_t count)
 {
     struct bytes stop;
@@ -62,6 +62,7 @@ static json_t *read_string(struct reader *reader, const struct head *head, bool 
         if (is_valid) buf_append_bytes(&joined, text);
         text = buf_bytes(&joined);
     }
+
     json_t *string = !is_valid                          ? NULL
                      : in_base64 || !text_is_utf8(text) ? tree_base64(text)
                                                         : tree_string(text);

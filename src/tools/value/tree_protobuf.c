@@ -1,11 +1,11 @@
-/* Protobuf without a schema. Whether a field with a length is text, a message or bytes has to be guessed. */
+/* Decodes protobuf without a schema, guessing whether each length-delimited field is text, a message or bytes. */
 #include "tools/value/tree.h"
 
 #include "base/wire.h"
 
 #include <stdio.h>
 
-/* Encoders write fields in the order of their numbers, and people choose small ones. */
+/* Guesses whether the bytes are a message: real messages have small field numbers, in ascending order. */
 static bool is_message(struct bytes bytes)
 {
     enum { NUMBER_MAX = 2047 };

@@ -1,5 +1,5 @@
-/* YAML, by libyaml. The library that kubectl uses is a translation of it, so both fold long lines alike. What
- * is left to do here is the choice of quotes. */
+/* Reads and writes trees as YAML, with libyaml. kubectl uses a Go translation of libyaml, so both fold long lines
+ * alike; only kubectl's choice of quotes is reproduced here. */
 #include "tools/value/tree.h"
 
 #include "base/text.h"
@@ -12,7 +12,7 @@
 
 /* ---- what a scalar without quotes means ---- */
 
-/* `words` has a blank before and after each. */
+/* Whether `text` is in the list `words`, in which each word has a space before and after it. */
 static bool is_one_of(const char *text, const char *words)
 {
     size_t size = strlen(text);
@@ -24,7 +24,7 @@ static bool is_one_of(const char *text, const char *words)
 
 static const char digits[] = "0123456789";
 
-/* Such as -1.5e3 and .5, if it is not too large. */
+/* Whether the text is a finite decimal number, such as -1.5e3 or .5. */
 static bool is_float(const char *text)
 {
     char *end;
@@ -33,7 +33,7 @@ static bool is_float(const char *text)
     return end != text && *end == 0 && isfinite(number);
 }
 
-/* Such as 12:30:45, which YAML 1.1 reads as a number to base 60. */
+/* Whether the text is like 12:30:45, which YAML 1.1 reads as a number to base 60. */
 static bool is_sexagesimal(const char *text)
 {
     text += *text == '+' || *text == '-';
@@ -64,6 +64,7 @@ static bool is_timestamp(const char *text)
     int day = parts.tm_mday;
     timegm(&parts);
     if (parts.tm_mday != day) return false;
+
     char separator = *rest;
     if (separator == 0) return true;
     rest = strchr("Tt ", separator) != NULL ? strptime(rest + 1, "%H:%M:%S", &parts) : NULL;
@@ -87,7 +88,7 @@ static bool is_number(const char *text)
     return is;
 }
 
-/* Whether a reader of YAML 1.1 would take it for something else than a string. */
+/* Whether YAML 1.1 would read the unquoted text as something other than a string. */
 static bool needs_quotes(const char *text)
 {
     static const char words[] =
@@ -116,7 +117,7 @@ static int append_output(void *context, unsigned char *data, size_t size)
     return 1;
 }
 
-/* An emitter only fails for a wrong order of events. It frees the event. */
+/* Emits and frees an event. The result is ignored, because only a wrong order of events can fail. */
 static void emit(yaml_emitter_t *emitter, yaml_event_t *event)
 {
     (void)yaml_emitter_emit(emitter, event);
@@ -184,12 +185,14 @@ void tree_write_yaml(struct buf *out, json_t *tree)
     yaml_event_t event;
     struct output output = {out, TREE_YAML_MAX};
     if (!yaml_emitter_initialize(&emitter)) return;
+
     yaml_emitter_set_output(&emitter, append_output, &output);
     yaml_emitter_set_unicode(&emitter, 1);
     yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING);
     emit(&emitter, &event);
     yaml_document_start_event_initialize(&event, NULL, NULL, NULL, 1);
     emit(&emitter, &event);
+
     emit_tree(&emitter, tree);
     /* The stream is not ended, because that would write "..." after some blocks. */
     yaml_document_end_event_initialize(&event, 1);
@@ -202,7 +205,7 @@ void tree_write_yaml(struct buf *out, json_t *tree)
 
 struct reader {
     yaml_parser_t parser;
-    yaml_event_t event; /* the current one */
+    yaml_event_t event; /* the event that was parsed last */
     struct tree_budget budget;
     bool is_whole;
 };
@@ -220,7 +223,7 @@ static struct error *advance(struct reader *reader)
                      reader->parser.problem != NULL ? reader->parser.problem : "this is not YAML");
 }
 
-/* Only what is written as in JSON counts as a number, a truth value or null. */
+/* Converts a scalar. It becomes a number, a boolean or null only if it is spelled as in JSON. */
 static json_t *scalar_of(const yaml_event_t *event)
 {
     struct bytes text = bytes_of(event->data.scalar.value, event->data.scalar.length);
@@ -264,6 +267,7 @@ static struct error *read_node(struct reader *reader, json_t **node)
     if (type == YAML_ALIAS_EVENT)
         return wrong(reader, "aliases are not supported: write out the value in full");
     if (!tree_enter(&reader->budget)) return wrong(reader, "the document is too large or too deep");
+
     json_t *made = type == YAML_SCALAR_EVENT          ? scalar_of(&reader->event)
                    : type == YAML_MAPPING_START_EVENT ? json_object()
                                                       : json_array();
@@ -295,11 +299,13 @@ struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
     json_t *root = NULL;
     if (!yaml_parser_initialize(&reader.parser)) return error_new(ERROR_LIMIT, "no memory for a parser");
     yaml_parser_set_input_string(&reader.parser, text.size == 0 ? (const uint8_t *)"" : text.data, text.size);
+
     struct error *error = read_document(&reader, &root);
     if (error == NULL)
         *tree = root;
     else
         json_decref(root);
+
     *is_whole = reader.is_whole;
     yaml_event_delete(&reader.event);
     yaml_parser_delete(&reader.parser);

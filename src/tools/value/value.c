@@ -1,4 +1,4 @@
-/* Finds out what a value is. */
+/* Decodes a value: removes encryption and gzip, detects the format, and masks Secrets. */
 #include "tools/value/value_state.h"
 
 #include "api/json_scan.h"
@@ -17,7 +17,7 @@
 
 /* ---- layers ---- */
 
-/* Takes the buffer. */
+/* Makes a decrypted or decompressed buffer the value's content, and takes ownership of the buffer. */
 static void replace_content(struct value *value, struct buf *content)
 {
     buf_deinit(&value->unpacked);
@@ -34,12 +34,14 @@ static bool decrypt(struct value *value, struct bytes key, const struct sealed *
     bool is_kms = bytes_equal(sealed->provider, BYTES_LITERAL("kms"));
     enum keyring_result result =
         keyring != NULL ? keyring_open(keyring, key, sealed, &plain) : KEYRING_NO_KEY;
+
     buf_printf(&value->layers, "%s with %.*s", result == KEYRING_OPENED ? "decrypted" : "encrypted",
                (int)sealed->provider.size, (const char *)sealed->provider.data);
     if (is_kms)
         buf_printf(&value->layers, " %.*s", (int)sealed->version.size, (const char *)sealed->version.data);
     buf_printf(&value->layers, ", %s %.*s", is_kms ? "provider" : "key", (int)sealed->name.size,
                (const char *)sealed->name.data);
+
     if (result == KEYRING_OPENED) {
         replace_content(value, &plain);
         return true;
@@ -52,28 +54,31 @@ static bool decrypt(struct value *value, struct bytes key, const struct sealed *
     return false;
 }
 
-/* Returns false if the value stays as it is. */
+/* Removes one layer of gzip. Returns false if the data are damaged or too large. */
 static bool gunzip(struct value *value)
 {
     enum { CHUNK = 64 * 1024, ONLY_GZIP = 16 };
     struct buf plain = {0};
     z_stream stream = {.next_in = value->content.data, .avail_in = (uInt)value->content.size};
     int status = inflateInit2(&stream, MAX_WBITS + ONLY_GZIP);
+
     while (status == Z_OK && plain.size <= VALUE_UNPACKED_MAX) {
         stream.next_out = buf_reserve(&plain, CHUNK);
         stream.avail_out = CHUNK;
         status = inflate(&stream, Z_NO_FLUSH);
         plain.size += CHUNK - stream.avail_out;
         if (status == Z_STREAM_END && stream.avail_in > 0)
-            status = inflateReset(&stream); /* another member */
+            status = inflateReset(&stream); /* gzip streams may be concatenated */
     }
     inflateEnd(&stream);
+
     if (status != Z_STREAM_END || plain.size > VALUE_UNPACKED_MAX) {
         value->remark = plain.size > VALUE_UNPACKED_MAX ? "gzip data larger than 16 MiB" : "damaged gzip";
         value->has_packed_secret = kubernetes_may_be_secret(buf_bytes(&plain));
         buf_deinit(&plain);
         return false;
     }
+
     buf_append_string(&value->layers, "gzip");
     replace_content(value, &plain);
     return true;
@@ -105,7 +110,7 @@ static bool is_json(struct bytes text)
            json_skip_blanks(bytes_of(text.data + used, text.size - used)).size == 0;
 }
 
-/* A single line such as "note: hello" is rather text. */
+/* Parses a YAML mapping or list, or returns NULL. A single line such as "note: hello" counts as plain text. */
 static json_t *yaml_of(struct bytes text, bool *is_whole)
 {
     json_t *tree = NULL;
@@ -115,7 +120,8 @@ static json_t *yaml_of(struct bytes text, bool *is_whole)
     return NULL;
 }
 
-/* Text stays as it was written, unless it is an object in JSON or one Secret. */
+/* Classifies text as JSON, YAML or plain. Only a Kubernetes object in JSON, or a single Secret, gets a tree; other
+ * text is shown as it was written. */
 static void read_text(struct value *value, struct tree_budget *budget)
 {
     struct bytes text = without_mark(value->content);
@@ -151,23 +157,24 @@ static void read_content(struct value *value)
             is_cbor ? tree_from_cbor(value->content, &budget) : tree_from_protobuf(value->content, &budget);
         value->form = value->tree == NULL ? VALUE_BINARY : is_cbor ? VALUE_CBOR : VALUE_PROTOBUF;
     }
+
     if (budget.is_exceeded) value->remark = "too large or too deep to decode";
     if (kubernetes_is_object(value->tree)) value->form = VALUE_KUBERNETES;
 }
 
 /* ---- Secrets within a value ---- */
 
-/* Objects keep bytes in base64, as a ConfigMap's binaryData and Helm's releases do. Those bytes are a value again. */
+/* Limits of the search in base64, in which a ConfigMap's binaryData and Helm's releases may hide a Secret. */
 enum { BASE64_LEAST = 40, NESTING_MAX = 6 };
 
 struct search {
     int depth;
-    size_t unpacked; /* bytes */
+    size_t unpacked; /* bytes decompressed so far */
 };
 
 static bool contains_secret(const struct value *value, struct search *search);
 
-/* What is beyond the limits counts as a Secret. */
+/* Whether base64 text decodes to a value with a Secret. Text beyond the search's limits counts as a Secret. */
 static bool is_packed_secret(struct search *search, struct bytes base64)
 {
     struct value *inner = mem_zalloc(1, sizeof(*inner));
@@ -175,6 +182,7 @@ static bool is_packed_secret(struct search *search, struct bytes base64)
     bool is_secret = text_parse_base64(base64, &bytes) &&
                      (search->depth == NESTING_MAX || search->unpacked > VALUE_UNPACKED_MAX);
     inner->content = buf_bytes(&bytes);
+
     if (!is_secret && bytes.size > 0) {
         gunzip_layers(inner);
         search->unpacked += inner->remark != NULL ? VALUE_UNPACKED_MAX / NESTING_MAX : inner->unpacked.size;
@@ -183,6 +191,7 @@ static bool is_packed_secret(struct search *search, struct bytes base64)
         is_secret = contains_secret(inner, search);
         search->depth--;
     }
+
     buf_deinit(&bytes);
     value_free(inner);
     return is_secret;
@@ -191,7 +200,8 @@ static bool is_packed_secret(struct search *search, struct bytes base64)
 static bool has_packed_secret(void *context, struct bytes text)
 {
     for (size_t start = 0, end = 0; start < text.size; start = ++end) {
-        if (start > 0 && text.data[start - 1] == '\\') end = ++start; /* the n of \n */
+        /* Skip the letter of an escape such as \n. */
+        if (start > 0 && text.data[start - 1] == '\\') end = ++start;
         while (end < text.size && (isalnum(text.data[end]) || text.data[end] == '+' || text.data[end] == '/'))
             end++;
         if (end - start >= BASE64_LEAST &&
@@ -236,6 +246,7 @@ struct value *value_decode(struct bytes key, struct bytes stored, int64_t revisi
         value->form = VALUE_ENCRYPTED;
         return value;
     }
+
     gunzip_layers(value);
     read_content(value);
     if (value->form == VALUE_KUBERNETES) kubernetes_complete(value->tree, revision);

@@ -1,4 +1,4 @@
-/* value: what the bytes of a value say, for people. Everything that shows a value goes through it.
+/* value: decodes stored values into readable text, and compares them. Every tool that shows a value uses it.
  *
  *     stored bytes ─▶ decrypt (keyring.h), gunzip ─▶ Kubernetes object, CBOR or protobuf ─▶ tree ─▶ YAML
  *                                                 └▶ JSON, indented; YAML and other text, as it is; hex
@@ -17,7 +17,7 @@
 
 enum {
     VALUE_HEX_MAX = 256 * 1024,            /* bytes that are shown in hex */
-    VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* what gzip may give */
+    VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* the most bytes that gzip data are decompressed to */
     VALUE_GZIP_LAYERS_MAX = 4,
 };
 
@@ -27,66 +27,66 @@ enum value_form {
     VALUE_JSON,
     VALUE_YAML,
     VALUE_BINARY,
-    VALUE_KUBERNETES, /* an object, in any encoding */
+    VALUE_KUBERNETES, /* a Kubernetes object, in any encoding */
     VALUE_CBOR,
     VALUE_PROTOBUF,
-    VALUE_ENCRYPTED, /* and there is no key for it */
-    VALUE_MASKED,    /* a Secret that cannot be decoded, or is a part of the value */
+    VALUE_ENCRYPTED, /* encrypted, and no key decrypts it */
+    VALUE_MASKED,    /* hidden as a whole: an undecodable Secret, or a value that contains one */
 };
 
-/* Zero-initialised: masked and folded, without keys. */
+/* With all options zero, Secrets are masked, managedFields are folded, and nothing is decrypted. */
 struct value_options {
     bool shows_secrets;
     bool shows_managed_fields;
-    const struct keyring *keyring; /* or NULL */
+    const struct keyring *keyring; /* the keys for encrypted values, or NULL */
 };
 
 struct value;
 
-/* `revision` is the key's mod_revision, which an object gets as its resourceVersion; 0: none. */
+/* Decodes a value. `revision` is the key's mod_revision, which an object gets as its resourceVersion; 0: none. */
 struct value *value_decode(struct bytes key, struct bytes stored, int64_t revision,
                            const struct value_options *options)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Accepts NULL. */
+/* Frees a decoded value. Accepts NULL. */
 void value_free(struct value *value);
 
-/* A quick look. If it returns true, the value is text or bytes that hold no Secret and no object, so that they
- * can be shown or cut without decoding them. */
+/* A cheap check. If it returns true, the value holds no Secret and no object, and can be shown or truncated without
+ * decoding it. */
 bool value_is_plain(struct bytes key, struct bytes stored);
-/* Whether the stored bytes must be masked. Those of an encrypted value need not. */
+/* Whether the stored bytes reveal a Secret, and so must be masked. Encrypted bytes reveal none. */
 bool value_holds_secret(struct bytes key, struct bytes stored);
 
 enum value_form value_form(const struct value *value);
-/* Whether it was decrypted or decompressed. */
+/* Whether the value was decrypted or decompressed. */
 bool value_is_unpacked(const struct value *value);
-/* Whether the stored bytes say it themselves: the form is one up to VALUE_BINARY, and nothing was unpacked. */
+/* Whether the value needs no decoding: it is empty, text, JSON, YAML or plain binary, and was not unpacked. */
 bool value_is_as_stored(const struct value *value);
-/* Whether something is hidden. The stored bytes must then not be shown or copied. */
+/* Whether any part of the value is masked. The stored bytes must then not be shown or copied. */
 bool value_is_masked(const struct value *value);
 
-/* Appends what it is, on one line: "JSON", "gzip, text", "Deployment apps/v1 shop/web", "encrypted with aescbc,
- * key key1". */
+/* Appends a one-line description of the value, such as "JSON", "gzip, text", "Deployment apps/v1 shop/web" or
+ * "encrypted with aescbc, key key1". */
 void value_write_label(const struct value *value, struct buf *out);
 /* Appends the content. Each line ends with "\n". `columns` limits the width of a hex dump. */
 void value_write(const struct value *value, int columns, struct buf *out);
 /* Appends a hex dump of any bytes. */
 void value_write_hex(struct bytes bytes, int columns, struct buf *out);
-/* Appends the content as a JSON value on one line. Text is a string, other bytes are one in base64, and what
- * cannot be shown is null. */
+/* Appends the content as JSON on one line. Text becomes a string, binary data a base64 string, and an encrypted or
+ * wholly masked value null. */
 void value_write_json(const struct value *value, struct buf *out);
 
 /* ---- changes by field ---- */
 
-/* Borrowed for the call. The sides are on one line, and absent if their `data` is NULL. */
+/* One changed field, borrowed for the callback. `before` and `after` are one line each; their `data` is NULL if the
+ * field was added or removed. */
 struct value_change {
-    struct bytes
-        path; /* spec.containers[web].image; elements of a list are known by their names, if they can */
+    struct bytes path; /* such as spec.containers[web].image */
     struct bytes before, after;
-    struct bytes old_text, new_text; /* the strings themselves, if both sides are and one has several lines */
+    struct bytes old_text, new_text; /* the full texts, if both sides are strings and one has several lines */
 };
 typedef void value_change_fn(void *context, const struct value_change *change);
 
-/* Whether value_compare can compare the two: both have fields. */
+/* Whether both values are objects with fields, as value_compare requires. */
 bool value_can_compare(const struct value *before, const struct value *after);
 /* Calls `visit` for each field that differs. A masked field shows that it has changed, but not how. */
 void value_compare(const struct value *before, const struct value *after, value_change_fn *visit,

@@ -6,7 +6,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-/* A part of a value. What is real decides whether it has changed, what is shown is written. NULL: absent. */
+/* One side of a comparison. `real` is compared, and `shown`, which may be masked, is printed. Both are NULL if this
+ * side lacks the field. */
 struct side {
     json_t *real, *shown;
 };
@@ -26,7 +27,8 @@ static bool is_word(struct bytes text, const char *others)
     return text.size > 0;
 }
 
-/* A string has no quotes if nobody can mistake it. Returns the text, whose data is NULL for an absent side. */
+/* Writes one side of a change, and returns its text, whose data is NULL for an absent side. A string is quoted only
+ * if it would be ambiguous. */
 static struct bytes write_side(struct side side, const json_t *other, struct buf *out)
 {
     if (side.shown == NULL) return BYTES_EMPTY;
@@ -80,6 +82,7 @@ static void compare_objects(struct comparison *comparison, struct side before, s
         tree_set(all, bytes_of(name, size), json_null());
     json_object_keylen_foreach(after.real, name, size, member)
         tree_set(all, bytes_of(name, size), json_null());
+
     struct tree_member *members = tree_sorted_members(all);
     for (size_t i = 0; i < json_object_size(all); i++) {
         if (path_size > 0) buf_append_byte(&comparison->path, '.');
@@ -90,18 +93,19 @@ static void compare_objects(struct comparison *comparison, struct side before, s
         compare(comparison, member_of(before, members[i].name), member_of(after, members[i].name));
         comparison->path.size = path_size;
     }
+
     free(members);
     json_decref(all);
 }
 
-/* ---- lists. Nothing within one is masked. ---- */
+/* ---- lists, whose elements are never masked ---- */
 
 static struct side element_of(json_t *list, size_t index)
 {
     return (struct side){json_array_get(list, index), json_array_get(list, index)};
 }
 
-/* The elements by their member `key`, in their order; NULL unless that tells them all apart. */
+/* Indexes a list's elements by their field `key`, in order. Returns NULL unless each has a unique name there. */
 static json_t *by_key(json_t *list, const char *key)
 {
     json_t *elements = json_object();
@@ -130,7 +134,7 @@ static void compare_named(struct comparison *comparison, json_t *before, json_t 
     json_decref(all);
 }
 
-/* The common end is set aside, so that one inserted or removed element is one change. */
+/* Compares lists by position. Their common suffix is skipped, so that one inserted or removed element is one change. */
 static void compare_in_order(struct comparison *comparison, json_t *before, json_t *after)
 {
     size_t old = json_array_size(before), new = json_array_size(after), path_size = comparison->path.size;
@@ -139,6 +143,7 @@ static void compare_in_order(struct comparison *comparison, json_t *before, json
         old--;
         new --;
     }
+
     for (size_t i = 0; i < old || i < new; i++) {
         buf_printf(&comparison->path, "[%zu]", i);
         compare(comparison, element_of(i < old ? before : NULL, i), element_of(i < new ? after : NULL, i));
@@ -156,7 +161,7 @@ static void compare_lists(struct comparison *comparison, json_t *before, json_t 
         json_decref(old);
         json_decref(new);
     }
-    /* They have no names, or only their order has changed. */
+    /* The elements have no names, or only their order has changed. */
     if (comparison->count == count) compare_in_order(comparison, before, after);
 }
 

@@ -1,4 +1,4 @@
-/* A decoded value. Private to src/tools/value. */
+/* value_state: the fields of a decoded value, which value.c fills in for value_write.c and value_compare.c. */
 #ifndef TOOLS_VALUE_VALUE_STATE_H
 #define TOOLS_VALUE_VALUE_STATE_H
 
@@ -9,13 +9,12 @@ struct value {
     enum value_form form;
     struct bytes content; /* the stored bytes, or `unpacked` */
     struct buf unpacked;
-    struct buf
-        layers; /* what was unpacked, each followed by ", "; for VALUE_ENCRYPTED, the rest of the label */
-    const char *remark;     /* why it is not decoded further, or NULL */
-    bool has_packed_secret; /* in gzip that could only be read in part */
-    /* For the forms with fields. `shown` is `tree` itself, or a copy in which parts are replaced by a string. */
+    struct buf layers;      /* the label's beginning, such as "gzip, "; for VALUE_ENCRYPTED, all of it */
+    const char *remark;     /* why the value is not decoded further, or NULL */
+    bool has_packed_secret; /* a Secret was seen in gzip data that could only be read in part */
+    /* The decoded fields; NULL for text and binary. `shown` is `tree` itself, or a copy with masked Secrets. */
     json_t *tree, *shown;
-    json_t *folded; /* the managed fields, which were taken out of both */
+    json_t *folded; /* metadata.managedFields, which was removed from `tree` and `shown` */
 };
 
 #endif

@@ -1,4 +1,4 @@
-/* Writes a decoded value. */
+/* Prints a decoded value: its label, its content as text or a hex dump, or JSON. */
 #include "tools/value/value_state.h"
 
 #include "api/json_scan.h"
@@ -7,7 +7,7 @@
 
 enum { HEX_BYTES_MAX = 16, HEX_BYTES_MIN = 4, JSON_INDENT = 2 };
 
-/* Names come from the value, so they must not break the line. */
+/* Replaces control characters from `start` on by spaces, because names in a value may contain line breaks. */
 static void keep_on_one_line(struct buf *out, size_t start)
 {
     for (size_t i = start; i < out->size; i++)
@@ -50,6 +50,7 @@ static void write_indented(struct bytes text, struct buf *out)
         buf_append_bytes(out, token);
         if (token.data[0] == ':') buf_append_byte(out, ' ');
     }
+
     if (out->size <= limit) return;
     out->size = start;
     buf_append_bytes(out, text);
@@ -57,10 +58,11 @@ static void write_indented(struct bytes text, struct buf *out)
 
 void value_write_hex(struct bytes bytes, int columns, struct buf *out)
 {
-    /* "0000  xx xx ...  ....": the offset, 1 + 3 n, 2 + n */
+    /* A line of n bytes, "0000  xx xx ...  ....", takes the offset's digits and 3 + 4 n columns. */
     int digits = bytes.size > 0xffff ? 6 : 4;
     size_t per_line = HEX_BYTES_MAX;
     while (per_line > HEX_BYTES_MIN && digits + 3 + 4 * (int)per_line > columns) per_line /= 2;
+
     for (size_t at = 0; at < bytes.size; at += per_line) {
         size_t count = bytes.size - at < per_line ? bytes.size - at : per_line;
         buf_printf(out, "%0*zx ", digits, at);
@@ -79,12 +81,13 @@ void value_write_hex(struct bytes bytes, int columns, struct buf *out)
     }
 }
 
-/* The comment that stands for the managed fields is the first line of the metadata. */
+/* Writes the tree as YAML. Folded managedFields appear as a comment on the first line of the metadata. */
 static void write_object(const struct value *value, struct buf *out)
 {
     const struct bytes heading = BYTES_LITERAL("\nmetadata:\n");
     struct buf yaml = {0};
     tree_write_yaml(&yaml, value->shown);
+
     const uint8_t *found = value->folded != NULL ? bytes_find(buf_bytes(&yaml), heading) : NULL;
     size_t head = found != NULL ? (size_t)(found - yaml.data) + heading.size : yaml.size;
     buf_append(out, yaml.data, head);
@@ -98,6 +101,7 @@ static void write_object(const struct value *value, struct buf *out)
         keep_on_one_line(out, start);
         buf_append_byte(out, '\n');
     }
+
     buf_append(out, yaml.data + head, yaml.size - head);
     buf_deinit(&yaml);
 }
@@ -111,6 +115,7 @@ void value_write(const struct value *value, int columns, struct buf *out)
         buf_printf(out, ", %zu bytes)\n", content.size);
     }
     if (value->remark != NULL) buf_printf(out, "(%s)\n", value->remark);
+
     if (value->shown != NULL) {
         write_object(value, out);
     } else if (value->form == VALUE_JSON) {
