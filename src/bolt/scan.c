@@ -208,13 +208,13 @@ static struct error *scan_file(struct scan *scan)
  * version of a page. */
 static struct error *check_rows(struct bolt *db, uint32_t found)
 {
-    uint32_t told;
+    uint32_t stored;
     db->rows = found;
-    if (db->any_rows || !meta_rows_checksum(&db->meta, &told) || told == found) return NULL;
+    if (db->any_rows || !meta_rows_checksum(&db->meta, &stored) || stored == found) return NULL;
     return error_new(ERROR_CORRUPT,
                      "the checksum of its rows is wrong (%08" PRIx32 ", not %08" PRIx32
                      "): the file is damaged",
-                     found, told);
+                     found, stored);
 }
 
 struct error *bolt_verify(struct bolt *db)

@@ -361,7 +361,7 @@ static void answer(struct node *node, struct node_application *application)
         request->node.revision = mvcc_compact_revision(node->store);
         request->error = application->status;
         node_work_end(node, request);
-        node_queue_put(&node->compactions, request);
+        node_queue_put(&node->compaction.requests, request);
         return;
     }
     node_reply(node, request, application->status);
@@ -489,7 +489,7 @@ static struct error *apply_request(struct node *node, const struct raft_entry *e
  * extends them first, because no lease could be renewed during the election. */
 static void first_of_term(struct node *node)
 {
-    int64_t election = node->config.tick * node->config.election_ticks;
+    int64_t election = node_election_timeout(node);
     if (node->soft.role != RAFT_LEADER) return;
     node_lend_raft(node);
     lessor_promote(node->lessor, election, node->now);

@@ -24,8 +24,8 @@ bool node_can_compact(const struct node *node)
 
 static void end_compaction_batch(struct node *node)
 {
-    node->compaction_rows = 0;
-    node->compaction_next = node->now + node->config.limits.compaction_pause;
+    node->compaction.rows = 0;
+    node->compaction.next_at = node->now + node->config.limits.compaction_pause;
     node->seal_now = true; /* commit after each batch, as etcd does, to free the memory of the deleted rows */
 }
 
@@ -33,32 +33,32 @@ static void end_compaction_batch(struct node *node)
 struct error *node_compact_some(struct node *node)
 {
     enum { ROWS_PER_RUN = 125 };
-    if (!node_can_compact(node) || node->now < node->compaction_next) return NULL;
+    if (!node_can_compact(node) || node->now < node->compaction.next_at) return NULL;
 
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
-    size_t left = node->config.limits.compaction_rows - node->compaction_rows;
+    size_t left = node->config.limits.compaction_rows - node->compaction.rows;
     size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
-    if (node->compaction_began == 0) node->compaction_began = began;
+    if (node->compaction.began == 0) node->compaction.began = began;
 
     node_cached_begin(node);
     TRY(node_cached_end(node, mvcc_compact_step(node->store, rows, &finished),
-                        &node->scans[NODE_SCAN_COMPACTION].missed));
+                        &node->cache.scans[NODE_SCAN_COMPACTION].missed));
     metric_add(&node->metrics.compacted_keys, mvcc_compacted_rows(node->store) - before);
     metric_observe(&node->metrics.compaction_pause, node_clock(node) - began);
     if (node_scan_waits(node, NODE_SCAN_COMPACTION)) return NULL;
 
-    node->compaction_rows += rows;
+    node->compaction.rows += rows;
     if (rows == left || finished != 0)
         end_compaction_batch(node);
     else
         node->more = true;
 
     if (finished != 0) {
-        log_compaction(node, finished, node_clock(node) - node->compaction_began);
-        metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction_began);
-        node->compaction_began = 0;
+        log_compaction(node, finished, node_clock(node) - node->compaction.began);
+        metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction.began);
+        node->compaction.began = 0;
         metric_set(&node->metrics.db_compaction_last, (int64_t)(node->wall_ms / 1000));
     }
     return NULL;
@@ -68,7 +68,7 @@ struct error *node_compact_some(struct node *node)
 void node_answer_compactions(struct node *node)
 {
     struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->compactions)) != NULL) {
+    while ((request = TAILQ_FIRST(&node->compaction.requests)) != NULL) {
         if (mvcc_compact_finished(node->store) < request->node.revision) return;
         if (!node_is_settled(node, request)) return;
         node_queue_remove(request);

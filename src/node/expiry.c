@@ -9,13 +9,13 @@
  * Requests of clients then wait for one portion only. */
 bool node_has_revoked_portion(const struct node *node)
 {
-    return node->revoked_until > 0 && node->applied >= node->revoked_until;
+    return node->expiry.revoked_until > 0 && node->applied >= node->expiry.revoked_until;
 }
 
 void node_maintain_leases(struct node *node)
 {
-    if (node->now < node->expiry_next && !node_has_revoked_portion(node)) return;
-    node->expiry_next = node->now + LEASE_LOOK_INTERVAL;
+    if (node->now < node->expiry.next_at && !node_has_revoked_portion(node)) return;
+    node->expiry.next_at = node->now + LEASE_LOOK_INTERVAL;
 
     int64_t expired[LESSOR_EXPIRED_MAX];
     size_t count = lessor_expired(node->lessor, node_renewed_until(node), expired);
@@ -29,6 +29,6 @@ void node_maintain_leases(struct node *node)
     metric_add(&node->metrics.leases_expired, count);
 
     bool is_portion = count == LESSOR_EXPIRED_MAX;
-    node->revoked_until = is_portion ? raft_status(node->raft).last_index + node->proposal_count : 0;
+    node->expiry.revoked_until = is_portion ? raft_status(node->raft).last_index + node->proposal_count : 0;
     node_propose_due_checkpoints(node);
 }

@@ -89,7 +89,7 @@ void node_fence_deinit(struct node *node)
 
 /* Whether this member is the only voter, and the sender cannot belong to its cluster: nobody joins without an entry
  * in the voter's log. A healing member is exempt, because it may be replaying the time when it was alone. */
-static bool is_from_stranger(struct node *node, const struct raft_message *message)
+static bool is_from_foreign_cluster(struct node *node, const struct raft_message *message)
 {
     const struct cluster_member *own = cluster_local_member(node->cluster);
     if (own == NULL || own->is_learner || cluster_voter_count(node->cluster) != 1) return false;
@@ -104,7 +104,7 @@ static bool is_from_stranger(struct node *node, const struct raft_message *messa
 
 /* Fences this member if the unknown sender is a leader. A cluster that has removed members is exempt: it may have
  * been split off the sender's cluster on purpose, with --force-new-cluster. */
-static void meet_stranger(struct node *node, const struct raft_message *message)
+static void fence_if_foreign_leader(struct node *node, const struct raft_message *message)
 {
     if (!raft_message_type_is_from_leader(message->type) || cluster_removed_count(node->cluster) > 0) return;
     fence(node, error_new(ERROR_FENCED,
@@ -153,8 +153,8 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
     if (node_healing_asks(node)) node_healing_hear(node, message);
     if (node_healing_asks(node)) return NULL; /* a message that has ended the asking goes on to raft */
-    if (!is_from_stranger(node, message)) return step(node, message);
-    meet_stranger(node, message);
+    if (!is_from_foreign_cluster(node, message)) return step(node, message);
+    fence_if_foreign_leader(node, message);
     return NULL;
 }
 
@@ -175,7 +175,7 @@ static bool has_other_origin(const struct node *node, const struct node_peer_vie
 
 /* Handles a message from a peer that began with other data. This member is the wrong one only if the sender is a
  * leader and no leader has written to this member's log. Otherwise the message is ignored. */
-static void meet_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
+static void handle_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
 {
     if (raft_message_type_is_from_leader(message->type) && !node_has_past(node))
         fence(node,
@@ -197,16 +197,17 @@ static void release(struct node *node, const struct raft_message *message, const
     if (view == NULL || node->fence.reason != NULL) return;
     if (!has_other_origin(node, view))
         error_free(node_message(node, message));
-    else if (is_from_stranger(node, message)) /* a lone voter has elected itself, so its log proves nothing */
-        meet_stranger(node, message);
+    else if (is_from_foreign_cluster(
+                 node, message)) /* a lone voter has elected itself, so its log proves nothing */
+        fence_if_foreign_leader(node, message);
     else
-        meet_other_origin(node, message, view->origin);
+        handle_other_origin(node, message, view->origin);
 }
 
 /* Heals or fences this member, which a peer lists as started although no leader has written to its log. An empty log
  * fits any history, and bootstrap entries fit a cluster that began with the same data: these heal. A restored
  * snapshot may not fit, even if its revision is the same. */
-static void meet_past(struct node *node, const struct node_peer_view *view)
+static void handle_lost_log(struct node *node, const struct node_peer_view *view)
 {
     /* If a leader later shows that entries were lost after all, healing begins and asks the peers again. */
     if (node->fence.may_be_published && !node_is_healing(node)) return;
@@ -224,11 +225,11 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
     node->fence.held = (struct raft_messages){0};
 
     /* A silent peer may have a new address, which this member can only learn from that peer's messages. */
-    static const struct node_peer_view nothing_against_it = {0};
-    if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &nothing_against_it;
+    static const struct node_peer_view empty_view = {0};
+    if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &empty_view;
     if (view != NULL && node->fence.reason == NULL && !has_other_origin(node, view)) {
         /* A member with entries from a leader may have published itself since it asked. */
-        if (view->has_started && !node_has_past(node)) meet_past(node, view);
+        if (view->has_started && !node_has_past(node)) handle_lost_log(node, view);
         node_healing_learn_view(node, id, view);
         raft_ids_insert(&node->fence.agreeing_peers, id);
     }

@@ -13,15 +13,15 @@
 
 static void expire_residency(struct node *node)
 {
-    if (node->now < node->residency_until) return;
-    node->residency_until = node->now + node->config.limits.residency_time;
-    bolt_residency_clear(&node->residency);
+    if (node->now < node->cache.residency_until) return;
+    node->cache.residency_until = node->now + node->config.limits.residency_time;
+    bolt_residency_clear(&node->cache.residency);
 }
 
 void node_cached_begin(struct node *node)
 {
     expire_residency(node);
-    backend_set_residency(node->backend, &node->residency);
+    backend_set_residency(node->backend, &node->cache.residency);
 }
 
 struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
@@ -30,7 +30,7 @@ struct error *node_cached_end(struct node *node, struct error *error, struct bol
     missed->count = 0;
     if (!error_is(error, ERROR_WOULD_BLOCK)) return error;
     error_free(error);
-    *missed = node->residency.missed;
+    *missed = node->cache.residency.missed;
     metric_add(&node->metrics.cache_misses, 1);
     return NULL;
 }
@@ -39,29 +39,29 @@ bool node_waits_for_fetch(struct node *node, struct node_request *request)
 {
     if (request->node.missed.count == 0) return false;
     node_wait_for(node, request, WAIT_PAGES);
-    node_queue_put(&node->reads_missed, request);
+    node_queue_put(&node->cache.reads_missed, request);
     return true;
 }
 
 bool node_scan_waits(const struct node *node, enum node_scan scan)
 {
-    return node->scans[scan].missed.count > 0;
+    return node->cache.scans[scan].missed.count > 0;
 }
 
 const struct node_fetch *node_next_fetch(struct node *node)
 {
-    struct node_fetch *fetch = &node->fetch;
+    struct node_fetch *fetch = &node->cache.fetch;
     struct node_request *request;
     if (fetch->count > 0 || node->stopped) return NULL;
 
     for (enum node_scan i = 0; i < NODE_SCANS; i++) {
-        node->scans[i].is_fetching = node_scan_waits(node, i);
-        if (node->scans[i].is_fetching) fetch->extents[fetch->count++] = node->scans[i].missed;
+        node->cache.scans[i].is_fetching = node_scan_waits(node, i);
+        if (node->cache.scans[i].is_fetching) fetch->extents[fetch->count++] = node->cache.scans[i].missed;
     }
-    while (fetch->count < NODE_FETCH_MAX && (request = TAILQ_FIRST(&node->reads_missed)) != NULL) {
+    while (fetch->count < NODE_FETCH_MAX && (request = TAILQ_FIRST(&node->cache.reads_missed)) != NULL) {
         fetch->extents[fetch->count++] = request->node.missed;
         node_queue_remove(request);
-        node_queue_put(&node->reads_fetching, request);
+        node_queue_put(&node->cache.reads_fetching, request);
     }
     return fetch->count > 0 ? fetch : NULL;
 }
@@ -69,15 +69,15 @@ const struct node_fetch *node_next_fetch(struct node *node)
 void node_fetched(struct node *node)
 {
     struct node_request *request;
-    assert(node->fetch.count > 0);
+    assert(node->cache.fetch.count > 0);
     expire_residency(node);
-    for (size_t i = 0; i < node->fetch.count; i++)
-        bolt_residency_add(&node->residency, node->fetch.extents[i]);
-    node->fetch.count = 0;
+    for (size_t i = 0; i < node->cache.fetch.count; i++)
+        bolt_residency_add(&node->cache.residency, node->cache.fetch.extents[i]);
+    node->cache.fetch.count = 0;
 
     for (enum node_scan i = 0; i < NODE_SCANS; i++)
-        if (node->scans[i].is_fetching) node->scans[i] = (struct node_scan_wait){0};
-    while ((request = TAILQ_FIRST(&node->reads_fetching)) != NULL) {
+        if (node->cache.scans[i].is_fetching) node->cache.scans[i] = (struct node_scan_wait){0};
+    while ((request = TAILQ_FIRST(&node->cache.reads_fetching)) != NULL) {
         node_queue_remove(request);
         node_wait_for(node, request, WAIT_PROCESSOR);
         if (request->node.job != NULL)

@@ -28,13 +28,8 @@
 enum {
     /* A ReadIndex context of the seed and a counter; those of ordinary reads have another size. */
     QUESTION_SIZE = 16,
-    PATIENCE_ELECTIONS = 8, /* election timeouts without a leader until the member warns, or asks again */
+    TIMEOUT_ELECTIONS = 8, /* election timeouts without a leader until the member warns, or asks again */
 };
-
-static int64_t election_timeout(const struct node *node)
-{
-    return node->config.tick * node->config.election_ticks;
-}
 
 bool node_is_healing(const struct node *node)
 {
@@ -146,8 +141,8 @@ static void ask_anew(struct node *node)
     healing->leader = RAFT_NONE;
     healing->first_term = 0;
     healing->earlier_questions = healing->questions;
-    healing->announce_at = node->now + election_timeout(node);
-    healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);
+    healing->announce_at = node->now + node_election_timeout(node);
+    healing->timeout_at = node->now + TIMEOUT_ELECTIONS * node_election_timeout(node);
     raft_set_floor(node->raft, 0, (struct raft_position){RAFT_NO_LIMIT, RAFT_NO_LIMIT});
 }
 
@@ -181,7 +176,7 @@ void node_healing_resume(struct node *node)
 void node_healing_start_over(struct node *node)
 {
     node->healing.has_just_begun = false;
-    node->recovered_term = node->recovered_index = RAFT_NO_LIMIT;
+    node->recovered.term = node->recovered.index = RAFT_NO_LIMIT;
     node_abandon_proposals(node);
 }
 
@@ -292,7 +287,7 @@ static void announce_log(struct node *node)
                                               .log_term = status.last_term,
                                               .index = status.last_index});
     raft_ids_deinit(&voters);
-    node->healing.announce_at = node->now + election_timeout(node);
+    node->healing.announce_at = node->now + node_election_timeout(node);
 }
 
 static void warn_of_waiting(struct node *node)
@@ -318,7 +313,7 @@ static void warn_of_waiting(struct node *node)
 
 /* Asks the peers again after a long time without progress. Their answers may be out of date: a voter may have been
  * removed since, or the member that set the floor may have lost its log, too. */
-static void lose_patience(struct node *node)
+static void handle_timeout(struct node *node)
 {
     if (node->healing.stage == NODE_CATCHING_UP) {
         ask_anew(node);
@@ -338,8 +333,8 @@ static void lift_fence(struct node *node)
     node_healing_deinit(node);
     raft_remove_floor(node->raft);
     write_fence(node, NODE_FENCE_LIFT);
-    node->recovered_term = end.term;
-    node->recovered_index = end.index;
+    node->recovered.term = end.term;
+    node->recovered.index = end.index;
     node->publishing = false;
     log_info(node->logger, "this member has caught up, and votes again",
              LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("index", end.index));
@@ -360,8 +355,8 @@ void node_heal(struct node *node)
     if (healing->leader != RAFT_NONE && healing->stage == NODE_ASKING && node->now >= healing->ask_at)
         ask_leader(node);
 
-    bool is_being_fed = hears_leader && own_end(node).term < node->term;
-    if (!is_being_fed && node->now < healing->patient_until) return;
-    healing->patient_until = node->now + PATIENCE_ELECTIONS * election_timeout(node);
-    if (!is_being_fed) lose_patience(node);
+    bool is_receiving_log = hears_leader && own_end(node).term < node->term;
+    if (!is_receiving_log && node->now < healing->timeout_at) return;
+    healing->timeout_at = node->now + TIMEOUT_ELECTIONS * node_election_timeout(node);
+    if (!is_receiving_log) handle_timeout(node);
 }

@@ -78,7 +78,7 @@ static struct error *begin_txn(struct node *node, struct node_request *request, 
     struct kv_txn_job *job = NULL;
     TRY(kv_txn_begin(&node->kv, request->message, &header, &job, status));
     request->node.job = job;
-    node->read_work++; /* for the compares */
+    node->jobs.read_work++; /* for the compares */
     request->read_work++;
     return NULL;
 }
@@ -239,16 +239,16 @@ static const struct job_kind kinds[] = {
 
 static void count_work(struct node *node, struct node_request *request, uint64_t work)
 {
-    node->read_work += work;
+    node->jobs.read_work += work;
     request->read_work += work;
 }
 
 void node_job_abandon(struct node *node, struct node_request *request)
 {
-    kinds[request->operation].cancel(request->node.job, &node->unwanted);
+    kinds[request->operation].cancel(request->node.job, &node->jobs.garbage);
     backend_copies_drop(&request->copies);
     request->node.job = NULL;
-    if (node->quantum_holder == request) node->quantum_holder = NULL;
+    if (node->jobs.quantum_holder == request) node->jobs.quantum_holder = NULL;
 }
 
 /* Ends the job with its response, or with an error. */
@@ -273,16 +273,16 @@ enum { QUANTUM_WORK = 32 * 1024 };
 
 static void put_job(struct node *node, struct node_request *request, bool first)
 {
-    node_queue_put(&node->jobs, request);
+    node_queue_put(&node->jobs.queue, request);
     if (!first) return;
-    TAILQ_REMOVE(&node->jobs, request, node.link);
-    TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
+    TAILQ_REMOVE(&node->jobs.queue, request, node.link);
+    TAILQ_INSERT_HEAD(&node->jobs.queue, request, node.link);
 }
 
 void node_job_resume(struct node *node, struct node_request *request)
 {
-    put_job(node, request, node->quantum_holder == request);
-    if (node->quantum_holder == request) node->quantum_holder = NULL;
+    put_job(node, request, node->jobs.quantum_holder == request);
+    if (node->jobs.quantum_holder == request) node->jobs.quantum_holder = NULL;
 }
 
 /* One part of a streamed range ends with the slice that reaches this size. With one more value of the default
@@ -317,7 +317,7 @@ static struct error *work_on(struct node *node, struct node_request *request)
     TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
     struct kv_progress progress = progress_of(request);
     count_work(node, request, progress.work - before);
-    if (kind->progress == NULL) node->read_work += slice;
+    if (kind->progress == NULL) node->jobs.read_work += slice;
 
     bool stays_first = before > 0 && progress.work < request->node.quantum_end;
     if (!stays_first) request->node.quantum_end = progress.work + QUANTUM_WORK;
@@ -332,13 +332,13 @@ static struct error *work_on(struct node *node, struct node_request *request)
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
     else if (stays_first)
-        node->quantum_holder = request;
+        node->jobs.quantum_holder = request;
     return NULL;
 }
 
 bool node_may_read_more(const struct node *node)
 {
-    return node->read_work < node->config.limits.range_slice;
+    return node->jobs.read_work < node->config.limits.range_slice;
 }
 
 static bool is_single_key(const struct node_request *request)
@@ -379,7 +379,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     else if (node_may_read_more(node))
         return work_on(node, request);
     else
-        node_queue_put(&node->jobs, request);
+        node_queue_put(&node->jobs.queue, request);
     return NULL;
 }
 
@@ -387,18 +387,18 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
 
 static struct node_request *next_job(const struct node *node)
 {
-    return node->quantum_holder == NULL ? TAILQ_FIRST(&node->jobs) : NULL;
+    return node->jobs.quantum_holder == NULL ? TAILQ_FIRST(&node->jobs.queue) : NULL;
 }
 
 /* Whether to postpone the jobs to the next run. They would delay the output that leaves at the end of this run, or
  * the run may have read enough. They are never postponed twice in a row, so new requests cannot starve them. */
-static bool leaves_jobs(struct node *node)
+static bool postpones_jobs(struct node *node)
 {
     bool has_output =
         node->replies.oldest != NULL || node->log_writes.oldest != NULL || node->peer_messages.oldest != NULL;
     bool has_done_enough = has_output || !node_may_read_more(node);
-    node->jobs_waited = has_done_enough && !node->jobs_waited && next_job(node) != NULL;
-    return node->jobs_waited;
+    node->jobs.were_postponed = has_done_enough && !node->jobs.were_postponed && next_job(node) != NULL;
+    return node->jobs.were_postponed;
 }
 
 /* Advances the jobs until this run has read enough, but by at least one slice. */
@@ -415,25 +415,26 @@ static struct error *step_jobs(struct node *node)
     return NULL;
 }
 
-static void free_unwanted(struct node *node)
+static void free_garbage(struct node *node)
 {
     enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
     if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
-    for (int i = 0; i < PIECES_PER_RUN && node->unwanted.count > 0; i++)
-        blob_unref(blob_list_take_first(&node->unwanted));
+    for (int i = 0; i < PIECES_PER_RUN && node->jobs.garbage.count > 0; i++)
+        blob_unref(blob_list_take_first(&node->jobs.garbage));
 }
 
 struct error *node_jobs_run(struct node *node)
 {
-    if (!leaves_jobs(node)) TRY(step_jobs(node));
-    free_unwanted(node);
-    node->more = node->more || next_job(node) != NULL || node->unwanted.count > 0;
+    if (!postpones_jobs(node)) TRY(step_jobs(node));
+    free_garbage(node);
+    node->more = node->more || next_job(node) != NULL || node->jobs.garbage.count > 0;
     return NULL;
 }
 
 void node_jobs_restart(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->jobs, &node->reads_fetching, &node->reads_missed};
+    struct node_request_queue *queues[] = {&node->jobs.queue, &node->cache.reads_fetching,
+                                           &node->cache.reads_missed};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
         while ((request = TAILQ_FIRST(queues[i])) != NULL) {

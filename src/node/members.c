@@ -85,7 +85,7 @@ struct error *node_apply_conf_change(struct node *node, const struct raft_entry 
 /* An earlier run may have acknowledged any entry of the log that it left, also one after its publication. */
 static bool follows_recovered_log(const struct node *node, const struct raft_entry *entry)
 {
-    return entry->term > node->recovered_term || entry->index > node->recovered_index;
+    return entry->term > node->recovered.term || entry->index > node->recovered.index;
 }
 
 void node_set_attributes(struct node *node, const struct raft_entry *entry, uint64_t id, const char *name,

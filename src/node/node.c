@@ -76,7 +76,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     node->now = now;
     node->wall_ms = wall_ms;
     if (node->started_at == 0) node->started_at = now;
-    node_succeed_when_due(node);
+    node_campaign_when_due(node);
     if (now < node->next_tick && !campaigns_at_once(node)) return;
     node_account_waiting(node);
     if (dozes(node)) {
@@ -102,13 +102,13 @@ void node_peer_unreachable(struct node *node, uint64_t id)
 void node_stop(struct node *node)
 {
     node->stopped = true;
-    struct node_request_queue *queues[] = {&node->proposed,        &node->member_changes,
-                                           &node->changes_held,    &node->compactions,
-                                           &node->reads_waiting,   &node->reads_asked,
-                                           &node->reads_confirmed, &node->reads_local,
-                                           &node->settling,        &node->jobs,
-                                           &node->reads_missed,    &node->reads_fetching,
-                                           &node->transfers,       &node->unidentified};
+    struct node_request_queue *queues[] = {&node->proposed,           &node->member_changes,
+                                           &node->changes_held,       &node->compaction.requests,
+                                           &node->reads_waiting,      &node->reads_asked,
+                                           &node->reads_confirmed,    &node->reads_local,
+                                           &node->settling,           &node->jobs.queue,
+                                           &node->cache.reads_missed, &node->cache.reads_fetching,
+                                           &node->transfers,          &node->unidentified};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
         while ((request = TAILQ_FIRST(queues[i])) != NULL) {
@@ -140,7 +140,7 @@ static struct error *feed_watchers(struct node *node)
     if (!node_scan_waits(node, NODE_SCAN_WATCHERS)) {
         node_cached_begin(node);
         TRY(node_cached_end(node, watch_hub_look_ahead(node->watches, rows),
-                            &node->scans[NODE_SCAN_WATCHERS].missed));
+                            &node->cache.scans[NODE_SCAN_WATCHERS].missed));
     }
     TRY(watch_hub_run(node->watches, node->now, node_scan_waits(node, NODE_SCAN_WATCHERS) ? 0 : rows, &more));
     node->more = node->more || more;
@@ -243,18 +243,18 @@ static int64_t next_wake(const struct node *node)
 {
     int64_t at = campaigns_at_once(node) ? node->now : node->next_tick;
     if (dozes(node)) at += node->config.tick;
-    if (node->succession.next != 0) earlier(&at, node->succession.next);
+    if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
     earlier(&at, node_read_wake_at(node));
     if (node_is_installing(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node_seal_time(node));
-    if (node_can_compact(node)) earlier(&at, node->compaction_next);
+    if (node_can_compact(node)) earlier(&at, node->compaction.next_at);
     earlier(&at, watch_hub_wake_at(node->watches));
     if (leads(node) && !node->stopped) {
         /* Leases are checked at intervals, so the next check may be later than the next expiry. A stopped
          * node checks no leases. */
         int64_t expiry = lessor_wake_at(node->lessor);
-        earlier(&at, expiry > node->expiry_next ? expiry : node->expiry_next);
+        earlier(&at, expiry > node->expiry.next_at ? expiry : node->expiry.next_at);
         if (node_has_revoked_portion(node)) at = node->now;
     }
     return at;
@@ -304,8 +304,8 @@ void node_free(struct node *node)
 {
     if (node == NULL) return;
     drop_peer_messages(node->peer_messages.oldest);
-    node_drop_kept_readies(node);
-    raft_message_deinit(&node->commit_append);
+    node_drop_deferred_readies(node);
+    raft_message_deinit(&node->disk.commit_append);
     while (!STAILQ_EMPTY(&node->apply_queue)) {
         struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
         STAILQ_REMOVE_HEAD(&node->apply_queue, link);
@@ -330,8 +330,8 @@ void node_free(struct node *node)
     raft_snapshot_deinit(&node->snapshot);
     node_snapshot_forget_all(node);
     arena_free(node->arena);
-    blob_list_deinit(&node->unwanted);
-    bolt_residency_clear(&node->residency);
+    blob_list_deinit(&node->jobs.garbage);
+    bolt_residency_clear(&node->cache.residency);
     buf_deinit(&node->scratch);
     free(node);
 }

@@ -1,4 +1,5 @@
-/* The internals of src/node: the struct that its files share, and the functions they offer each other.
+/* The internals of src/node: for each file, its own state and the functions that it offers the others; at the end,
+ * struct node, which they all share. No product code outside src/node may include this header.
  *
  *   node.c      time, the order of work in node_run, node_collect, the stop
  *   request.c   requests come in, wait in queues, and leave with their replies
@@ -84,22 +85,6 @@ struct alarm {
     int type; /* Etcdserverpb__AlarmType */
 };
 
-/* Room for all members, and for as many that are not known as members yet. */
-enum { NODE_PEERS_MAX = 2 * CLUSTER_MEMBERS_MAX };
-
-/* What is known about another member's process. */
-struct node_peer {
-    uint64_t id;
-    struct version version;       /* zero: unknown */
-    struct version last_version;  /* the last one that was known */
-    struct version version_limit; /* see node_peer_version_limit; zero: it has none */
-    int64_t active_since;         /* time since which a connection is up; 0: none */
-    bool is_lost;                 /* there was a connection, and now there is none */
-    int64_t heartbeat_at;         /* when the last heartbeat was sent to it */
-    int64_t election_timeout;     /* 0: unknown */
-    int64_t counts_until; /* it counts as active, although a quorum check has made raft forget its answers */
-};
-
 /* A first-in first-out queue of outputs. */
 struct node_outbox {
     struct mail *oldest;
@@ -156,251 +141,6 @@ struct node_pipeline {
 };
 
 struct node_held_watch;
-struct node_kept_ready;
-
-/* Work of the node itself that reads many rows. */
-enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
-
-struct node_fence {
-    struct error *reason; /* NULL: the member takes part */
-    int64_t origin;
-    bool may_be_published;          /* as in node_recovery */
-    struct raft_ids agreeing_peers; /* members that know nothing against it */
-    struct raft_messages held;      /* from the others */
-    struct raft_ids ignored;        /* members that were removed before it started */
-};
-
-/* What another member has said since this one began to heal. */
-struct node_healing_peer {
-    uint64_t id;
-    struct raft_ids voters; /* as it lists them; empty: unknown */
-    bool is_unasked;        /* then the messages may be those of a copy */
-    bool has_campaigned;    /* then the next two are from its latest request for a vote */
-    uint64_t term;
-    struct raft_position end;
-};
-
-struct node_healing {
-    enum { NODE_SOUND, NODE_RAISING_FENCE, NODE_ASKING, NODE_CATCHING_UP } stage;
-    bool has_just_begun; /* since the last run */
-    int64_t announce_at, patient_until;
-    /* NODE_ASKING */
-    uint64_t leader;     /* the sender of the latest heartbeat; 0: none came since the last question */
-    uint64_t first_term; /* of the first answer; 0: there was none */
-    uint64_t questions, earlier_questions; /* in this run of the process; before this stage */
-    int64_t ask_at;
-    struct node_healing_peer *peers;
-    size_t peer_count;
-    /* NODE_CATCHING_UP */
-    struct raft_position floor;
-};
-
-struct node {
-    struct node_config config;
-    const struct logger *logger;
-    struct logger raft_logger; /* the same logger, named "raft" */
-    struct rng rng;
-
-    /* Time */
-    int64_t now;
-    uint64_t wall_ms;
-    int64_t next_tick;
-    int64_t request_timeout;
-
-    /* Raft and its in-memory log */
-    struct raft *raft;
-    struct raft_memory_storage *log;
-    struct node_fence fence;
-    struct node_healing healing;
-    uint64_t stable_index, stable_term; /* last entry reported to raft as durable */
-    uint64_t stable_at;                 /* the term in which it was reported */
-    struct raft_soft_state soft;
-    uint64_t term;
-    uint64_t committed;
-    uint64_t applied;
-    uint64_t applied_term;
-    int64_t leader_since;      /* when the current leader became known */
-    uint64_t log_compacted_at; /* applied index at the last compaction of the in-memory log */
-    STAILQ_HEAD(, node_apply_batch) apply_queue;
-
-    /* Long work */
-    bool run_is_brief; /* node_run_briefly */
-    bool run_is_long;  /* reclaim_raft has said so since the last node_tick */
-    struct {
-        struct raft *raft;             /* while it is lent */
-        struct node_pipeline pipeline; /* as it was then; the work must not read the original */
-        bool is_in_step;
-        STAILQ_HEAD(, node_kept_ready) kept;
-    } stand_in;
-    /* Requests that are submitted before `until` may have waited since `since`, because of a long run. */
-    struct node_excuse {
-        int64_t since, until;
-        int64_t since_until; /* a long run that begins earlier does not change `since` */
-    } excuse;
-
-    /* Snapshots saved by this member */
-    uint64_t snapshot_index; /* index of the newest one on disk */
-    uint64_t applied_bytes;  /* size of the entries that were applied since the last one was begun */
-    /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
-    struct raft_snapshot snapshot;
-    bool snapshot_has_file; /* it was handed out as node_ready.snapshot_file */
-    bool snapshot_written;  /* it was handed out in a log write */
-    /* Snapshots sent to other members */
-    struct node_held_snapshots snapshots_held;   /* waiting for the backend to be sealed */
-    struct node_held_snapshots snapshots_sealed; /* waiting for the sealed batch to be committed */
-    size_t snapshots_sending;                    /* handed out and not yet reported */
-    int64_t log_kept_until;
-    uint64_t slowest_had; /* the last entry of the slowest member when the log was last compacted */
-    bool log_has_surplus; /* that compaction has left entries for the next run */
-    /* A snapshot received from the leader: raft has accepted it, its log write is
-     * durable, it is being installed */
-    uint64_t received_index;
-    uint64_t durable_index, durable_term;
-    uint64_t install_index, install_term; /* 0: none */
-    bool install_collected;
-    uint64_t away_size, away_size_in_use; /* the backend's size before it was replaced */
-
-    /* Applied state */
-    struct backend *backend;
-    struct mvcc_store *store;
-    struct kv kv;
-    struct lessor *lessor;
-    struct cluster *cluster;
-    struct watch_hub *watches;
-    struct auth_store *auth;
-    struct auth_tokens *tokens;
-    struct node_token_refusals {
-        uint64_t count;  /* since the last warning */
-        int64_t warn_at; /* the earliest time for the next one */
-    } token_refusals[AUTH_TOKEN_FAULTS];
-    bool membership_changed; /* since node_collect */
-    struct node_peer peers[NODE_PEERS_MAX];
-    size_t peer_count;
-    /* The campaigns after the leader of `term` has gone. */
-    struct node_succession {
-        uint64_t term;
-        int64_t delay, period; /* before the first, and between two */
-        int64_t next, end;     /* next 0: there are none */
-    } succession;
-    int64_t expects_leader_until; /* an election timeout after a leader has gone */
-    int64_t started_at;           /* time of the first tick */
-    bool may_advance_ticks;       /* the wait for a leader may still be shortened */
-    struct alarm alarms[NODE_ALARMS_MAX];
-    size_t alarm_count;
-    struct arena *arena; /* for the entry that is being applied; reset after each one */
-    struct buf scratch;  /* for encoding responses and entries */
-
-    /* Writes */
-    uint64_t next_id;
-    struct node_proposal {
-        uint64_t id;
-        struct blob *entry;
-        struct node_request *request; /* NULL: the node's own */
-    } * proposals;                    /* collected for the next node_run, in order of their ids */
-    size_t proposal_count, proposal_capacity;
-    uint64_t oldest_epoch; /* no bound proposal of this term that still waits is of an earlier one */
-    int64_t doubts_end; /* when writes that may have been lost with a former leader fail; 0: there are none */
-    struct node_request *waiters;             /* hash table by node.id */
-    struct node_request_queue proposed;       /* all waiters with a timeout, oldest first */
-    struct node_request_queue compactions;    /* physical compactions that wait until the rows are removed */
-    struct node_request_queue member_changes; /* waiters without a timeout */
-    struct node_request_queue changes_held;   /* not proposed yet because there is no leader */
-    struct node_request_queue transfers;      /* waiting for another member to become leader */
-    bool publishing;                          /* this member's attributes were proposed */
-    int64_t publish_retry;
-    bool published;
-    uint64_t recovered_index, recovered_term; /* of the log's last entry at the start */
-
-    /* Versions */
-    int64_t version_next; /* when the leader checks the cluster version again */
-    struct version
-        returns_to;        /* from which a cancelled downgrade began, if all members still run it; or zero */
-    struct version schema; /* last known schema version of the database; zero: unknown */
-    uint64_t schema_batch; /* if not 0, a lower one is stored, and counts once this batch is committed */
-    /* If not 0, an etcd of the cluster's version may be unable to replay the log up to this index, so
-     * a snapshot must cover it. */
-    uint64_t newer_index;
-    uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
-    uint64_t bare_v2_index;    /* the same for one that is not inside an InternalRaftRequest */
-    uint64_t after_3_4_index;  /* the same for an entry that etcd 3.4 cannot apply */
-    uint64_t unreadable_index; /* an etcd that may join the cluster cannot read the log up to here */
-
-    /* Requests whose user is unknown until more entries are applied */
-    struct node_request_queue unidentified;
-    TAILQ_HEAD(, node_held_watch) held_watches;
-    size_t held_watch_count;
-
-    /* Reads */
-    struct node_request_queue reads_local;   /* serializable reads and local calls: served in the next run */
-    struct node_request_queue reads_waiting; /* waiting for the next ReadIndex round */
-    struct node_request_queue reads_asked;   /* part of a round that is under way, oldest first */
-    struct node_request_queue reads_confirmed; /* waiting until their read_index is applied; ordered by it */
-    uint64_t read_index;                       /* highest index of the confirmed reads */
-    uint64_t read_rounds;                      /* the number of the latest */
-    struct node_read_ask {
-        uint64_t id, round;
-        int64_t at;
-    } read_asks[NODE_READ_ASKS_MAX]; /* oldest first */
-    size_t read_ask_count;
-    int64_t read_retry;
-    /* The shortest round in the present period and in the one before; 0: there was none. */
-    int64_t read_time, read_time_before, read_period_end;
-    struct node_read_round {
-        int64_t asked_at, confirmed_at;
-        uint64_t index, applied; /* read_index, and the applied index when it was confirmed */
-        bool waits;              /* reads wait for `index` to be applied; this is the oldest such round */
-    } read_round;
-    struct node_request_queue settling; /* hashes and snapshots that wait until the backend is committed */
-    struct node_request_queue jobs;     /* reads in slices; the first one is next */
-    struct node_request
-        *quantum_holder;       /* a job that keeps its quantum while it waits for a fetch; NULL: none */
-    bool jobs_waited;          /* the last run left them to the next one */
-    struct blob_list unwanted; /* pieces of cancelled ranges, which are freed a few per run */
-    uint64_t read_work;        /* work done for reads in this run, in units of mvcc_row_work */
-
-    /* Pages that are not cached */
-    struct bolt_residency residency;
-    int64_t residency_until;
-    struct node_fetch fetch;                  /* handed out; count 0: none */
-    struct node_request_queue reads_missed;   /* waiting to be part of a fetch */
-    struct node_request_queue reads_fetching; /* part of the current one */
-    struct node_scan_wait {
-        struct bolt_extent missed; /* count 0: the scan does not wait */
-        bool is_fetching;
-    } scans[NODE_SCANS];
-
-    /* The disk of the log */
-    size_t log_writes_pending; /* handed out and not yet durable */
-    /* When the first of them was handed out, or the last one before them became durable. */
-    int64_t log_progress_at;
-    int64_t log_synced_from,
-        log_synced_at;       /* the latest sync: when its oldest write was handed out, and its end */
-    int64_t commit_write_at; /* when the commit index gets a write of its own; 0: it is written */
-    /* A RAFT_STORAGE_APPEND with only a commit index, which waits for the pending writes; term 0: none. */
-    struct raft_message commit_append;
-    int64_t leave_again_at; /* when to hand over the leadership again if nobody took it */
-
-    /* Backend */
-    struct backend_batch *sealed; /* handed out by node_collect and not yet committed; at most one exists */
-    bool batch_collected;
-    uint64_t sealed_index;                      /* consistent index of the sealed batch */
-    uint64_t backend_durable;                   /* consistent index that is known to be committed */
-    uint64_t batches_sealed, batches_committed; /* number so far */
-    bool seal_now;
-    int64_t seal_at, small_seal_at; /* the earliest times for the next batch, and for a small one */
-    size_t compaction_rows;         /* visited in the current batch */
-    uint64_t compaction_began;      /* by node_clock; 0: no compaction is running */
-    int64_t compaction_next;
-    int64_t expiry_next;
-    /* Index of the last entry of a portion of expired leases; 0: no more have expired. */
-    uint64_t revoked_until;
-
-    struct node_outbox replies, watch_messages, log_writes, peer_messages, snapshots;
-    bool more;
-    bool stopped;
-    bool removed;
-    struct node_metrics metrics;
-};
 
 /* ---- request.c ---- */
 /* Carries out a request whose user is known. */
@@ -432,12 +172,24 @@ void node_take_states(struct node *node, const struct raft_ready *ready);
 void node_route_messages(struct node *node, struct raft_messages *messages);
 
 /* ---- expiry.c ---- */
+struct node_expiry {
+    int64_t next_at;        /* when to look for expired leases again */
+    uint64_t revoked_until; /* the last index of a full portion of revocations; 0: no more have expired */
+};
+
 /* For the leader only. */
 void node_maintain_leases(struct node *node);
 /* Whether a full portion of revocations has been applied, so that the next one is due. */
 bool node_has_revoked_portion(const struct node *node);
 
 /* ---- compaction.c ---- */
+struct node_compaction {
+    struct node_request_queue requests; /* physical compactions that wait until the rows are removed */
+    size_t rows;                        /* rows visited in the current batch */
+    uint64_t began;                     /* the start, by node_clock; 0: no compaction is running */
+    int64_t next_at;                    /* when the next batch may begin */
+};
+
 bool node_can_compact(const struct node *node);
 struct error *node_compact_some(struct node *node) __attribute__((warn_unused_result));
 void node_answer_compactions(struct node *node);
@@ -446,6 +198,12 @@ void node_answer_compactions(struct node *node);
 void node_update_gauges(struct node *node);
 
 /* ---- propose.c ---- */
+/* For resending proposals that were lost with a leader or a connection (raft/shortcuts.c). */
+struct node_resend {
+    uint64_t oldest_epoch; /* no waiting proposal that is bound to this term has an earlier epoch */
+    int64_t fail_at;       /* when writes that may have been lost with a former leader fail; 0: none */
+};
+
 void node_propose(struct node *node, struct node_request *request);
 /* Proposes a request of the node itself, which nobody waits for: `message` becomes field `field` of an
  * InternalRaftRequest. It has root's permissions. Returns its id. */
@@ -488,13 +246,25 @@ bool node_alarm_active(const struct node *node, int type);
 enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost);
 
 /* ---- stand_in.c ---- */
+struct node_stand_in {
+    struct raft *raft;             /* set while raft is lent */
+    struct node_pipeline pipeline; /* a copy for the node to read while raft is lent */
+    bool is_in_step;
+    STAILQ_HEAD(, node_deferred_ready) deferred; /* raft's state changes, for the next node_tick */
+    /* Requests that are submitted before `until` may have waited since `since`, because of a long run. */
+    struct node_stall_allowance {
+        int64_t since, until;
+        int64_t since_until; /* a long run that begins earlier does not change `since` */
+    } allowance;
+};
+
 /* Between these two calls, do not use raft, the log, snapshots, or the outboxes of log and peers, and do not change the cluster. Afterwards
  * raft may be ahead of node->soft, term and committed, if node->run_is_long is set. */
 void node_lend_raft(struct node *node);
 void node_reclaim_raft(struct node *node);
-/* Takes what the stand-in has kept. For node_tick, before it sets the time. */
+/* Processes what the stand-in has deferred. For node_tick, before it sets the time. */
 void node_end_long_run(struct node *node, int64_t now);
-void node_drop_kept_readies(struct node *node);
+void node_drop_deferred_readies(struct node *node);
 /* For node_request.node.arrived. */
 int64_t node_arrival(const struct node *node);
 
@@ -526,6 +296,11 @@ const struct node_operation_row *node_operation_row(enum node_operation operatio
     __attribute__((returns_nonnull));
 
 /* ---- authorize.c ---- */
+struct node_token_refusals {
+    uint64_t count;  /* tokens refused since the last warning */
+    int64_t warn_at; /* the earliest time for the next warning */
+};
+
 /* Root while authentication is enabled; otherwise nobody. */
 struct auth_identity node_root_identity(const struct node *node);
 /* Finds the user from the identity that a request shows; nobody while authentication is disabled. May return
@@ -573,18 +348,40 @@ void node_watch_run(struct node *node, struct watch_stream *stream, const struct
 
 /* ---- read.c ---- */
 void node_read_submit(struct node *node, struct node_request *request);
+/* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
+int64_t node_renewed_until(const struct node *node);
+struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
+struct error *node_serve_settled(struct node *node) __attribute__((warn_unused_result));
+
+/* ---- read_rounds.c ---- */
+struct node_rounds {
+    uint64_t latest; /* the number of the latest ReadIndex round */
+    struct node_read_ask {
+        uint64_t id, round;
+        int64_t at;
+    } asks[NODE_READ_ASKS_MAX]; /* unanswered ReadIndex requests, oldest first */
+    size_t ask_count;
+    int64_t retry_at;
+    /* The duration of the shortest round in this period and in the one before; 0: there was none. */
+    int64_t shortest, shortest_before, period_end;
+};
+
 /* Starts ReadIndex rounds, repeats them and times them out. */
 void node_read_advance(struct node *node);
 void node_read_state(struct node *node, const struct raft_read_state *state);
 void node_read_leader_changed(struct node *node);
 /* When node_read_advance can begin the next round without an input; INT64_MAX: never. */
 int64_t node_read_wake_at(const struct node *node);
-/* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
-int64_t node_renewed_until(const struct node *node);
-struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
-struct error *node_serve_settled(struct node *node) __attribute__((warn_unused_result));
 
 /* ---- jobs.c ---- */
+struct node_jobs {
+    struct node_request_queue queue;     /* the first job runs next */
+    struct node_request *quantum_holder; /* a job that keeps its turn while it waits for a fetch, or NULL */
+    bool were_postponed;                 /* the last run left the jobs to the next one */
+    struct blob_list garbage;            /* pieces of cancelled ranges, which are freed a few per run */
+    uint64_t read_work;                  /* work done for reads in this run, in units of mvcc_row_work */
+};
+
 /* Serves a range, a read-only transaction or a hash, or begins to. */
 struct error *node_job_begin(struct node *node, struct node_request *request)
     __attribute__((warn_unused_result));
@@ -599,6 +396,22 @@ void node_jobs_restart(struct node *node);
 bool node_may_read_more(const struct node *node);
 
 /* ---- fetch.c ---- */
+/* Work of the node itself that reads many rows. */
+enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
+
+/* Which pages are in the page cache, and who waits for the others. */
+struct node_cache {
+    struct bolt_residency residency;
+    int64_t residency_until;
+    struct node_fetch fetch;                  /* the fetch in progress; count 0: none */
+    struct node_request_queue reads_missed;   /* reads that wait for the next fetch */
+    struct node_request_queue reads_fetching; /* reads that wait for the current fetch */
+    struct node_scan_wait {
+        struct bolt_extent missed; /* count 0: the scan does not wait */
+        bool is_fetching;
+    } scans[NODE_SCANS];
+};
+
 /* Between these two calls, reads of the backend fail instead of waiting for the disk. node_cached_end takes
  * their result. If it is that failure, it sets *missed and returns NULL; otherwise missed->count becomes 0. */
 void node_cached_begin(struct node *node);
@@ -612,6 +425,16 @@ bool node_scan_waits(const struct node *node, enum node_scan scan);
 const struct node_fetch *node_next_fetch(struct node *node);
 
 /* ---- persist.c ---- */
+/* The progress of writes to the log's disk. */
+struct node_disk {
+    size_t writes_pending;          /* writes that were handed out and are not yet durable */
+    int64_t progress_at;            /* when a write last became durable, or was handed to the idle disk */
+    int64_t synced_from, synced_at; /* the latest sync: when its oldest write was handed out, and its end */
+    int64_t commit_write_at;        /* when the commit index gets a write of its own; 0: it is written */
+    /* A RAFT_STORAGE_APPEND with only a commit index, which waits for the pending writes; term 0: none. */
+    struct raft_message commit_append;
+};
+
 void node_storage_append(struct node *node, struct raft_message *message);
 void node_storage_apply(struct node *node, struct raft_message *message);
 void node_deliver(struct node *node, struct raft_messages *responses);
@@ -634,6 +457,13 @@ struct node_pipeline node_pipeline(const struct node *node);
 void node_leave_hung_disk(struct node *node);
 
 /* ---- log_memory.c ---- */
+struct node_log_memory {
+    uint64_t compacted_at;  /* the applied index at the last compaction of the in-memory log */
+    uint64_t slowest_index; /* the slowest member's last entry at that compaction */
+    bool has_surplus;       /* entries are left for the next run to drop */
+    int64_t kept_until;     /* until when the log is kept for a member that has received a snapshot */
+};
+
 void node_compact_log(struct node *node);
 /* Keeps the log for a while, because a member has received a snapshot and will ask for the next entries. */
 void node_keep_log(struct node *node);
@@ -678,6 +508,15 @@ void node_exchange_state(struct node *node, struct node_state *state);
 int64_t node_request_timeout(const struct node_config *config);
 
 /* ---- fence.c ---- */
+struct node_fence {
+    struct error *reason;           /* why the member must stop; NULL: it takes part */
+    int64_t origin;                 /* as in node_recovery */
+    bool may_be_published;          /* as in node_recovery */
+    struct raft_ids agreeing_peers; /* peers whose view does not contradict this member's data */
+    struct raft_messages held;      /* messages that wait for their sender's view */
+    struct raft_ids ignored;        /* members that were removed before this one started */
+};
+
 /* Call this once raft exists. */
 void node_fence_init(struct node *node, const struct node_recovery *recovery);
 void node_fence_deinit(struct node *node);
@@ -685,6 +524,31 @@ void node_fence_deinit(struct node *node);
 struct error *node_check_fence(const struct node *node) __attribute__((warn_unused_result));
 
 /* ---- healing.c ---- */
+/* What another member has said since this one began to heal. */
+struct node_healing_peer {
+    uint64_t id;
+    struct raft_ids voters; /* the voters that the peer lists; empty: unknown */
+    bool is_unasked;        /* the peer was unreachable, so its messages may come from a copy */
+    bool has_campaigned;    /* `term` and `end` are from its latest vote request */
+    uint64_t term;
+    struct raft_position end;
+};
+
+struct node_healing {
+    enum { NODE_SOUND, NODE_RAISING_FENCE, NODE_ASKING, NODE_CATCHING_UP } stage;
+    bool has_just_begun; /* healing began after the last run */
+    int64_t announce_at, timeout_at;
+    /* NODE_ASKING */
+    uint64_t leader;     /* the sender of the latest heartbeat; 0: none came since the last question */
+    uint64_t first_term; /* the term of the first answer; 0: there was none */
+    uint64_t questions, earlier_questions; /* ReadIndex requests: in all, and before this stage */
+    int64_t ask_at;
+    struct node_healing_peer *peers;
+    size_t peer_count;
+    /* NODE_CATCHING_UP */
+    struct raft_position floor;
+};
+
 /* The member has found that it has lost what `evidence` says. */
 void node_healing_begin(struct node *node, const char *evidence);
 /* For a member that was healing when it stopped. Call this once raft exists. */
@@ -722,8 +586,34 @@ bool node_has_good_urls(const Etcdserverpb__MemberAddRequest *request);
 void node_answer_member_change(struct node *node, struct node_request *request);
 
 /* ---- peers.c ---- */
+/* Room for all members, and for as many that are not known as members yet. */
+enum { NODE_PEERS_MAX = 2 * CLUSTER_MEMBERS_MAX };
+
+/* What is known about another member's process. */
+struct node_peer {
+    uint64_t id;
+    struct version version;       /* zero: unknown */
+    struct version last_version;  /* the last one that was known */
+    struct version version_limit; /* see node_peer_version_limit; zero: it has none */
+    int64_t active_since;         /* time since which a connection is up; 0: none */
+    bool is_lost;                 /* there was a connection, and now there is none */
+    int64_t heartbeat_at;         /* when the last heartbeat was sent to it */
+    int64_t election_timeout;     /* 0: unknown */
+    int64_t counts_until; /* it counts as active, although a quorum check has made raft forget its answers */
+};
+
+/* The fast election after the leader's process has exited. */
+struct node_failover {
+    struct node_campaigns {
+        uint64_t term;         /* the term of the lost leader */
+        int64_t delay, period; /* the time before this member's first campaign, and between two */
+        int64_t next, end;     /* when to campaign next (0: never), and when to stop */
+    } campaigns;
+    int64_t expects_leader_until; /* an election timeout after the leader has gone */
+};
+
 /* Campaigns if the leader has gone and it is this member's turn. */
-void node_succeed_when_due(struct node *node);
+void node_campaign_when_due(struct node *node);
 /* Call this before raft's tick, which may be a quorum check. */
 void node_remember_active_peers(struct node *node);
 /* NULL: nothing was reported about this id. */
@@ -735,6 +625,20 @@ struct node_peer *node_find_or_add_peer(struct node *node, uint64_t id);
 int64_t node_connected_for(void *context, uint64_t id);
 
 /* ---- versions.c ---- */
+struct node_versions {
+    int64_t check_at; /* when the leader checks the cluster version again */
+    /* The version from which a cancelled downgrade began, if all members still run it; otherwise zero. */
+    struct version returns_to;
+    struct version schema; /* last known schema version of the database; zero: unknown */
+    uint64_t schema_batch; /* if not 0, a lower version is stored, and counts once this batch is committed */
+    /* A snapshot must cover this index, because an etcd of the cluster's version may fail to replay up to it. */
+    uint64_t newer_index;
+    uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
+    uint64_t bare_v2_index;    /* last v2 request that is not inside an InternalRaftRequest */
+    uint64_t after_3_4_index;  /* last entry that etcd 3.4 cannot apply */
+    uint64_t unreadable_index; /* an etcd that may join the cluster cannot read the log up to here */
+};
+
 void node_format_version(char text[NODE_VERSION_SIZE], struct version version);
 /* The storage version in the bucket meta, as snapshots report it; "" up to 3.5, which does not store one. */
 char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE]);
@@ -850,5 +754,148 @@ void node_trace_given_up(struct node *node, const struct node_request *request);
 void node_trace_compaction(struct node *node, const struct node_request *request);
 /* node->read_round, which was slow, can be served now. */
 void node_trace_read_round(struct node *node);
+
+/* ---- the node ---- */
+
+struct node {
+    struct node_config config;
+    const struct logger *logger;
+    struct logger raft_logger; /* the same logger, named "raft" */
+    struct rng rng;
+
+    /* Time */
+    int64_t now;
+    uint64_t wall_ms;
+    int64_t next_tick;
+    int64_t request_timeout;
+
+    /* Raft and its in-memory log */
+    struct raft *raft;
+    struct raft_memory_storage *log;
+    uint64_t stable_index, stable_term; /* last entry reported to raft as durable */
+    uint64_t stable_at;                 /* the term in which it was reported */
+    struct raft_soft_state soft;
+    uint64_t term;
+    uint64_t committed;
+    uint64_t applied;
+    uint64_t applied_term;
+    int64_t leader_since;   /* when the current leader became known */
+    int64_t leave_again_at; /* when to hand over the leadership again if nobody took it */
+    STAILQ_HEAD(, node_apply_batch) apply_queue;
+
+    /* Long work */
+    bool run_is_brief; /* node_run_briefly */
+    bool run_is_long;  /* reclaim_raft has said so since the last node_tick */
+
+    /* Snapshots saved by this member */
+    uint64_t snapshot_index; /* index of the newest one on disk */
+    uint64_t applied_bytes;  /* size of the entries that were applied since the last one was begun */
+    /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
+    struct raft_snapshot snapshot;
+    bool snapshot_has_file; /* it was handed out as node_ready.snapshot_file */
+    bool snapshot_written;  /* it was handed out in a log write */
+    /* Snapshots sent to other members */
+    struct node_held_snapshots snapshots_held;   /* waiting for the backend to be sealed */
+    struct node_held_snapshots snapshots_sealed; /* waiting for the sealed batch to be committed */
+    size_t snapshots_sending;                    /* handed out and not yet reported */
+    /* A snapshot received from the leader: raft has accepted it, its log write is
+     * durable, it is being installed */
+    uint64_t received_index;
+    uint64_t durable_index, durable_term;
+    uint64_t install_index, install_term; /* 0: none */
+    bool install_collected;
+    uint64_t away_size, away_size_in_use; /* the backend's size before it was replaced */
+
+    /* Applied state */
+    struct backend *backend;
+    struct mvcc_store *store;
+    struct kv kv;
+    struct lessor *lessor;
+    struct cluster *cluster;
+    struct watch_hub *watches;
+    struct auth_store *auth;
+    struct auth_tokens *tokens;
+    bool membership_changed; /* since node_collect */
+    struct node_peer peers[NODE_PEERS_MAX];
+    size_t peer_count;
+    int64_t started_at;     /* time of the first tick */
+    bool may_advance_ticks; /* the wait for a leader may still be shortened */
+    struct alarm alarms[NODE_ALARMS_MAX];
+    size_t alarm_count;
+    struct arena *arena; /* for the entry that is being applied; reset after each one */
+    struct buf scratch;  /* for encoding responses and entries */
+
+    /* Writes */
+    uint64_t next_id;
+    struct node_proposal {
+        uint64_t id;
+        struct blob *entry;
+        struct node_request *request; /* NULL: the node's own */
+    } * proposals;                    /* collected for the next node_run, in order of their ids */
+    size_t proposal_count, proposal_capacity;
+    struct node_request *waiters;             /* hash table by node.id */
+    struct node_request_queue proposed;       /* all waiters with a timeout, oldest first */
+    struct node_request_queue member_changes; /* waiters without a timeout */
+    struct node_request_queue changes_held;   /* not proposed yet because there is no leader */
+    struct node_request_queue transfers;      /* waiting for another member to become leader */
+    bool publishing;                          /* this member's attributes were proposed */
+    int64_t publish_retry;
+    bool published;
+    struct raft_position recovered; /* the end of the log at startup, or after healing */
+
+    /* Requests whose user is unknown until more entries are applied */
+    struct node_request_queue unidentified;
+    TAILQ_HEAD(, node_held_watch) held_watches;
+    size_t held_watch_count;
+
+    /* Reads */
+    struct node_request_queue reads_local;   /* serializable reads and local calls: served in the next run */
+    struct node_request_queue reads_waiting; /* waiting for the next ReadIndex round */
+    struct node_request_queue reads_asked;   /* part of a round that is under way, oldest first */
+    struct node_request_queue reads_confirmed; /* waiting until their read_index is applied; ordered by it */
+    uint64_t read_index;                       /* highest index of the confirmed reads */
+    struct node_read_round {
+        int64_t asked_at, confirmed_at;
+        uint64_t index, applied; /* read_index, and the applied index when it was confirmed */
+        bool waits;              /* reads wait for `index` to be applied; this is the oldest such round */
+    } read_round;
+    struct node_request_queue settling; /* hashes and snapshots that wait until the backend is committed */
+
+    /* Backend */
+    struct backend_batch *sealed; /* handed out by node_collect and not yet committed; at most one exists */
+    bool batch_collected;
+    uint64_t sealed_index;                      /* consistent index of the sealed batch */
+    uint64_t backend_durable;                   /* consistent index that is known to be committed */
+    uint64_t batches_sealed, batches_committed; /* number so far */
+    bool seal_now;
+    int64_t seal_at, small_seal_at; /* the earliest times for the next batch, and for a small one */
+
+    /* The state of single modules. Each struct is defined above, with the functions of its file. */
+    struct node_fence fence;
+    struct node_healing healing;
+    struct node_stand_in stand_in;
+    struct node_failover failover;
+    struct node_versions versions;
+    struct node_resend resend;
+    struct node_rounds rounds;
+    struct node_jobs jobs;
+    struct node_cache cache;
+    struct node_disk disk;
+    struct node_log_memory log_memory;
+    struct node_compaction compaction;
+    struct node_expiry expiry;
+    struct node_token_refusals token_refusals[AUTH_TOKEN_FAULTS];
+
+    struct node_outbox replies, watch_messages, log_writes, peer_messages, snapshots;
+    bool more;
+    bool stopped;
+    bool removed;
+    struct node_metrics metrics;
+};
+
+static inline int64_t node_election_timeout(const struct node *node)
+{
+    return node->config.tick * node->config.election_ticks;
+}
 
 #endif

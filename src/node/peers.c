@@ -58,8 +58,7 @@ void node_remember_active_peers(struct node *node)
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status progress = raft_progress_at(node->raft, i);
         struct node_peer *peer = progress.recent_active ? node_find_peer(node, progress.id) : NULL;
-        if (peer != NULL)
-            peer->counts_until = node->now + node->config.tick * node->config.election_ticks / 4;
+        if (peer != NULL) peer->counts_until = node->now + node_election_timeout(node) / 4;
     }
 }
 
@@ -148,7 +147,7 @@ static int64_t head_start_of(struct node *node, uint64_t id)
     if (node_connected_for(node, id) < 0) return 0;
 
     int64_t theirs = election_timeout_of(node, node_find_peer(node, id));
-    int64_t excess = node->config.tick * node->config.election_ticks - theirs;
+    int64_t excess = node_election_timeout(node) - theirs;
     if (excess <= 0) return 0;
     return 2 * excess < 3 * theirs ? 2 * excess : 3 * theirs;
 }
@@ -158,7 +157,7 @@ void node_peer_gone(struct node *node, uint64_t id)
     struct raft_status status = raft_status(node->raft);
     if (status.soft_state.lead != id || !raft_may_elect_fast(node->raft)) return;
     (void)raft_forget_leader(node->raft);
-    node->expects_leader_until = node->now + node->config.tick * node->config.election_ticks;
+    node->failover.expects_leader_until = node->now + node_election_timeout(node);
     if (status.is_learner) return;
 
     int64_t step = node->config.tick / 2, before = 0, others = 0, head_start = 0;
@@ -170,7 +169,7 @@ void node_peer_gone(struct node *node, uint64_t id)
         if (head_start < head_start_of(node, other.id)) head_start = head_start_of(node, other.id);
     }
 
-    node->succession = (struct node_succession){
+    node->failover.campaigns = (struct node_campaigns){
         .term = status.hard_state.term,
         /* Even the first candidate waits a little, so that the others notice the loss. */
         .delay = head_start + step / 5 + before * step,
@@ -179,20 +178,20 @@ void node_peer_gone(struct node *node, uint64_t id)
     };
 }
 
-void node_succeed_when_due(struct node *node)
+void node_campaign_when_due(struct node *node)
 {
-    struct node_succession *succession = &node->succession;
-    if (succession->next == 0 || node->now < succession->next) return;
-    if (succession->end == 0) { /* schedule here, because node->now was stale in node_peer_gone */
-        succession->next = node->now + succession->delay;
-        succession->end = succession->next + node->config.tick * node->config.election_ticks;
+    struct node_campaigns *campaigns = &node->failover.campaigns;
+    if (campaigns->next == 0 || node->now < campaigns->next) return;
+    if (campaigns->end == 0) { /* schedule here, because node->now was stale in node_peer_gone */
+        campaigns->next = node->now + campaigns->delay;
+        campaigns->end = campaigns->next + node_election_timeout(node);
         return;
     }
 
     struct raft_status status = raft_status(node->raft);
-    bool is_vacant = status.hard_state.term == succession->term && status.soft_state.lead == RAFT_NONE;
-    succession->next = is_vacant && node->now < succession->end ? node->now + succession->period : 0;
-    if (succession->next != 0) raft_campaign_in_turn(node->raft);
+    bool is_vacant = status.hard_state.term == campaigns->term && status.soft_state.lead == RAFT_NONE;
+    campaigns->next = is_vacant && node->now < campaigns->end ? node->now + campaigns->period : 0;
+    if (campaigns->next != 0) raft_campaign_in_turn(node->raft);
 }
 
 /* ---- versions ---- */
@@ -205,5 +204,5 @@ void node_peer_version(struct node *node, uint64_t id, const char *version)
     if (peer == NULL || version_compare(peer->version, parsed) == 0) return;
     peer->version = parsed;
     if (!version_is_zero(parsed)) peer->last_version = parsed;
-    node->version_next = node->now;
+    node->versions.check_at = node->now;
 }

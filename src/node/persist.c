@@ -16,23 +16,23 @@ static void begin_write(struct node *node, struct raft_message *message);
 
 static void write_commit_append(struct node *node)
 {
-    if (node->commit_append.term != 0) begin_write(node, &node->commit_append);
+    if (node->disk.commit_append.term != 0) begin_write(node, &node->disk.commit_append);
 }
 
 void node_write_log(struct node *node, struct node_log_write *write)
 {
     write_commit_append(node);
-    if (node->commit_write_at != 0 && raft_hard_state_is_empty(write->hard_state))
+    if (node->disk.commit_write_at != 0 && raft_hard_state_is_empty(write->hard_state))
         write->hard_state = node->log->hard_state;
-    node->commit_write_at = 0;
-    if (node->log_writes_pending++ == 0) node->log_progress_at = node->now;
+    node->disk.commit_write_at = 0;
+    if (node->disk.writes_pending++ == 0) node->disk.progress_at = node->now;
     write->handed_at = node->now;
     node_outbox_put(&node->log_writes, &write->mail);
 }
 
 int64_t node_log_waits(const struct node *node)
 {
-    return node->log_writes_pending == 0 ? 0 : node->now - node->log_progress_at;
+    return node->disk.writes_pending == 0 ? 0 : node->now - node->disk.progress_at;
 }
 
 struct node_pipeline node_pipeline(const struct node *node)
@@ -40,9 +40,9 @@ struct node_pipeline node_pipeline(const struct node *node)
     if (node->stand_in.raft != NULL) return node->stand_in.pipeline;
     const struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
     return (struct node_pipeline){
-        .synced_from = node->log_synced_from,
-        .synced_at = node->log_synced_at,
-        .syncing_since = node->log_writes_pending == 0 ? INT64_MAX : node->log_progress_at,
+        .synced_from = node->disk.synced_from,
+        .synced_at = node->disk.synced_at,
+        .syncing_since = node->disk.writes_pending == 0 ? INT64_MAX : node->disk.progress_at,
         .handed_at = batch == NULL ? INT64_MAX : batch->handed_at,
     };
 }
@@ -142,18 +142,18 @@ static bool needs_no_disk(const struct node *node, const struct raft_message *me
 /* A commit index alone is not worth waking a thread and writing, so it waits for the next write. */
 void node_storage_append(struct node *node, struct raft_message *message)
 {
-    bool is_next = node->log_writes_pending == 0;
-    bool may_wait = message->term != 0 && node->commit_append.term == 0;
+    bool is_next = node->disk.writes_pending == 0;
+    bool may_wait = message->term != 0 && node->disk.commit_append.term == 0;
     if (!node->config.shortcuts || !needs_no_disk(node, message) || !(is_next || may_wait)) {
         begin_write(node, message);
         return;
     }
     if (!is_next) {
-        node->commit_append = raft_message_take(message);
+        node->disk.commit_append = raft_message_take(message);
         return;
     }
-    if (message->term != 0 && node->commit_write_at == 0)
-        node->commit_write_at = node->now + node->config.tick;
+    if (message->term != 0 && node->disk.commit_write_at == 0)
+        node->disk.commit_write_at = node->now + node->config.tick;
     take_write(node, message);
 }
 
@@ -163,19 +163,20 @@ void node_write_commit_when_due(struct node *node)
 {
     bool has_sealed = node->sealed != NULL && !node->batch_collected;
     if (has_sealed || node->stopped) write_commit_append(node);
-    if (node->commit_write_at != 0 && (node->now >= node->commit_write_at || has_sealed || node->stopped))
+    if (node->disk.commit_write_at != 0 &&
+        (node->now >= node->disk.commit_write_at || has_sealed || node->stopped))
         node_write_log(node, mem_zalloc(1, sizeof(struct node_log_write)));
 }
 
 void node_log_persisted(struct node *node, struct node_log_write *write)
 {
     struct raft_message *message = write->state;
-    if (write->must_sync && node->log_synced_at != node->now) {
-        node->log_synced_from = write->handed_at;
-        node->log_synced_at = node->now;
+    if (write->must_sync && node->disk.synced_at != node->now) {
+        node->disk.synced_from = write->handed_at;
+        node->disk.synced_at = node->now;
     }
-    node->log_writes_pending--;
-    node->log_progress_at = node->now;
+    node->disk.writes_pending--;
+    node->disk.progress_at = node->now;
     if (message != NULL) {
         take_write(node, message);
         raft_message_deinit(message);
@@ -186,8 +187,8 @@ void node_log_persisted(struct node *node, struct node_log_write *write)
         node_healing_fenced(node);
     }
     free(write);
-    if (node->log_writes_pending > 0 || node->commit_append.term == 0) return;
-    struct raft_message waiting = raft_message_take(&node->commit_append);
+    if (node->disk.writes_pending > 0 || node->disk.commit_append.term == 0) return;
+    struct raft_message waiting = raft_message_take(&node->disk.commit_append);
     node_storage_append(node, &waiting);
     raft_message_deinit(&waiting);
 }

@@ -420,7 +420,7 @@ void node_flush_proposals(struct node *node)
     uint64_t term = raft_status(node->raft).hard_state.term;
     bool is_bound = result == RAFT_OK && node->config.shortcuts && raft_binds_proposals(node->raft);
     uint64_t epoch = raft_epoch(node->raft).number;
-    if (epoch < node->oldest_epoch) node->oldest_epoch = epoch;
+    if (epoch < node->resend.oldest_epoch) node->resend.oldest_epoch = epoch;
     for (size_t i = 0; i < count; i++) {
         struct node_request *request = node->proposals[i].request;
         if (request != NULL) {
@@ -468,7 +468,7 @@ static void repeat_or_doubt(struct node *node, struct node_request_queue *queue)
     TAILQ_FOREACH (request, queue, node.link) {
         if (!is_of_earlier_term(node, request)) continue;
         if (request->node.entry == NULL)
-            node->doubts_end = node->now + node->config.tick * node->config.election_ticks;
+            node->resend.fail_at = node->now + node_election_timeout(node);
         else
             repeat(node, request);
     }
@@ -484,8 +484,8 @@ void node_repeat_proposals(struct node *node)
 void node_repeat_late_proposals(struct node *node)
 {
     struct raft_epoch epoch = raft_epoch(node->raft);
-    if (epoch.number <= node->oldest_epoch || node->applied < epoch.after) return;
-    node->oldest_epoch = epoch.number;
+    if (epoch.number <= node->resend.oldest_epoch || node->applied < epoch.after) return;
+    node->resend.oldest_epoch = epoch.number;
     uint64_t term = raft_status(node->raft).hard_state.term;
     struct node_request *request;
     TAILQ_FOREACH (request, &node->proposed, node.link) {
@@ -508,7 +508,7 @@ void node_doubt_proposals(struct node *node)
 static enum api_error timeout_reason(const struct node *node, const struct node_request *request)
 {
     if (node->soft.lead == RAFT_NONE) return API_ERROR_TIMEOUT;
-    int64_t election = node->config.tick * node->config.election_ticks;
+    int64_t election = node_election_timeout(node);
     if (request->submitted_at < node->leader_since &&
         request->submitted_at > node->leader_since - 2 * election)
         return API_ERROR_TIMEOUT_LEADER_FAIL;
@@ -568,8 +568,8 @@ void node_abandon_proposals(struct node *node)
 void node_expire_proposals(struct node *node)
 {
     struct node_request *request;
-    if (node->doubts_end != 0 && node->now >= node->doubts_end) {
-        node->doubts_end = 0;
+    if (node->resend.fail_at != 0 && node->now >= node->resend.fail_at) {
+        node->resend.fail_at = 0;
         fail_doubtful(node, &node->proposed);
         fail_doubtful(node, &node->member_changes);
     }

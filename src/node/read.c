@@ -337,7 +337,7 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
 
 struct error *node_read_serve(struct node *node)
 {
-    node->read_work = 0;
+    node->jobs.read_work = 0;
     TRY(serve_queue(node, &node->reads_local));
     if (node->read_round.waits && node->applied >= node->read_round.index) {
         node->read_round.waits = false;

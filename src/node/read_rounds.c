@@ -23,20 +23,21 @@ enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
 
 static void forget_asks(struct node *node, size_t count)
 {
-    node->read_ask_count -= count;
-    memmove(node->read_asks, node->read_asks + count, node->read_ask_count * sizeof(node->read_asks[0]));
+    node->rounds.ask_count -= count;
+    memmove(node->rounds.asks, node->rounds.asks + count,
+            node->rounds.ask_count * sizeof(node->rounds.asks[0]));
 }
 
 static void ask(struct node *node)
 {
     /* Without a leader raft would drop the request, so leave it to the retry. */
-    node->read_retry = node->now + READ_RETRY;
+    node->rounds.retry_at = node->now + READ_RETRY;
     if (node->soft.lead == RAFT_NONE) return;
 
-    if (node->read_ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
+    if (node->rounds.ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
     uint64_t id = node_next_id(node);
-    node->read_asks[node->read_ask_count++] =
-        (struct node_read_ask){.id = id, .round = node->read_rounds, .at = node->now};
+    node->rounds.asks[node->rounds.ask_count++] =
+        (struct node_read_ask){.id = id, .round = node->rounds.latest, .at = node->now};
     struct blob *context = blob_new(sizeof(id));
     be64_put(context->data, id);
     raft_read_index(node->raft, context);
@@ -46,10 +47,10 @@ static void ask(struct node *node)
 static void begin_round(struct node *node)
 {
     struct node_request *request;
-    if (TAILQ_EMPTY(&node->reads_asked)) node->read_ask_count = 0;
-    node->read_rounds++;
+    if (TAILQ_EMPTY(&node->reads_asked)) node->rounds.ask_count = 0;
+    node->rounds.latest++;
     TAILQ_FOREACH (request, &node->reads_waiting, node.link) {
-        request->node.round = node->read_rounds;
+        request->node.round = node->rounds.latest;
         request->node.asked_at = node->now;
     }
     node_queue_move_all(&node->reads_waiting, &node->reads_asked);
@@ -60,22 +61,24 @@ static void begin_round(struct node *node)
 
 static void note_round_time(struct node *node, int64_t time)
 {
-    if (node->now >= node->read_period_end) {
-        node->read_time_before = node->read_time;
-        node->read_time = 0;
-        node->read_period_end = node->now + TIMED_PERIOD;
+    if (node->now >= node->rounds.period_end) {
+        node->rounds.shortest_before = node->rounds.shortest;
+        node->rounds.shortest = 0;
+        node->rounds.period_end = node->now + TIMED_PERIOD;
     }
-    if (node->read_time == 0 || time < node->read_time) node->read_time = time > 0 ? time : 1;
+    if (node->rounds.shortest == 0 || time < node->rounds.shortest)
+        node->rounds.shortest = time > 0 ? time : 1;
 }
 
 int64_t node_read_wake_at(const struct node *node)
 {
-    int64_t time = node->read_time, before = node->read_time_before;
+    int64_t time = node->rounds.shortest, before = node->rounds.shortest_before;
     if (before != 0 && before < time) time = before;
     if (!node->config.shortcuts || time < LONG_ROUND || TAILQ_EMPTY(&node->reads_waiting)) return INT64_MAX;
-    if (node->soft.lead == RAFT_NONE || node->read_ask_count == 0 || node->read_ask_count >= UNDER_WAY_MAX)
+    if (node->soft.lead == RAFT_NONE || node->rounds.ask_count == 0 ||
+        node->rounds.ask_count >= UNDER_WAY_MAX)
         return INT64_MAX;
-    return node->read_asks[node->read_ask_count - 1].at + time / OVERLAP;
+    return node->rounds.asks[node->rounds.ask_count - 1].at + time / OVERLAP;
 }
 
 /* ---- failures ---- */
@@ -116,7 +119,7 @@ static void ask_again(struct node *node)
 {
     log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
              LOG_UINT("sent-request-id",
-                      node->read_ask_count == 0 ? 0 : node->read_asks[node->read_ask_count - 1].id),
+                      node->rounds.ask_count == 0 ? 0 : node->rounds.asks[node->rounds.ask_count - 1].id),
              LOG_DURATION("retry-timeout", READ_RETRY));
     metric_add(&node->metrics.slow_read_indexes, 1);
     ask(node);
@@ -141,7 +144,7 @@ void node_read_advance(struct node *node)
         fail_overdue(node);
     } else if (node->now >= node_read_wake_at(node)) {
         begin_round(node);
-    } else if (node->now >= node->read_retry) {
+    } else if (node->now >= node->rounds.retry_at) {
         ask_again(node);
     }
 }
@@ -173,11 +176,11 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 {
     if (state->context == NULL || state->context->size != sizeof(uint64_t)) return;
     uint64_t id = be64_get(state->context->data);
-    for (size_t i = 0; i < node->read_ask_count; i++) {
-        if (node->read_asks[i].id != id) continue;
-        uint64_t round = node->read_asks[i].round;
-        note_round_time(node, node->now - node->read_asks[i].at);
-        while (i < node->read_ask_count && node->read_asks[i].round <= round) i++;
+    for (size_t i = 0; i < node->rounds.ask_count; i++) {
+        if (node->rounds.asks[i].id != id) continue;
+        uint64_t round = node->rounds.asks[i].round;
+        note_round_time(node, node->now - node->rounds.asks[i].at);
+        while (i < node->rounds.ask_count && node->rounds.asks[i].round <= round) i++;
         forget_asks(node, i);
         confirm(node, round, state->index);
         return;
@@ -220,7 +223,7 @@ void node_read_leader_changed(struct node *node)
 {
     if (node->config.shortcuts) take_back_confirmed(node);
     /* If no request was sent yet, the round has only waited for a leader, and can go on. */
-    if (node->read_ask_count > 0) fail_for_new_leader(node);
-    node->read_ask_count = 0;
+    if (node->rounds.ask_count > 0) fail_for_new_leader(node);
+    node->rounds.ask_count = 0;
     if (!TAILQ_EMPTY(&node->reads_asked)) ask(node);
 }

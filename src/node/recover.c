@@ -208,16 +208,15 @@ static struct error *build_raft(struct node *node)
 
 static void init_queues(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->proposed,        &node->member_changes,
-                                           &node->compactions,     &node->changes_held,
-                                           &node->reads_local,     &node->settling,
-                                           &node->reads_waiting,   &node->reads_asked,
-                                           &node->reads_confirmed, &node->jobs,
-                                           &node->reads_missed,    &node->reads_fetching,
-                                           &node->transfers,       &node->unidentified};
+    struct node_request_queue *queues[] = {
+        &node->proposed,      &node->member_changes,     &node->compaction.requests,
+        &node->changes_held,  &node->reads_local,        &node->settling,
+        &node->reads_waiting, &node->reads_asked,        &node->reads_confirmed,
+        &node->jobs.queue,    &node->cache.reads_missed, &node->cache.reads_fetching,
+        &node->transfers,     &node->unidentified};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) TAILQ_INIT(queues[i]);
     STAILQ_INIT(&node->apply_queue);
-    STAILQ_INIT(&node->stand_in.kept);
+    STAILQ_INIT(&node->stand_in.deferred);
     TAILQ_INIT(&node->held_watches);
 }
 
@@ -238,12 +237,13 @@ static struct node *allocate(const struct node_config *config, struct node_recov
     node->backend = recovery->backend;
     node->log = recovery->log;
     recovery->log = NULL;
-    node->recovered_index = raft_memory_storage_last_index(node->log);
-    node->recovered_term = raft_memory_storage_last_term(node->log);
+    node->recovered.index = raft_memory_storage_last_index(node->log);
+    node->recovered.term = raft_memory_storage_last_term(node->log);
     node->arena = arena_new();
     node->tokens = auth_tokens_new(config->token_ttl);
     node->snapshot_index = recovery->snapshot_index;
-    node->newer_index = node->log->compacted_index; /* entries that were not loaded may be of any version */
+    node->versions.newer_index =
+        node->log->compacted_index; /* entries that were not loaded may be of any version */
     node->next_id = first_id(config->member_id, wall_ms);
     node->backend_durable = backend_consistent_index(node->backend);
     rng_init(&node->rng, config->seed);

@@ -47,7 +47,7 @@ static void fill_in(struct node *node, struct raft_snapshot *snapshot)
 /* Whether an etcd of the cluster's version might fail to replay the log. */
 static bool is_forced(const struct node *node)
 {
-    return node->newer_index > node->snapshot_index;
+    return node->versions.newer_index > node->snapshot_index;
 }
 
 /* After a restart the members are those at the backend's index, so an earlier point cannot be described. */
@@ -273,8 +273,8 @@ static void take_backend_back(struct node *node)
     node->batches_committed = ++node->batches_sealed;
     node->seal_now = false;
     node->seal_at = node->now + node->config.backend_batch_interval;
-    node->compaction_began = 0;
-    node->compaction_next = node->now;
+    node->compaction.began = 0;
+    node->compaction.next_at = node->now;
     node->install_index = 0;
 }
 
@@ -289,7 +289,7 @@ void node_installed(struct node *node, struct node_state *state)
     node_observe_position(node, NODE_INSTALLED);
     node_doubt_proposals(node);
     node->removed = cluster_is_removed(node->cluster, node->config.member_id);
-    node->schema = node->returns_to = (struct version){0};
+    node->versions.schema = node->versions.returns_to = (struct version){0};
     node->publishing = false; /* the entry may be among the skipped ones; publishing twice is harmless */
     node->more = true;
     log_info(node->logger, "applied snapshot", LOG_UINT("current-applied-index", node->applied),

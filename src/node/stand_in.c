@@ -20,9 +20,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-struct node_kept_ready {
+struct node_deferred_ready {
     struct raft_ready ready; /* its messages have already been routed */
-    STAILQ_ENTRY(node_kept_ready) link;
+    STAILQ_ENTRY(node_deferred_ready) link;
 };
 
 /* ---- the node's side ---- */
@@ -47,45 +47,45 @@ void node_reclaim_raft(struct node *node)
 /* Backdates lease renewals after a long run, so that the stall expires no lease. Renewals have waited outside the
  * node, at members that apply the same entries, or behind other renewals on their streams. They get the run's
  * duration again to arrive. If long runs follow each other, `since` still advances, so that leases do end. */
-static void excuse_renewals(struct node *node, int64_t now)
+static void extend_stall_allowance(struct node *node, int64_t now)
 {
-    struct node_excuse *excuse = &node->excuse;
+    struct node_stall_allowance *allowance = &node->stand_in.allowance;
     int64_t took = now - node->now;
     int64_t until = now + (took < node->request_timeout ? took : node->request_timeout);
-    if (until > excuse->until) excuse->until = until;
-    if (node->now < excuse->since_until) return;
-    excuse->since = node->now;
-    excuse->since_until = until;
+    if (until > allowance->until) allowance->until = until;
+    if (node->now < allowance->since_until) return;
+    allowance->since = node->now;
+    allowance->since_until = until;
 }
 
 int64_t node_arrival(const struct node *node)
 {
-    return node->now < node->excuse.until ? node->excuse.since : node->now;
+    return node->now < node->stand_in.allowance.until ? node->stand_in.allowance.since : node->now;
 }
 
-static void drop_first_kept(struct node *node)
+static void drop_first_deferred(struct node *node)
 {
-    struct node_kept_ready *kept = STAILQ_FIRST(&node->stand_in.kept);
-    STAILQ_REMOVE_HEAD(&node->stand_in.kept, link);
-    raft_ready_deinit(&kept->ready);
-    free(kept);
+    struct node_deferred_ready *deferred = STAILQ_FIRST(&node->stand_in.deferred);
+    STAILQ_REMOVE_HEAD(&node->stand_in.deferred, link);
+    raft_ready_deinit(&deferred->ready);
+    free(deferred);
 }
 
 void node_end_long_run(struct node *node, int64_t now)
 {
     node->run_is_long = false;
-    excuse_renewals(node, now);
+    extend_stall_allowance(node, now);
     /* The stand-in has not advanced node->now, and has not recorded its heartbeats. */
-    if (node->log_progress_at == node->now) node->log_progress_at = now;
+    if (node->disk.progress_at == node->now) node->disk.progress_at = now;
     for (size_t i = 0; i < node->peer_count; i++) node->peers[i].heartbeat_at = 0;
     node->now = now;
-    for (; !STAILQ_EMPTY(&node->stand_in.kept); drop_first_kept(node))
-        node_take_states(node, &STAILQ_FIRST(&node->stand_in.kept)->ready);
+    for (; !STAILQ_EMPTY(&node->stand_in.deferred); drop_first_deferred(node))
+        node_take_states(node, &STAILQ_FIRST(&node->stand_in.deferred)->ready);
 }
 
-void node_drop_kept_readies(struct node *node)
+void node_drop_deferred_readies(struct node *node)
 {
-    while (!STAILQ_EMPTY(&node->stand_in.kept)) drop_first_kept(node);
+    while (!STAILQ_EMPTY(&node->stand_in.deferred)) drop_first_deferred(node);
 }
 
 /* ---- the stand-in's side ---- */
@@ -125,9 +125,9 @@ static void take_ready(struct node *node)
         raft_ready_deinit(&ready);
         return;
     }
-    struct node_kept_ready *kept = mem_alloc(sizeof(*kept));
-    kept->ready = ready;
-    STAILQ_INSERT_TAIL(&node->stand_in.kept, kept, link);
+    struct node_deferred_ready *deferred = mem_alloc(sizeof(*deferred));
+    deferred->ready = ready;
+    STAILQ_INSERT_TAIL(&node->stand_in.deferred, deferred, link);
 }
 
 struct error *node_stand_in_end(struct node *node, struct node_ready *ready)

@@ -50,7 +50,8 @@ void node_update_gauges(struct node *node)
     take_counts(metrics, &node->kv.counts);
 
     metric_set(&metrics->has_leader, status.leader != 0);
-    metric_set(&metrics->expects_leader, status.leader != 0 || node->now < node->expects_leader_until);
+    metric_set(&metrics->expects_leader,
+               status.leader != 0 || node->now < node->failover.expects_leader_until);
     metric_set(&metrics->is_leader, node->soft.role == RAFT_LEADER);
     metric_set(&metrics->is_learner, status.is_learner);
     metric_set(&metrics->leader, (int64_t)status.leader);
@@ -83,7 +84,7 @@ void node_update_gauges(struct node *node)
 
     struct version version;
     int64_t cluster = cluster_version(node->cluster, &version) ? version.major * 1000 + version.minor : 0;
-    int64_t schema = node->schema.major * 1000 + node->schema.minor;
+    int64_t schema = node->versions.schema.major * 1000 + node->versions.schema.minor;
     metric_set(&metrics->cluster_version, cluster);
     metric_set(&metrics->storage_version, schema >= 3004 ? schema : 0); /* earlier schemas have no version */
 }

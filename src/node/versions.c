@@ -66,8 +66,8 @@ char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE])
 char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
 {
     struct version cluster;
-    if (!version_is_zero(node->schema)) {
-        node_format_version(text, node->schema);
+    if (!version_is_zero(node->versions.schema)) {
+        node_format_version(text, node->versions.schema);
         return text;
     }
     node_stored_version(node, text);
@@ -94,28 +94,28 @@ static bool store_version(struct node *node, struct version version)
 
 void node_note_v2_entry(struct node *node, const struct raft_entry *entry)
 {
-    node->v2_index = entry->index;
-    if (cluster_is_v2_request(blob_bytes(entry->data))) node->bare_v2_index = entry->index;
+    node->versions.v2_index = entry->index;
+    if (cluster_is_v2_request(blob_bytes(entry->data))) node->versions.bare_v2_index = entry->index;
 }
 
 /* Requests a snapshot that covers `index`, so that an etcd which takes over this directory does not replay it. */
 static void cover_by_snapshot(struct node *node, uint64_t index)
 {
-    if (index > node->newer_index) node->newer_index = index;
+    if (index > node->versions.newer_index) node->versions.newer_index = index;
 }
 
 /* Drops the entries up to `index` from memory, so that a member that lacks them gets a snapshot instead. */
 static void stop_sending(struct node *node, uint64_t index)
 {
-    if (index <= node->unreadable_index) return;
-    node->unreadable_index = index;
-    node->log_has_surplus = node->more = true;
+    if (index <= node->versions.unreadable_index) return;
+    node->versions.unreadable_index = index;
+    node->log_memory.has_surplus = node->more = true;
 }
 
 void node_note_entry(struct node *node, const struct node_entry_view *view, uint64_t index)
 {
     struct version first = node_first_release(view->field, view->message);
-    if (!version_is_zero(first)) node->after_3_4_index = index;
+    if (!version_is_zero(first)) node->versions.after_3_4_index = index;
     if (first.major != NODE_NO_RELEASE.major) return;
     cover_by_snapshot(node, index);
     stop_sending(node, index);
@@ -146,8 +146,8 @@ static void leave_v2_entries_behind(struct node *node, struct version cluster)
 {
     int order = version_compare_minor(cluster, version_of(3, 6));
     if (order < 0) return;
-    cover_by_snapshot(node, order == 0 ? node->bare_v2_index : node->v2_index);
-    stop_sending(node, node->v2_index);
+    cover_by_snapshot(node, order == 0 ? node->versions.bare_v2_index : node->versions.v2_index);
+    stop_sending(node, node->versions.v2_index);
 }
 
 /* Updates the schema version. It is not lowered while the log holds entries that an etcd of the cluster's
@@ -157,32 +157,33 @@ void node_follow_cluster_version(struct node *node)
     struct version cluster;
     char text[NODE_VERSION_SIZE];
     if (!node_settled_version(node, &cluster)) {
-        if (lacks_founder(node)) stop_sending(node, node->after_3_4_index);
+        if (lacks_founder(node)) stop_sending(node, node->versions.after_3_4_index);
         return;
     }
 
     leave_v2_entries_behind(node, cluster);
     if (is_oldest(cluster)) {
-        cover_by_snapshot(node, node->after_3_4_index);
-        stop_sending(node, node->after_3_4_index);
+        cover_by_snapshot(node, node->versions.after_3_4_index);
+        stop_sending(node, node->versions.after_3_4_index);
     }
 
-    if (version_is_zero(node->schema) &&
-        !version_parse(bytes_from_string(node_storage_version(node, text)), &node->schema))
-        node->schema = versions.unnamed;
-    int order = version_compare_minor(cluster, node->schema);
-    if ((order == 0 && node->schema_batch == 0) || node->newer_index > node->snapshot_index) return;
+    if (version_is_zero(node->versions.schema) &&
+        !version_parse(bytes_from_string(node_storage_version(node, text)), &node->versions.schema))
+        node->versions.schema = versions.unnamed;
+    int order = version_compare_minor(cluster, node->versions.schema);
+    if ((order == 0 && node->versions.schema_batch == 0) || node->versions.newer_index > node->snapshot_index)
+        return;
     if (order < 0 && node->applied < backend_consistent_index(node->backend))
         return; /* the replay has not yet seen all entries that may need a snapshot */
 
     /* The operator may kill this member as soon as it shows the lower version, so that is committed first. */
     if (store_version(node, cluster) && order < 0) {
-        node->schema_batch = node->batches_sealed + 1;
+        node->versions.schema_batch = node->batches_sealed + 1;
         node->seal_now = true;
     }
-    if (node->batches_committed < node->schema_batch) return;
-    node->schema_batch = 0;
-    node->schema = cluster;
+    if (node->batches_committed < node->versions.schema_batch) return;
+    node->versions.schema_batch = 0;
+    node->versions.schema = cluster;
 
     if (order >= 0) return;
     node_format_version(text, cluster);
@@ -262,7 +263,7 @@ void node_log_version(struct node *node)
     if (node->config.max_cluster_version != NULL || !node_settled_version(node, &cluster)) return;
     if (!version_parse(bytes_from_string(node->config.version), &own)) return;
     if (version_compare_minor(cluster, own) >= 0 || cluster_downgrade(node->cluster).enabled ||
-        !version_is_zero(node->returns_to))
+        !version_is_zero(node->versions.returns_to))
         return;
 
     if (version_compare_minor(cluster, CLUSTER_OLDEST_VERSION) < 0)
@@ -334,7 +335,7 @@ static struct version not_above_limit(struct node *node, struct version lowest)
     struct version present, highest = node_version_limit(setting);
     if (cluster_downgrade(node->cluster).enabled) return lowest;
     if (setting == NULL && !node_settled_version(node, &present)) return lowest;
-    if (setting == NULL && !version_is_zero(node->returns_to)) highest = node->returns_to;
+    if (setting == NULL && !version_is_zero(node->versions.returns_to)) highest = node->versions.returns_to;
     return version_compare_minor(highest, lowest) < 0 ? highest : lowest;
 }
 
@@ -344,7 +345,7 @@ void node_downgrade_changes(struct node *node, bool enabled)
     if (former.enabled == enabled) return;
     struct version from = version_of(former.target.major, former.target.minor + 1);
     bool returns = !enabled && version_compare_minor(from, lowest_version(node)) <= 0;
-    node->returns_to = returns ? from : (struct version){0};
+    node->versions.returns_to = returns ? from : (struct version){0};
 }
 
 /* Returns API_OK if member `id`, as the leader, would keep the cluster version at 3.4. */
@@ -389,7 +390,7 @@ void node_check_version_soon(struct node *node)
 {
     bool at_once = is_oldest(cluster_downgrade(node->cluster).target);
     int64_t due = node->now + (at_once ? 0 : version_interval(node));
-    if (due < node->version_next) node->version_next = due;
+    if (due < node->versions.check_at) node->versions.check_at = due;
 }
 
 /* Whether every member is known to run a release with this major and minor version. */
@@ -419,14 +420,14 @@ void node_agree_on_version(struct node *node)
 {
     struct version decided, before;
     /* The leader's view of the cluster is complete only after it has applied the first entry of its term. */
-    if (node->now < node->version_next || !lessor_is_primary(node->lessor)) return;
+    if (node->now < node->versions.check_at || !lessor_is_primary(node->lessor)) return;
     struct version lowest = not_above_limit(node, lowest_version(node));
     bool has_version = cluster_version(node->cluster, &before);
     /* Give members that have just started a moment to report their version before assuming the lowest. */
     if (!has_version && version_is_zero(lowest) && node->now < node->leader_since + VERSION_PATIENCE) return;
     if (node_awaits_releases(node)) return;
 
-    node->version_next = node->now + version_interval(node);
+    node->versions.check_at = node->now + version_interval(node);
     end_downgrade(node);
     if (!cluster_decide_version(node->cluster, lowest, &decided)) return;
     if (cluster_downgrade(node->cluster).enabled && node_check_downgrade_members(node, decided) != API_OK)

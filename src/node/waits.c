@@ -92,9 +92,9 @@ void node_account_end(struct node *node, struct node_request *request, int64_t n
 void node_account_waiting(struct node *node)
 {
     struct node_request_queue *const queues[] = {
-        &node->proposed,    &node->compactions,     &node->reads_waiting,
-        &node->reads_asked, &node->reads_confirmed, &node->reads_local,
-        &node->jobs,        &node->reads_missed,    &node->reads_fetching};
+        &node->proposed,    &node->compaction.requests, &node->reads_waiting,
+        &node->reads_asked, &node->reads_confirmed,     &node->reads_local,
+        &node->jobs.queue,  &node->cache.reads_missed,  &node->cache.reads_fetching};
     const struct node_observer *observer = node->config.observer;
     if (observer == NULL || observer->on_tick == NULL) return;
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {

@@ -11,7 +11,7 @@
 #define RETRY      (100 * MILLISECOND) /* the delay before an undelivered message is sent again */
 #define FIRST_TIME INT64_C(1700000000) /* seconds since 1970 at which the members' clocks start */
 
-enum { LETTERS_MAX = 256, IN_10000 = 10000 };
+enum { MESSAGES_MAX = 256, IN_10000 = 10000 };
 
 /* The leader's question to all members, while it waits for their answers. */
 struct round {
@@ -26,7 +26,7 @@ struct process {
     uint64_t life; /* which start of the member this is (sim_member_lives); 0: it was never started */
     struct maintainer maintainer;
     int64_t next_step; /* this and `done` are times on the member's clock */
-    int64_t done[SIM_CHORES];
+    int64_t done[SIM_TASKS];
     struct round round;
     enum { NOT_BACKING_UP, CATCHING_UP, CANCELING, ANSWERED, COPYING, HANGING } backup;
     struct node_request catch_up;
@@ -34,7 +34,7 @@ struct process {
 };
 
 /* A message in flight: the leader's question about maintenance, or a member's answer. */
-struct letter {
+struct message {
     bool is_used, is_answer;
     size_t from, to;
     uint64_t life; /* which start of the receiver the message is meant for */
@@ -48,7 +48,7 @@ struct sim_maintainer {
     struct sim_maintainer_options options;
     struct rng rng;
     struct process processes[SIM_CLUSTER_MEMBERS_MAX];
-    struct letter letters[LETTERS_MAX];
+    struct message messages[MESSAGES_MAX];
 };
 
 struct sim_maintainer *sim_maintainer_new(struct sim_cluster *cluster,
@@ -98,7 +98,7 @@ static struct backup_place place_of(const struct sim_maintainer *maintainer, siz
                                  .keep = maintainer->options.keep};
 }
 
-static struct maintainer_view look(const struct sim_maintainer *maintainer, size_t member)
+static struct maintainer_view view_of(const struct sim_maintainer *maintainer, size_t member)
 {
     struct node *node = sim_member_node(member_at(maintainer, member));
     struct raft_status raft = raft_status(node_raft(node));
@@ -152,55 +152,55 @@ static bool is_connected(const struct sim_maintainer *maintainer, size_t a, size
 }
 
 /* Queues a message. As with TCP, packet loss delays it but does not drop it. */
-static void send(struct sim_maintainer *maintainer, struct letter letter)
+static void send(struct sim_maintainer *maintainer, struct message message)
 {
     const struct sim_link *link =
-        sim_network_link(sim_cluster_network(maintainer->cluster), letter.from, letter.to);
-    letter.is_used = true;
-    letter.life = life_of(maintainer, letter.to);
-    letter.arrives = sim_cluster_now(maintainer->cluster) + link->delay + 1 +
-                     (int64_t)rng_below(&maintainer->rng, (uint64_t)link->jitter + 1);
-    while (rng_chance(&maintainer->rng, link->loss, IN_10000)) letter.arrives += RETRY;
+        sim_network_link(sim_cluster_network(maintainer->cluster), message.from, message.to);
+    message.is_used = true;
+    message.life = life_of(maintainer, message.to);
+    message.arrives = sim_cluster_now(maintainer->cluster) + link->delay + 1 +
+                      (int64_t)rng_below(&maintainer->rng, (uint64_t)link->jitter + 1);
+    while (rng_chance(&maintainer->rng, link->loss, IN_10000)) message.arrives += RETRY;
 
-    for (size_t i = 0; i < LETTERS_MAX; i++) {
-        if (maintainer->letters[i].is_used) continue;
-        maintainer->letters[i] = letter;
+    for (size_t i = 0; i < MESSAGES_MAX; i++) {
+        if (maintainer->messages[i].is_used) continue;
+        maintainer->messages[i] = message;
         return;
     }
 }
 
 /* Returns the message that arrives next, or NULL. Messages for a paused member wait. */
-static struct letter *first_letter(const struct sim_maintainer *maintainer)
+static struct message *next_message(const struct sim_maintainer *maintainer)
 {
-    const struct letter *first = NULL;
-    for (size_t i = 0; i < LETTERS_MAX; i++) {
-        const struct letter *letter = &maintainer->letters[i];
-        if (!letter->is_used || sim_cluster_is_paused(maintainer->cluster, letter->to)) continue;
-        if (first == NULL || letter->arrives < first->arrives) first = letter;
+    const struct message *first = NULL;
+    for (size_t i = 0; i < MESSAGES_MAX; i++) {
+        const struct message *message = &maintainer->messages[i];
+        if (!message->is_used || sim_cluster_is_paused(maintainer->cluster, message->to)) continue;
+        if (first == NULL || message->arrives < first->arrives) first = message;
     }
-    return (struct letter *)(uintptr_t)first;
+    return (struct message *)(uintptr_t)first;
 }
 
 /* ---- work ---- */
 
-static void schedule_end(struct sim_maintainer *maintainer, size_t member, enum sim_chore chore)
+static void schedule_end(struct sim_maintainer *maintainer, size_t member, enum sim_task task)
 {
-    maintainer->processes[member].done[chore] =
+    maintainer->processes[member].done[task] =
         clock_of(maintainer, member) + 1 +
-        (int64_t)rng_below(&maintainer->rng, (uint64_t)maintainer->options.longest[chore]);
+        (int64_t)rng_below(&maintainer->rng, (uint64_t)maintainer->options.longest[task]);
 }
 
-static void begin(struct sim_maintainer *maintainer, size_t member, enum sim_chore chore)
+static void begin(struct sim_maintainer *maintainer, size_t member, enum sim_task task)
 {
     struct process *process = &maintainer->processes[member];
-    if (chore == SIM_BACK_UP) {
+    if (task == SIM_BACK_UP) {
         process->backup = CATCHING_UP;
         process->catch_up = (struct node_request){.operation = NODE_BACK_UP, .internal = true};
         sim_cluster_submit(maintainer->cluster, member, &process->catch_up);
     } else {
-        schedule_end(maintainer, member, chore);
+        schedule_end(maintainer, member, task);
     }
-    maintainer->options.on_begin(maintainer->options.context, member, chore);
+    maintainer->options.on_begin(maintainer->options.context, member, task);
 }
 
 bool sim_maintainer_reply(struct sim_maintainer *maintainer, size_t member, struct node_request *request)
@@ -215,7 +215,7 @@ bool sim_maintainer_reply(struct sim_maintainer *maintainer, size_t member, stru
 
 static const char *obstacle(struct sim_maintainer *maintainer, size_t member)
 {
-    struct maintainer_view view = look(maintainer, member);
+    struct maintainer_view view = view_of(maintainer, member);
     return maintainer_backup_obstacle(&maintainer->processes[member].maintainer, &view);
 }
 
@@ -262,7 +262,7 @@ static struct error *back_up(struct sim_maintainer *maintainer, size_t member, s
 {
     struct backup_place place = place_of(maintainer, member);
     struct backend_reader reader;
-    int64_t time = look(maintainer, member).time;
+    int64_t time = view_of(maintainer, member).time;
     if (maintainer->processes[member].backup == ANSWERED || obstacle(maintainer, member) != NULL)
         return error_new(ERROR_CANCELED, "canceled");
     TRY(backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader));
@@ -275,23 +275,22 @@ static struct error *back_up(struct sim_maintainer *maintainer, size_t member, s
 }
 
 /* Carries out a defragmentation or backup at the end of its simulated duration. */
-static void end(struct sim_maintainer *maintainer, size_t member, enum sim_chore chore)
+static void end(struct sim_maintainer *maintainer, size_t member, enum sim_task task)
 {
     struct process *process = &maintainer->processes[member];
     struct backup_made made = {0};
-    if (chore == SIM_BACK_UP && process->backup == ANSWERED && begin_copy(maintainer, member)) return;
-    struct error *error = chore == SIM_BACK_UP ? back_up(maintainer, member, &made)
-                                               : sim_member_defragment(member_at(maintainer, member));
+    if (task == SIM_BACK_UP && process->backup == ANSWERED && begin_copy(maintainer, member)) return;
+    struct error *error = task == SIM_BACK_UP ? back_up(maintainer, member, &made)
+                                              : sim_member_defragment(member_at(maintainer, member));
 
-    process->done[chore] = INT64_MAX;
-    if (chore == SIM_BACK_UP) {
+    process->done[task] = INT64_MAX;
+    if (task == SIM_BACK_UP) {
         process->backup = NOT_BACKING_UP;
         maintainer_backed_up(&process->maintainer, clock_of(maintainer, member), made.at);
     } else {
         maintainer_defragmented(&process->maintainer, clock_of(maintainer, member));
     }
-    maintainer->options.on_end(maintainer->options.context, member, chore, error,
-                               made.at != 0 ? &made : NULL);
+    maintainer->options.on_end(maintainer->options.context, member, task, error, made.at != 0 ? &made : NULL);
     error_free(error);
 }
 
@@ -300,7 +299,7 @@ static void end(struct sim_maintainer *maintainer, size_t member, enum sim_chore
 static bool hear(struct sim_maintainer *maintainer, size_t member, const struct schedule_question *question,
                  struct schedule_answer *answer)
 {
-    struct maintainer_view view = look(maintainer, member);
+    struct maintainer_view view = view_of(maintainer, member);
     struct maintainer_work work;
     if (!maintainer_hear(&maintainer->processes[member].maintainer, &view, question, answer, &work))
         return false;
@@ -315,7 +314,7 @@ static bool ask(struct sim_maintainer *maintainer, size_t leader, size_t member,
 {
     if (member == sim_cluster_members(maintainer->cluster)) return false;
     if (life_of(maintainer, member) == 0 || !is_connected(maintainer, leader, member)) return false;
-    send(maintainer, (struct letter){.from = leader, .to = member, .question = *question});
+    send(maintainer, (struct message){.from = leader, .to = member, .question = *question});
     return true;
 }
 
@@ -341,7 +340,7 @@ static void ask_everybody(struct sim_maintainer *maintainer, size_t leader,
 static void end_round(struct sim_maintainer *maintainer, size_t leader)
 {
     struct process *process = &maintainer->processes[leader];
-    struct maintainer_view view = look(maintainer, leader);
+    struct maintainer_view view = view_of(maintainer, leader);
     struct schedule_question question;
     struct round order;
     process->round.until = INT64_MAX;
@@ -350,37 +349,37 @@ static void end_round(struct sim_maintainer *maintainer, size_t leader)
         ask_everybody(maintainer, leader, &question, &order);
 }
 
-static void take_answer(struct sim_maintainer *maintainer, const struct letter *letter)
+static void take_answer(struct sim_maintainer *maintainer, const struct message *message)
 {
-    struct round *round = &maintainer->processes[letter->to].round;
-    if (round->until == INT64_MAX || round->question.term != letter->question.term ||
-        round->question.round != letter->question.round)
+    struct round *round = &maintainer->processes[message->to].round;
+    if (round->until == INT64_MAX || round->question.term != message->question.term ||
+        round->question.round != message->question.round)
         return;
     for (size_t i = 0; i < round->count; i++)
-        if (round->answers[i].member_id == letter->answer.member_id) round->answers[i] = letter->answer;
-    if (--round->waiting == 0) end_round(maintainer, letter->to);
+        if (round->answers[i].member_id == message->answer.member_id) round->answers[i] = message->answer;
+    if (--round->waiting == 0) end_round(maintainer, message->to);
 }
 
-static void deliver(struct sim_maintainer *maintainer, struct letter *letter)
+static void deliver(struct sim_maintainer *maintainer, struct message *message)
 {
-    if (letter->life != life_of(maintainer, letter->to) ||
-        letter->life != maintainer->processes[letter->to].life) {
-        letter->is_used = false; /* the connection broke */
+    if (message->life != life_of(maintainer, message->to) ||
+        message->life != maintainer->processes[message->to].life) {
+        message->is_used = false; /* the connection broke */
         return;
     }
-    if (sim_network_link(sim_cluster_network(maintainer->cluster), letter->from, letter->to)->cut) {
-        letter->arrives = sim_cluster_now(maintainer->cluster) + RETRY;
+    if (sim_network_link(sim_cluster_network(maintainer->cluster), message->from, message->to)->cut) {
+        message->arrives = sim_cluster_now(maintainer->cluster) + RETRY;
         return;
     }
 
-    letter->is_used = false;
-    struct letter answer = {.is_answer = true,
-                            .from = letter->to,
-                            .to = letter->from,
-                            .question = letter->question};
-    if (letter->is_answer)
-        take_answer(maintainer, letter);
-    else if (hear(maintainer, letter->to, &letter->question, &answer.answer))
+    message->is_used = false;
+    struct message answer = {.is_answer = true,
+                             .from = message->to,
+                             .to = message->from,
+                             .question = message->question};
+    if (message->is_answer)
+        take_answer(maintainer, message);
+    else if (hear(maintainer, message->to, &message->question, &answer.answer))
         send(maintainer, answer);
 }
 
@@ -389,7 +388,7 @@ static void deliver(struct sim_maintainer *maintainer, struct letter *letter)
 static void step(struct sim_maintainer *maintainer, size_t member)
 {
     struct process *process = &maintainer->processes[member];
-    struct maintainer_view view = look(maintainer, member);
+    struct maintainer_view view = view_of(maintainer, member);
     struct schedule_question question;
     process->next_step = view.clock + maintainer->options.policy.step;
     if (obstacle(maintainer, member) != NULL && process->backup == CATCHING_UP) {
@@ -406,9 +405,9 @@ static void run_process(struct sim_maintainer *maintainer, size_t member)
 {
     struct process *process = &maintainer->processes[member];
     if (process->round.until <= clock_of(maintainer, member)) end_round(maintainer, member);
-    for (enum sim_chore chore = 0; chore < SIM_CHORES; chore++)
-        if (is_running(maintainer, member) && process->done[chore] <= clock_of(maintainer, member))
-            end(maintainer, member, chore);
+    for (enum sim_task task = 0; task < SIM_TASKS; task++)
+        if (is_running(maintainer, member) && process->done[task] <= clock_of(maintainer, member))
+            end(maintainer, member, task);
     if (is_running(maintainer, member) && process->next_step <= clock_of(maintainer, member))
         step(maintainer, member);
 }
@@ -419,36 +418,36 @@ void sim_maintainer_run(struct sim_maintainer *maintainer)
     for (size_t i = 0; i < members; i++)
         if (life_of(maintainer, i) != 0 && life_of(maintainer, i) != maintainer->processes[i].life)
             start(maintainer, i);
-    for (struct letter *letter = first_letter(maintainer);
-         letter != NULL && letter->arrives <= sim_cluster_now(maintainer->cluster);
-         letter = first_letter(maintainer))
-        deliver(maintainer, letter);
+    for (struct message *message = next_message(maintainer);
+         message != NULL && message->arrives <= sim_cluster_now(maintainer->cluster);
+         message = next_message(maintainer))
+        deliver(maintainer, message);
     for (size_t i = 0; i < members; i++)
         if (is_running(maintainer, i)) run_process(maintainer, i);
 }
 
 int64_t sim_maintainer_next(const struct sim_maintainer *maintainer)
 {
-    const struct letter *letter = first_letter(maintainer);
-    int64_t next = letter == NULL ? INT64_MAX : letter->arrives;
+    const struct message *message = next_message(maintainer);
+    int64_t next = message == NULL ? INT64_MAX : message->arrives;
     for (size_t i = 0; i < sim_cluster_members(maintainer->cluster); i++) {
         const struct process *process = &maintainer->processes[i];
         int64_t due = process->next_step;
         if (!is_running(maintainer, i)) continue;
         if (process->round.until < due) due = process->round.until;
-        for (enum sim_chore chore = 0; chore < SIM_CHORES; chore++)
-            if (process->done[chore] < due) due = process->done[chore];
+        for (enum sim_task task = 0; task < SIM_TASKS; task++)
+            if (process->done[task] < due) due = process->done[task];
         int64_t at = sim_cluster_clock_shows(maintainer->cluster, i, due);
         if (at < next) next = at;
     }
     return next;
 }
 
-bool sim_maintainer_is_busy(const struct sim_maintainer *maintainer, size_t member, enum sim_chore chore)
+bool sim_maintainer_is_busy(const struct sim_maintainer *maintainer, size_t member, enum sim_task task)
 {
     const struct process *process = &maintainer->processes[member];
     if (process->life == 0 || life_of(maintainer, member) != process->life) return false;
-    if (chore == SIM_DEFRAGMENT) return process->done[chore] != INT64_MAX;
+    if (task == SIM_DEFRAGMENT) return process->done[task] != INT64_MAX;
     return process->backup != NOT_BACKING_UP && !is_given_up(maintainer, member);
 }
 

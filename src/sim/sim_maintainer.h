@@ -18,22 +18,22 @@
 
 struct sim_maintainer;
 
-enum sim_chore { SIM_DEFRAGMENT, SIM_BACK_UP, SIM_CHORES };
+enum sim_task { SIM_DEFRAGMENT, SIM_BACK_UP, SIM_TASKS };
 
 struct sim_maintainer_options {
     uint64_t seed;
     struct maintainer_policy policy;
-    uint64_t keep;               /* --backup-keep */
-    int64_t longest[SIM_CHORES]; /* nanoseconds that each chore takes at most */
+    uint64_t keep;              /* --backup-keep */
+    int64_t longest[SIM_TASKS]; /* nanoseconds that each task takes at most */
     /* The leader has sent this question, which is still on its way. */
     void (*on_ask)(void *context, size_t leader, const struct schedule_question *question);
-    void (*on_begin)(void *context, size_t member, enum sim_chore chore);
+    void (*on_begin)(void *context, size_t member, enum sim_task task);
     /* A backup is about to copy the member's database, whose consistent index is `index`. Returns for how many
      * nanoseconds the backup directory hangs first. */
     int64_t (*on_copy)(void *context, size_t member, uint64_t index);
     /* A task has ended; this is not called if the member goes down first. `error` is borrowed, NULL on success, and
      * may have brought the member down. `made` is set after a successful backup. */
-    void (*on_end)(void *context, size_t member, enum sim_chore chore, const struct error *error,
+    void (*on_end)(void *context, size_t member, enum sim_task task, const struct error *error,
                    const struct backup_made *made);
     void *context;
 };
@@ -50,7 +50,7 @@ void sim_maintainer_run(struct sim_maintainer *maintainer);
 bool sim_maintainer_reply(struct sim_maintainer *maintainer, size_t member, struct node_request *request);
 
 /* Whether the member is running this task. A paused backup that has passed its deadline does not count. */
-bool sim_maintainer_is_busy(const struct sim_maintainer *maintainer, size_t member, enum sim_chore chore);
+bool sim_maintainer_is_busy(const struct sim_maintainer *maintainer, size_t member, enum sim_task task);
 bool sim_maintainer_is_hanging(const struct sim_maintainer *maintainer, size_t member);
 
 #endif

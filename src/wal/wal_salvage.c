@@ -32,13 +32,13 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
     if (type.value != WAL_CRC && !take_field(&reader, 3, WIRE_LENGTH, &data)) return false;
 
     uint64_t size = segment.size - begin - reader.rest.size;
-    uint64_t told = le64_get(segment.data + offset) & WAL_FRAME_SIZE_MASK;
-    if (told == size + WAL_NOTE_SIZE) size = told;
+    uint64_t header_size = le64_get(segment.data + offset) & WAL_FRAME_SIZE_MASK;
+    if (header_size == size + WAL_NOTE_SIZE) size = header_size;
     *frame = (struct frame){.type = type.value,
                             .crc = (uint32_t)crc.value,
                             .data = data.bytes,
                             .end = begin + (size_t)(size + 7) / 8 * 8,
-                            .size_agrees = told == size};
+                            .size_agrees = header_size == size};
     return true;
 }
 

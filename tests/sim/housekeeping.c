@@ -120,13 +120,13 @@ static bool has_been_here(const struct world *world, size_t member, int64_t time
 
 /* ---- one at a time ---- */
 
-static void check_alone(struct world *world, size_t member, enum sim_chore chore)
+static void check_alone(struct world *world, size_t member, enum sim_task task)
 {
     static const char *const names[] = {"defragment", "make backups"};
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++)
-        if (i != member && sim_maintainer_is_busy(world->housekeeping.maintainer, i, chore) &&
+        if (i != member && sim_maintainer_is_busy(world->housekeeping.maintainer, i, task) &&
             !operator_has_removed(world, i))
-            sim_checker_fail(world->checker, "m%zu and m%zu %s at once", i, member, names[chore]);
+            sim_checker_fail(world->checker, "m%zu and m%zu %s at once", i, member, names[task]);
 }
 
 static void check_nobody_is_missing(struct world *world, size_t member)
@@ -155,13 +155,13 @@ static void check_backup_is_due(struct world *world, size_t member)
     }
 }
 
-static void on_begin(void *context, size_t member, enum sim_chore chore)
+static void on_begin(void *context, size_t member, enum sim_task task)
 {
     struct world *world = context;
-    world_tell(world, "m%zu begins to %s", member, chore == SIM_DEFRAGMENT ? "defragment" : "make a backup");
-    world->housekeeping.began_at[member][chore] = now_in(world);
-    check_alone(world, member, chore);
-    if (chore == SIM_DEFRAGMENT) {
+    world_tell(world, "m%zu begins to %s", member, task == SIM_DEFRAGMENT ? "defragment" : "make a backup");
+    world->housekeeping.began_at[member][task] = now_in(world);
+    check_alone(world, member, task);
+    if (task == SIM_DEFRAGMENT) {
         check_nobody_is_missing(world, member);
     } else {
         check_backup_is_due(world, member);
@@ -211,13 +211,13 @@ static void take_backup(struct world *world, size_t member, const struct backup_
     keeping->last = member;
 }
 
-static void on_end(void *context, size_t member, enum sim_chore chore, const struct error *error,
+static void on_end(void *context, size_t member, enum sim_task task, const struct error *error,
                    const struct backup_made *made)
 {
     struct world *world = context;
     if (made != NULL) take_backup(world, member, made);
     if (error != NULL && !error_is(error, ERROR_CANCELED)) faults_disk_error(world, member, error);
-    if (chore != SIM_DEFRAGMENT) return;
+    if (task != SIM_DEFRAGMENT) return;
     world->housekeeping.defragmented_at[member] = now_in(world);
     if (error != NULL) return;
     world_tell(world, "m%zu has defragmented", member);

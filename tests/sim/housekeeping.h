@@ -32,8 +32,8 @@ struct housekeeping {
     int64_t connected_since;   /* when a link was last cut or restored */
     int64_t calm_since;        /* when anything about members and links last changed */
     uint64_t links, situation; /* digests that show such changes */
-    /* When each member last began a chore, and when it ended one. */
-    int64_t began_at[SIM_CLUSTER_MEMBERS_MAX][SIM_CHORES];
+    /* When each member last began a task, and when it ended one. */
+    int64_t began_at[SIM_CLUSTER_MEMBERS_MAX][SIM_TASKS];
     int64_t backup_at[SIM_CLUSTER_MEMBERS_MAX], defragmented_at[SIM_CLUSTER_MEMBERS_MAX];
     struct sim_operation reads[SIM_CLUSTER_MEMBERS_MAX]; /* each backup is a linearizable read */
     struct rng rng;

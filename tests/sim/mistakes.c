@@ -488,7 +488,7 @@ static bool has_healed(const struct world *world)
 {
     struct sim_member *member = member_of(world, world->mistakes.member);
     return sim_member_is_up(member) && !is_healing(member) &&
-           sim_member_node(member)->log_writes_pending == 0;
+           sim_member_node(member)->disk.writes_pending == 0;
 }
 
 static void notice(struct world *world)

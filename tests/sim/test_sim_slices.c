@@ -174,11 +174,11 @@ static void a_canceled_range_is_freed_in_small_slices(void **state)
     while (large.request.read_work < KEYS) run_once(world);
     node_cancel(node, &large.request);
     sim_member_wake(world->member);
-    assert_true(node->unwanted.count > FREED_MAX);
-    while (node->unwanted.count > 0) {
-        size_t before = node->unwanted.count;
+    assert_true(node->jobs.garbage.count > FREED_MAX);
+    while (node->jobs.garbage.count > 0) {
+        size_t before = node->jobs.garbage.count;
         run_once(world);
-        assert_in_range(before - node->unwanted.count, 1, FREED_MAX);
+        assert_in_range(before - node->jobs.garbage.count, 1, FREED_MAX);
     }
     assert_true(large.answered);
     buf_deinit(&large.raw);
@@ -217,7 +217,7 @@ static void evict_pages(struct world *world)
     const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
     response_to(world, NODE_HASH, &hash.base); /* afterwards all rows are in the file */
     fs_sim_evict(world->disk, 1);
-    bolt_residency_clear(&sim_member_node(world->member)->residency);
+    bolt_residency_clear(&sim_member_node(world->member)->cache.residency);
 }
 
 static int keep_pages(void **state)
@@ -354,7 +354,7 @@ static void a_transaction_counts_keys_without_visiting_them(void **state)
     must(kv_txn_begin(&node->kv, &txn, &(const struct kv_header){0}, &job, &status));
     put_keys(world, 1, VALUE_SIZE);
     must(kv_txn_step(job, SLICE_MAX, &done));
-    assert_int_equal(kv_txn_finish(job, &node->unwanted), 1);
+    assert_int_equal(kv_txn_finish(job, &node->jobs.garbage), 1);
     assert_true(done);
 }
 

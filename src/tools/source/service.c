@@ -19,7 +19,7 @@ static struct source_service *service_of(const struct grpc_call *call)
 
 static struct node *latest_node(const struct grpc_call *call)
 {
-    return service_of(call)->moments.states[0].stored.node;
+    return service_of(call)->cache.states[0].stored.node;
 }
 
 static void run_soon(struct grpc_call *call)
@@ -30,14 +30,14 @@ static void run_soon(struct grpc_call *call)
 static void refuse_damaged(struct grpc_call *call)
 {
     const struct source_service *service = service_of(call);
-    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->moments.path,
+    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->cache.path,
                    service->failure->text);
 }
 
 static void refuse_change(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_FAILED_PRECONDITION, "%s is open read-only, and this needs a running cluster",
-                   service_of(call)->moments.path);
+                   service_of(call)->cache.path);
 }
 
 /* Fails one call with `error`, and frees the error. */
@@ -65,38 +65,38 @@ static const void *decode(struct grpc_call *call, struct bytes *message, struct 
 
 /* ---- unary calls ---- */
 
-struct question {
+struct unary_call {
     struct node_request request;
     struct grpc_call *call;
-    struct moment_state *state;
+    struct cached_state *state;
     bool is_answered;
 };
 
-static void answer(struct question *question)
+static void answer(struct unary_call *unary)
 {
-    struct node_request *request = &question->request;
+    struct node_request *request = &unary->request;
     struct blob_list *rest = &request->response_rest;
-    question->is_answered = true;
-    question->state->requests--;
+    unary->is_answered = true;
+    unary->state->requests--;
 
     if (request->error == API_ERROR_PERMISSION_DENIED) {
-        refuse_change(question->call);
+        refuse_change(unary->call);
     } else if (request->error_text != NULL) {
-        grpc_call_fail(question->call, GRPC_UNKNOWN, "%s", request->error_text);
+        grpc_call_fail(unary->call, GRPC_UNKNOWN, "%s", request->error_text);
     } else if (request->error != API_OK) {
-        grpc_call_fail(question->call, api_error_code(request->error), "%s", api_error_text(request->error));
+        grpc_call_fail(unary->call, api_error_code(request->error), "%s", api_error_text(request->error));
     } else {
         struct grpc_part *parts = mem_alloc((rest->count + 1) * sizeof(*parts));
         parts[0] = grpc_part_of_blob(request->response);
         for (size_t i = 0; i < rest->count; i++) parts[i + 1] = grpc_part_of_blob(rest->items[i]);
-        grpc_call_send(question->call, parts, rest->count + 1);
-        grpc_call_finish(question->call, GRPC_OK, BYTES_EMPTY);
+        grpc_call_send(unary->call, parts, rest->count + 1);
+        grpc_call_finish(unary->call, GRPC_OK, BYTES_EMPTY);
         rest->count = 0;
         free(parts);
     }
 
     blob_list_deinit(rest);
-    grpc_call_unref(question->call);
+    grpc_call_unref(unary->call);
 }
 
 static int64_t revision_of(const struct node_request *request)
@@ -113,40 +113,40 @@ static int64_t revision_of(const struct node_request *request)
     }
 }
 
-static void on_question(struct grpc_call *call, struct bytes message)
+static void on_unary(struct grpc_call *call, struct bytes message)
 {
     struct source_service *service = service_of(call);
     struct arena *arena = grpc_call_arena(call);
-    struct question *question = arena_zalloc(arena, sizeof(*question));
-    struct node_request *request = &question->request;
+    struct unary_call *unary = arena_zalloc(arena, sizeof(*unary));
+    struct node_request *request = &unary->request;
     request->operation = *(const enum node_operation *)grpc_call_method(call)->extra;
     request->raw = arena_copy(arena, message);
     request->message = decode(call, &request->raw, arena);
     if (request->message == NULL) return;
 
-    struct error *error = moments_find(&service->moments, revision_of(request), &question->state);
+    struct error *error = state_cache_find(&service->cache, revision_of(request), &unary->state);
     if (error != NULL) {
         refuse(call, error);
         return;
     }
 
-    service->failure = node_submit_offline(question->state->stored.node, request);
+    service->failure = node_submit_offline(unary->state->stored.node, request);
     if (service->failure != NULL) {
         refuse_damaged(call);
         return;
     }
 
-    question->state->requests++;
-    question->call = grpc_call_ref(call);
-    grpc_call_set_context(call, question);
+    unary->state->requests++;
+    unary->call = grpc_call_ref(call);
+    grpc_call_set_context(call, unary);
     run_soon(call);
 }
 
-static void on_question_canceled(struct grpc_call *call)
+static void on_unary_canceled(struct grpc_call *call)
 {
-    struct question *question = grpc_call_context(call);
-    if (question == NULL || question->is_answered) return;
-    node_cancel(question->state->stored.node, &question->request);
+    struct unary_call *unary = grpc_call_context(call);
+    if (unary == NULL || unary->is_answered) return;
+    node_cancel(unary->state->stored.node, &unary->request);
     run_soon(call);
 }
 
@@ -156,7 +156,7 @@ static void on_times(struct grpc_call *call, struct bytes message)
     Cetcdpb__RevisionTimesResponse *response = NULL;
     const Cetcdpb__RevisionTimesRequest *request = decode(call, &message, arena);
     if (request == NULL) return;
-    struct error *error = moments_times(&service_of(call)->moments, request, arena, &response);
+    struct error *error = state_cache_times(&service_of(call)->cache, request, arena, &response);
     if (error != NULL) {
         refuse(call, error);
         return;
@@ -226,10 +226,10 @@ static void on_watch_close(struct grpc_call *call)
 /* ---- running the node ---- */
 
 /* Runs a node once, and sends its events and replies. Returns whether work is left. */
-static bool run_node(struct source_service *service, struct stored *stored)
+static bool run_node(struct source_service *service, struct offline_member *stored)
 {
     struct node_ready ready = {0};
-    if (service->failure == NULL) service->failure = stored_run(stored, &ready);
+    if (service->failure == NULL) service->failure = offline_member_run(stored, &ready);
     if (service->failure != NULL && ready.replies == NULL) {
         node_stop(stored->node);
         node_collect(stored->node, &ready);
@@ -241,10 +241,10 @@ static bool run_node(struct source_service *service, struct stored *stored)
         send_events(CONTAINER(mail, struct watch_message, mail));
     }
     for (struct mail *mail = ready.replies, *next; mail != NULL; mail = next) {
-        struct question *question = CONTAINER(mail, struct question, request.mail);
+        struct unary_call *unary = CONTAINER(mail, struct unary_call, request.mail);
         next = mail->next;
-        if (question->request.error == API_ERROR_STOPPED) refuse_damaged(question->call);
-        answer(question);
+        if (unary->request.error == API_ERROR_STOPPED) refuse_damaged(unary->call);
+        answer(unary);
     }
     return ready.more;
 }
@@ -252,8 +252,8 @@ static bool run_node(struct source_service *service, struct stored *stored)
 static void on_run(struct loop *loop, struct loop_deferred *deferred)
 {
     struct source_service *service = CONTAINER(deferred, struct source_service, run);
-    for (size_t i = 0; i < MOMENTS_MAX; i++) {
-        struct stored *stored = &service->moments.states[i].stored;
+    for (size_t i = 0; i < STATE_CACHE_MAX; i++) {
+        struct offline_member *stored = &service->cache.states[i].stored;
         bool had_failed = service->failure != NULL;
         if (stored->node == NULL) continue;
         /* After a failure, run once more, so that the earlier nodes fail their pending requests, too. */
@@ -271,7 +271,7 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
 static const struct {
     enum api_method_id method;
     enum node_operation operation;
-} questions[] = {
+} node_methods[] = {
     ASKS_NODE(RANGE),        ASKS_NODE(TXN),         ASKS_NODE(LEASE_TIME_TO_LIVE),
     ASKS_NODE(LEASE_LEASES), ASKS_NODE(MEMBER_LIST), ASKS_NODE(ALARM),
     ASKS_NODE(STATUS),       ASKS_NODE(HASH_KV),     ASKS_NODE(AUTH_STATUS),
@@ -286,7 +286,7 @@ static const struct grpc_method *methods[API_METHOD_COUNT];
 static void refuse_optional(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_UNIMPLEMENTED, "%s does not support %s: this needs a running cluster",
-                   service_of(call)->moments.path, grpc_call_method(call)->name);
+                   service_of(call)->cache.path, grpc_call_method(call)->name);
 }
 
 static void make_methods(void)
@@ -301,12 +301,12 @@ static void make_methods(void)
         methods[id] = &rows[id];
     }
 
-    for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
-        struct grpc_method *row = &rows[questions[i].method];
+    for (size_t i = 0; i < sizeof(node_methods) / sizeof(node_methods[0]); i++) {
+        struct grpc_method *row = &rows[node_methods[i].method];
         row->on_open = NULL;
-        row->on_message = on_question;
-        row->on_cancel = on_question_canceled;
-        row->extra = &questions[i].operation;
+        row->on_message = on_unary;
+        row->on_cancel = on_unary_canceled;
+        row->extra = &node_methods[i].operation;
     }
 
     rows[API_METHOD_REVISION_TIMES].on_open = NULL;

@@ -4,11 +4,11 @@
 #define TOOLS_SOURCE_SERVICE_H
 
 #include "grpc/grpc_server.h"
-#include "tools/source/moments.h"
+#include "tools/source/state_cache.h"
 
 /* The context of the gRPC server. It belongs to that server's loop. */
 struct source_service {
-    struct moments moments;
+    struct state_cache cache;
     struct error *failure; /* the first fatal error; once it is set, no node runs again */
     struct loop_deferred run;
 };

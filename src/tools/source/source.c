@@ -15,7 +15,7 @@
 struct source {
     LIST_ENTRY(source) link;
     unsigned users;
-    bool has_remarked;
+    bool has_warned;
     char *path;
     struct loop *loop;
     struct grpc_server *server;
@@ -45,7 +45,7 @@ static void release(struct source *source)
     grpc_server_free(source->server);
     loop_defer_cancel(source->loop, &source->service.run);
     loop_free(source->loop);
-    moments_close(&source->service.moments);
+    state_cache_close(&source->service.cache);
     error_free(source->service.failure);
     free(source->path);
     free(source);
@@ -60,7 +60,7 @@ static struct error *start(const char *path, struct source **result)
     source->loop = loop_new();
     source->server = grpc_server_new(source->loop, &config);
 
-    struct error *error = moments_open(&source->service.moments, source->path);
+    struct error *error = state_cache_open(&source->service.cache, source->path);
     if (error == NULL) error = loop_start(source->loop, "source");
     if (error != NULL) {
         release(source);
@@ -123,17 +123,17 @@ void source_close(struct source *source)
 
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest)
 {
-    const struct moments *moments = &source->service.moments;
-    *oldest = moments->is_archive ? 0 : moments->states[0].oldest;
-    *newest = moments->states[0].newest;
+    const struct state_cache *cache = &source->service.cache;
+    *oldest = cache->is_archive ? 0 : cache->states[0].oldest;
+    *newest = cache->states[0].newest;
 }
 
 const char *source_take_remark(struct source *source)
 {
-    struct buf *remark = &source->service.moments.states[0].stored.remark;
+    struct buf *warning = &source->service.cache.states[0].stored.warning;
     pthread_mutex_lock(&lock);
-    const char *text = source->has_remarked || remark->size == 0 ? NULL : buf_string(remark);
-    source->has_remarked = true;
+    const char *text = source->has_warned || warning->size == 0 ? NULL : buf_string(warning);
+    source->has_warned = true;
     pthread_mutex_unlock(&lock);
     return text;
 }

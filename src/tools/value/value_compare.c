@@ -210,7 +210,7 @@ void value_write_change(const struct value_change *change, const char *arrow, st
 
 struct summary {
     const char *arrow;
-    struct buf telling, routine;
+    struct buf significant, routine;
 };
 
 static void summarize(void *context, const struct value_change *change)
@@ -221,7 +221,7 @@ static void summarize(void *context, const struct value_change *change)
         bytes_equal(change->path, BYTES_LITERAL("metadata.generation")) ||
         bytes_starts_with(change->path, BYTES_LITERAL("metadata.managedFields")) ||
         bytes_starts_with(change->path, BYTES_LITERAL("metadata.annotations.kubectl.kubernetes.io/last-"));
-    struct buf *line = is_routine ? &summary->routine : &summary->telling;
+    struct buf *line = is_routine ? &summary->routine : &summary->significant;
     if (line->size >= LINE_BYTES) return;
     if (line->size > 0) buf_append_string(line, "; ");
     value_write_change(change, summary->arrow, line);
@@ -236,8 +236,8 @@ void value_write_summary(const struct value *before, const struct value *after, 
     }
     struct summary summary = {.arrow = arrow};
     value_compare(before, after, summarize, &summary);
-    buf_append_bytes(out, buf_bytes(summary.telling.size > 0 ? &summary.telling : &summary.routine));
-    if (summary.telling.size + summary.routine.size == 0) buf_append_string(out, "no field has changed");
-    buf_deinit(&summary.telling);
+    buf_append_bytes(out, buf_bytes(summary.significant.size > 0 ? &summary.significant : &summary.routine));
+    if (summary.significant.size + summary.routine.size == 0) buf_append_string(out, "no field has changed");
+    buf_deinit(&summary.significant);
     buf_deinit(&summary.routine);
 }

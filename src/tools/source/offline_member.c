@@ -1,4 +1,4 @@
-#include "tools/source/stored.h"
+#include "tools/source/offline_member.h"
 
 #include "api/message.h"
 #include "backend/backend.h"
@@ -25,7 +25,7 @@
 enum { UNKNOWN_MEMBER = 1, SECTOR = 512, READ_SLICE = 20000 };
 
 /* The files of a snapshot or data directory, and what was read from them. */
-struct found {
+struct data_files {
     struct datadir directory; /* all NULL for a snapshot file */
     char *database;
     struct raft_snapshot snapshot;
@@ -46,7 +46,7 @@ static void find_directory(const char *path, struct datadir *directory)
         datadir_deinit(directory);
 }
 
-bool stored_is_directory(const char *path)
+bool offline_member_is_directory(const char *path)
 {
     struct datadir directory = {0};
     find_directory(path, &directory);
@@ -55,7 +55,7 @@ bool stored_is_directory(const char *path)
     return is_one;
 }
 
-static bool is_packed(const char *path)
+static bool is_gzipped(const char *path)
 {
     FILE *file = fopen(path, "re");
     bool has_magic = file != NULL && getc(file) == 0x1f && getc(file) == 0x8b;
@@ -63,7 +63,7 @@ static bool is_packed(const char *path)
     return has_magic;
 }
 
-static struct error *find_files(const char *path, struct found *found)
+static struct error *find_files(const char *path, struct data_files *found)
 {
     struct stat status;
     if (stat(path, &status) != 0 || access(path, R_OK) != 0) return error_system(errno, "open %s", path);
@@ -76,7 +76,7 @@ static struct error *find_files(const char *path, struct found *found)
                          path);
     if (found->directory.root == NULL && !S_ISREG(status.st_mode))
         return error_new(ERROR_INVALID, "%s is not a regular file: save the snapshot to one first", path);
-    if (found->directory.root == NULL && is_packed(path))
+    if (found->directory.root == NULL && is_gzipped(path))
         return error_new(ERROR_INVALID,
                          "%s is compressed with gzip: decompress it first, for example with `gunzip -k`",
                          path);
@@ -87,7 +87,7 @@ static struct error *find_files(const char *path, struct found *found)
 
 /* Switches to the database that came with the newest snapshot. It is newer than `db` if the member stopped between
  * receiving and installing it. */
-static void prefer_received(struct found *found)
+static void prefer_received(struct data_files *found)
 {
     char *path = snap_database_path(found->directory.snap, found->snapshot.index);
     free(found->database);
@@ -113,7 +113,7 @@ static struct error *open_database(const char *path, struct backend **backend)
 
 /* ---- the log ---- */
 
-static struct error *read_ids(struct found *found)
+static struct error *read_ids(struct data_files *found)
 {
     struct arena *arena = arena_new();
     struct error *error = NULL;
@@ -128,7 +128,7 @@ static struct error *read_ids(struct found *found)
     return error;
 }
 
-static struct error *read_log(struct found *found, const struct wal_options *options, uint64_t applied)
+static struct error *read_log(struct data_files *found, const struct wal_options *options, uint64_t applied)
 {
     const struct snap_options snap = {.fs = options->fs, .logger = options->logger};
     struct wal_snapshots valid = {0};
@@ -151,14 +151,14 @@ static struct error *read_log(struct found *found, const struct wal_options *opt
 
 /* Reads the log of a data directory. An unreadable log is only a warning, because the database alone is still a
  * consistent earlier state. */
-static struct error *open_directory(struct found *found, struct stored *stored)
+static struct error *open_directory(struct data_files *found, struct offline_member *stored)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
     stored->member_folder = mem_strdup(found->directory.member);
     struct error *error = read_log(found, &options, backend_consistent_index(stored->backend));
     if (error != NULL) {
         buf_printf(
-            &stored->remark,
+            &stored->warning,
             "the log cannot be read (%s), so the last changes may be missing; `etcdutl doctor` shows details",
             error->text);
         error_free(error);
@@ -189,7 +189,7 @@ static bool is_only_voter(struct backend *backend, uint64_t id)
 
 /* Returns the last index that is known to be committed. The stored commit index lags, but everything that a single
  * voter has logged is committed, up to a membership change. */
-static uint64_t committed_index(const struct found *found, struct backend *backend)
+static uint64_t committed_index(const struct data_files *found, struct backend *backend)
 {
     uint64_t applied = backend_consistent_index(backend), committed = found->log.hard_state.commit;
     const struct raft_entries *entries = &found->log.entries;
@@ -207,11 +207,11 @@ static uint64_t committed_index(const struct found *found, struct backend *backe
     return committed;
 }
 
-static void mention_uncommitted(const struct found *found, uint64_t committed, struct buf *remark)
+static void mention_uncommitted(const struct data_files *found, uint64_t committed, struct buf *warning)
 {
     uint64_t left_out = found->snapshot.index + found->log.entries.count - committed;
     if (left_out == 0) return;
-    buf_printf(remark,
+    buf_printf(warning,
                "%" PRIu64
                " %s at the end of the log %s left out: only other members can tell whether %s committed",
                left_out, left_out == 1 ? "entry" : "entries", left_out == 1 ? "is" : "are",
@@ -219,7 +219,8 @@ static void mention_uncommitted(const struct found *found, uint64_t committed, s
 }
 
 /* A log that begins after the database's last entry, and has the committed entries that follow it. */
-static struct raft_memory_storage *log_after_database(const struct found *found, struct stored *stored)
+static struct raft_memory_storage *log_after_database(const struct data_files *found,
+                                                      struct offline_member *stored)
 {
     struct raft_memory_storage *log = mem_alloc(sizeof(*log));
     uint64_t applied = backend_consistent_index(stored->backend), committed = applied;
@@ -229,7 +230,7 @@ static struct raft_memory_storage *log_after_database(const struct found *found,
 
     if (found->log.entries.count > 0) {
         committed = committed_index(found, stored->backend);
-        mention_uncommitted(found, committed, &stored->remark);
+        mention_uncommitted(found, committed, &stored->warning);
         raft_memory_storage_append(log, found->log.entries.items + (applied - found->snapshot.index),
                                    committed - applied);
     }
@@ -241,7 +242,7 @@ static struct raft_memory_storage *log_after_database(const struct found *found,
 
 /* ---- the node ---- */
 
-static struct node_config offline_config(const struct found *found)
+static struct node_config offline_config(const struct data_files *found)
 {
     struct node_config config = member_offline_config();
     config.is_offline = true;
@@ -254,7 +255,7 @@ static struct node_config offline_config(const struct found *found)
     return config;
 }
 
-static struct error *correct_members(const struct found *found, struct backend *backend)
+static struct error *correct_members(const struct data_files *found, struct backend *backend)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
     const struct membership_sources sources = {
@@ -269,7 +270,7 @@ static struct error *correct_members(const struct found *found, struct backend *
     return membership_correct(backend, &sources);
 }
 
-static struct error *start_node(const struct found *found, struct stored *stored)
+static struct error *start_node(const struct data_files *found, struct offline_member *stored)
 {
     struct preload preload = {0};
     preload_begin(&preload, stored->backend);
@@ -285,11 +286,11 @@ static struct error *start_node(const struct found *found, struct stored *stored
     const struct node_config config = offline_config(found);
     recovery.log = log_after_database(found, stored);
     TRY(node_new(&config, &recovery, 1, 0, &stored->node));
-    for (struct node_ready ready = {.more = true}; ready.more;) TRY(stored_run(stored, &ready));
+    for (struct node_ready ready = {.more = true}; ready.more;) TRY(offline_member_run(stored, &ready));
     return NULL;
 }
 
-static struct error *open_found(const char *path, struct found *found, struct stored *stored)
+static struct error *open_found(const char *path, struct data_files *found, struct offline_member *stored)
 {
     TRY(find_files(path, found));
     TRY(open_database(found->database, &stored->backend));
@@ -297,10 +298,10 @@ static struct error *open_found(const char *path, struct found *found, struct st
     return start_node(found, stored);
 }
 
-struct error *stored_open(const char *path, struct stored *stored)
+struct error *offline_member_open(const char *path, struct offline_member *stored)
 {
-    struct found found = {0};
-    *stored = (struct stored){0};
+    struct data_files found = {0};
+    *stored = (struct offline_member){0};
     struct error *error = open_found(path, &found, stored);
     if (error_is(error, ERROR_CORRUPT)) {
         struct error *fault = error;
@@ -309,7 +310,7 @@ struct error *stored_open(const char *path, struct stored *stored)
                       path, fault->text);
         error_free(fault);
     }
-    if (error != NULL) stored_close(stored);
+    if (error != NULL) offline_member_close(stored);
 
     datadir_deinit(&found.directory);
     free(found.database);
@@ -318,7 +319,7 @@ struct error *stored_open(const char *path, struct stored *stored)
     return error;
 }
 
-struct error *stored_run(struct stored *stored, struct node_ready *ready)
+struct error *offline_member_run(struct offline_member *stored, struct node_ready *ready)
 {
     TRY(node_run(stored->node));
     node_collect(stored->node, ready);
@@ -329,11 +330,11 @@ struct error *stored_run(struct stored *stored, struct node_ready *ready)
     return NULL;
 }
 
-void stored_close(struct stored *stored)
+void offline_member_close(struct offline_member *stored)
 {
     if (stored->node != NULL) node_free(stored->node);
     if (stored->backend != NULL) error_free(backend_close(stored->backend));
     free(stored->member_folder);
-    buf_deinit(&stored->remark);
-    *stored = (struct stored){0};
+    buf_deinit(&stored->warning);
+    *stored = (struct offline_member){0};
 }

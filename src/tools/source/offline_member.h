@@ -4,27 +4,29 @@
  * The database of a member that was killed lacks its last changes. So the committed entries of the log are applied
  * again, in memory. Files are checked as at the start of a member, and damaged ones are refused.
  */
-#ifndef TOOLS_SOURCE_STORED_H
-#define TOOLS_SOURCE_STORED_H
+#ifndef TOOLS_SOURCE_OFFLINE_MEMBER_H
+#define TOOLS_SOURCE_OFFLINE_MEMBER_H
 
 #include "base/buf.h"
 #include "node/node.h"
 
-struct stored {
+struct offline_member {
     struct backend *backend;
     struct node *node;   /* runs with node_config.is_offline */
     char *member_folder; /* the path of member/ in a data directory; NULL for a snapshot file */
-    struct buf remark;   /* a warning for the user, such as a missing log; may be empty */
+    struct buf warning;  /* a warning for the user, such as a missing log; may be empty */
 };
 
 /* Whether the path is a data directory or a part of one. */
-bool stored_is_directory(const char *path);
+bool offline_member_is_directory(const char *path);
 /* Opens a snapshot file, a data directory, or a folder or the database inside one. A member cannot start while its
  * directory is open here. */
-struct error *stored_open(const char *path, struct stored *stored) __attribute__((warn_unused_result));
+struct error *offline_member_open(const char *path, struct offline_member *stored)
+    __attribute__((warn_unused_result));
 /* Runs the node once, and fetches what it needs from the disk. ready->more: call it again. */
-struct error *stored_run(struct stored *stored, struct node_ready *ready) __attribute__((warn_unused_result));
+struct error *offline_member_run(struct offline_member *stored, struct node_ready *ready)
+    __attribute__((warn_unused_result));
 /* Frees the node and closes the database. No request may be in progress. */
-void stored_close(struct stored *stored);
+void offline_member_close(struct offline_member *stored);
 
 #endif

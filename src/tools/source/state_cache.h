@@ -5,40 +5,41 @@
  * compacted: such a state is restored into a temporary file when it is first asked for, and replaces the least
  * recently used one.
  */
-#ifndef TOOLS_SOURCE_MOMENTS_H
-#define TOOLS_SOURCE_MOMENTS_H
+#ifndef TOOLS_SOURCE_STATE_CACHE_H
+#define TOOLS_SOURCE_STATE_CACHE_H
 
 #include "archive/format/revision_times.h"
 #include "archive/restore/restore.h"
-#include "tools/source/stored.h"
+#include "tools/source/offline_member.h"
 
-enum { MOMENTS_MAX = 4 };
+enum { STATE_CACHE_MAX = 4 };
 
-struct moments {
+struct state_cache {
     const char *path; /* the path that was opened; borrowed */
     bool is_archive;
     struct archive_place place; /* the directories of an archive, as `path` may list several */
     struct arena *arena;
-    struct moment_state {
-        struct stored stored; /* stored.node is NULL if this slot is free */
+    struct cached_state {
+        struct offline_member stored; /* stored.node is NULL if this slot is free */
         int64_t oldest, newest;
         unsigned requests; /* requests in progress, which the caller counts */
         uint64_t used_at;
-    } states[MOMENTS_MAX]; /* the first state is the latest, and is always open */
+    } states[STATE_CACHE_MAX]; /* the first state is the latest, and is always open */
     uint64_t uses;
 };
 
-struct error *moments_open(struct moments *moments, const char *path) __attribute__((warn_unused_result));
-void moments_close(struct moments *moments);
+struct error *state_cache_open(struct state_cache *cache, const char *path)
+    __attribute__((warn_unused_result));
+void state_cache_close(struct state_cache *cache);
 
 /* Finds or restores the state in which to read `revision`; 0 means the latest. */
-struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
+struct error *state_cache_find(struct state_cache *cache, int64_t revision, struct cached_state **state)
     __attribute__((warn_unused_result));
 
 /* Answers a RevisionTimes request, in `arena`. ERROR_NOT_FOUND: the time is not recorded. ERROR_INVALID: the time
  * belongs to another history than the one in which its revision would be read. */
-struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
-                            struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
+struct error *state_cache_times(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
+                                struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
     __attribute__((warn_unused_result));
 
 #endif

@@ -1,4 +1,4 @@
-#include "tools/source/moments.h"
+#include "tools/source/state_cache.h"
 
 #include "api/message.h"
 #include "archive/format/rows.h"
@@ -19,12 +19,13 @@ enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* locating a revision takes 
 
 /* Restores the archive at `revision` into a temporary database, and opens that. The file is unlinked once it is
  * open, so nothing stays behind however the process ends. */
-static struct error *restore_state(const struct moments *moments, int64_t revision, struct stored *stored)
+static struct error *restore_state(const struct state_cache *cache, int64_t revision,
+                                   struct offline_member *stored)
 {
     struct arena *arena = arena_new();
     char *folder = arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary_folder());
     struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
-    const struct archive_restore restore = {.place = moments->place,
+    const struct archive_restore restore = {.place = cache->place,
                                             .target = {revision, .stops_at_damage = true,
                                                        .leaves_out_backups = true},
                                             .output = arena_printf(arena, "%s/db", folder),
@@ -33,74 +34,73 @@ static struct error *restore_state(const struct moments *moments, int64_t revisi
 
     if (error == NULL) {
         error = archive_restore(&restore, arena, &restored);
-        if (error == NULL) error = stored_open(restore.output, stored);
+        if (error == NULL) error = offline_member_open(restore.output, stored);
         error_free(fs_remove_tree(fs_real(), folder));
     }
 
     for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
-        buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
+        buf_printf(&stored->warning, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
     arena_free(arena);
     return error_is(error, ERROR_NO_SPACE)
                ? error_wrap(error, "set TMPDIR to a directory with room for the database")
                : error;
 }
 
-static struct error *open_state(const struct moments *moments, int64_t revision, struct moment_state *state)
+static struct error *open_state(const struct state_cache *cache, int64_t revision, struct cached_state *state)
 {
     struct node_status status;
-    TRY(moments->is_archive ? restore_state(moments, revision, &state->stored)
-                            : stored_open(moments->path, &state->stored));
+    TRY(cache->is_archive ? restore_state(cache, revision, &state->stored)
+                          : offline_member_open(cache->path, &state->stored));
     node_status(state->stored.node, &status);
     state->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
     state->newest = status.revision;
     return NULL;
 }
 
-struct error *moments_open(struct moments *moments, const char *path)
+struct error *state_cache_open(struct state_cache *cache, const char *path)
 {
-    *moments = (struct moments){.path = path, .arena = arena_new()};
-    moments->place = archive_place_of(fs_real(), path, moments->arena);
-    for (size_t i = 0; i < moments->place.count && !stored_is_directory(path); i++)
-        moments->is_archive =
-            moments->is_archive || archive_is_directory(fs_real(), moments->place.directories[i]);
-    return open_state(moments, 0, &moments->states[0]);
+    *cache = (struct state_cache){.path = path, .arena = arena_new()};
+    cache->place = archive_place_of(fs_real(), path, cache->arena);
+    for (size_t i = 0; i < cache->place.count && !offline_member_is_directory(path); i++)
+        cache->is_archive = cache->is_archive || archive_is_directory(fs_real(), cache->place.directories[i]);
+    return open_state(cache, 0, &cache->states[0]);
 }
 
-void moments_close(struct moments *moments)
+void state_cache_close(struct state_cache *cache)
 {
-    for (size_t i = 0; i < MOMENTS_MAX; i++) stored_close(&moments->states[i].stored);
-    arena_free(moments->arena);
-    moments->arena = NULL;
+    for (size_t i = 0; i < STATE_CACHE_MAX; i++) offline_member_close(&cache->states[i].stored);
+    arena_free(cache->arena);
+    cache->arena = NULL;
 }
 
-struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
+struct error *state_cache_find(struct state_cache *cache, int64_t revision, struct cached_state **state)
 {
-    struct moment_state *spare = NULL;
-    *state = &moments->states[0];
-    if (!moments->is_archive || revision <= 0 || revision >= (*state)->oldest) return NULL;
+    struct cached_state *spare = NULL;
+    *state = &cache->states[0];
+    if (!cache->is_archive || revision <= 0 || revision >= (*state)->oldest) return NULL;
 
-    for (size_t i = 1; i < MOMENTS_MAX; i++) {
-        *state = &moments->states[i];
+    for (size_t i = 1; i < STATE_CACHE_MAX; i++) {
+        *state = &cache->states[i];
         if ((*state)->stored.node != NULL && (*state)->oldest <= revision && revision <= (*state)->newest) {
-            (*state)->used_at = ++moments->uses;
+            (*state)->used_at = ++cache->uses;
             return NULL;
         }
         if ((*state)->requests == 0 && (spare == NULL || (*state)->used_at < spare->used_at)) spare = *state;
     }
 
     if (spare == NULL) return error_new(ERROR_LIMIT, "too many old revisions are being read at once");
-    stored_close(&spare->stored);
-    spare->used_at = ++moments->uses;
+    offline_member_close(&spare->stored);
+    spare->used_at = ++cache->uses;
     *state = spare;
-    return open_state(moments, revision, spare);
+    return open_state(cache, revision, spare);
 }
 
 /* ---- times ---- */
 
 /* Whether the archive has this revision in more than one history. */
-static bool has_rival(const struct moments *moments, int64_t revision)
+static bool is_ambiguous(const struct state_cache *cache, int64_t revision)
 {
-    const struct archive_place place = moments->place;
+    const struct archive_place place = cache->place;
     struct arena *arena = arena_new();
     struct archive_restored found;
     struct error *error =
@@ -113,35 +113,36 @@ static bool has_rival(const struct moments *moments, int64_t revision)
 
 /* Checks whether a read at the revision of `moment` returns the keys of that moment. A client asks for the revision
  * of a time and then reads it, but after a restore the same revision may stand for other keys. */
-static struct error *is_readable(struct moments *moments, const struct archive_restored *moment, bool *is_it)
+static struct error *is_readable(struct state_cache *cache, const struct archive_restored *moment,
+                                 bool *readable)
 {
-    struct moment_state *state;
+    struct cached_state *state;
     struct backend_reader reader;
     uint32_t digest = 0;
-    struct error *error = moments_find(moments, moment->revision, &state);
-    *is_it = error == NULL && moment->revision <= state->newest;
+    struct error *error = state_cache_find(cache, moment->revision, &state);
+    *readable = error == NULL && moment->revision <= state->newest;
     if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
     error_free(error);
-    if (!*is_it) return NULL;
+    if (!*readable) return NULL;
 
     /* A compaction may have removed the last row of its own revision. */
     if (moment->revision == state->oldest) {
-        *is_it = !has_rival(moments, moment->revision);
+        *readable = !is_ambiguous(cache, moment->revision);
         return NULL;
     }
 
     TRY(backend_read_begin(state->stored.backend, &reader));
     error = rows_read_digest(&reader, moment->revision, &digest);
     backend_read_end(&reader);
-    *is_it = !changes_digests_differ(digest, moment->digest);
+    *readable = !changes_digests_differ(digest, moment->digest);
     return error;
 }
 
-static struct error *check_history(struct moments *moments, const struct archive_restored *moment)
+static struct error *check_history(struct state_cache *cache, const struct archive_restored *moment)
 {
     bool is_right = false;
     if (moment->series == NULL) return NULL;
-    TRY(is_readable(moments, moment, &is_right));
+    TRY(is_readable(cache, moment, &is_right));
     if (is_right) return NULL;
 
     struct buf folder = {0};
@@ -154,10 +155,10 @@ static struct error *check_history(struct moments *moments, const struct archive
     return error;
 }
 
-static struct error *times_of_archive(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
                                       struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
 {
-    const struct archive_place place = moments->place;
+    const struct archive_place place = cache->place;
     struct archive_restored found;
     for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
         struct error *error =
@@ -174,12 +175,12 @@ static struct error *times_of_archive(struct moments *moments, const Cetcdpb__Re
         return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
                          found.revision, doubt);
     response->revision = found.revision;
-    return check_history(moments, &found);
+    return check_history(cache, &found);
 }
 
-static struct error *read_times(const struct moments *moments, struct revision_times *times)
+static struct error *read_times(const struct state_cache *cache, struct revision_times *times)
 {
-    const char *member = moments->states[0].stored.member_folder;
+    const char *member = cache->states[0].stored.member_folder;
     if (member == NULL)
         return error_new(ERROR_NOT_FOUND,
                          "a snapshot does not know the times of its revisions: give a revision instead");
@@ -194,12 +195,12 @@ static struct error *read_times(const struct moments *moments, struct revision_t
                          : error_wrap(error, "the times of revisions are not known, so give a revision");
 }
 
-struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
-                            struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
+struct error *state_cache_times(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
+                                struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
 {
     struct revision_times times = {0};
-    if (!moments->is_archive) TRY(read_times(moments, &times));
+    if (!cache->is_archive) TRY(read_times(cache, &times));
     *response = revision_times_answer(&times, request, clock_wall(), arena);
     revision_times_deinit(&times);
-    return moments->is_archive ? times_of_archive(moments, request, arena, *response) : NULL;
+    return cache->is_archive ? times_of_archive(cache, request, arena, *response) : NULL;
 }
