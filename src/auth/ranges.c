@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "auth/interval_tree.h"
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -30,10 +31,7 @@ void auth_ranges_add(struct auth_ranges *ranges, struct bytes key, struct bytes 
     struct auth_range range = {.begin = key, .end = range_end, .is_open = key_is_open_end(range_end)};
     if (range_end.size == 0) range.end = successor(ranges, key);
     if (range.is_open) range.end = BYTES_EMPTY;
-    if (ranges->added_count == ranges->capacity) {
-        ranges->capacity = ranges->capacity == 0 ? 8 : ranges->capacity * 2;
-        ranges->added = mem_realloc(ranges->added, ranges->capacity * sizeof(*ranges->added));
-    }
+    ARRAY_RESERVE(ranges->added, ranges->capacity, ranges->added_count + 1);
     ranges->added[ranges->added_count++] = range;
 }
 

@@ -3,6 +3,7 @@
 #include "api/canonical.h"
 #include "auth/store_internal.h"
 #include "backend/backend.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 
@@ -83,12 +84,9 @@ size_t auth_role_place(const struct auth_store *store, struct bytes name, bool *
 }
 
 /* Makes room for an item of `size` bytes at position `place` of an array with `count` items. */
-static void *open_gap(void *items, size_t count, size_t *capacity, size_t size, size_t place)
+static void *open_gap(void *items, size_t count, size_t size, size_t place)
 {
-    if (count == *capacity) {
-        *capacity = *capacity == 0 ? 8 : *capacity * 2;
-        items = mem_realloc(items, *capacity * size);
-    }
+    items = array_grow(NULL, items, count, size);
     memmove((char *)items + (place + 1) * size, (char *)items + place * size, (count - place) * size);
     return items;
 }
@@ -97,8 +95,7 @@ struct auth_user *auth_user_insert(struct auth_store *store, size_t place, struc
 {
     struct auth_user *user = mem_zalloc(1, sizeof(*user));
     user->name = auth_bytes_copy(name);
-    store->users =
-        open_gap(store->users, store->user_count, &store->user_capacity, sizeof(*store->users), place);
+    store->users = open_gap(store->users, store->user_count, sizeof(*store->users), place);
     store->users[place] = user;
     store->user_count++;
     return user;
@@ -108,8 +105,7 @@ struct auth_role *auth_role_insert(struct auth_store *store, size_t place, struc
 {
     struct auth_role *role = mem_zalloc(1, sizeof(*role));
     role->name = auth_bytes_copy(name);
-    store->roles =
-        open_gap(store->roles, store->role_count, &store->role_capacity, sizeof(*store->roles), place);
+    store->roles = open_gap(store->roles, store->role_count, sizeof(*store->roles), place);
     store->roles[place] = role;
     store->role_count++;
     return role;
@@ -148,9 +144,9 @@ static size_t role_name_place(const struct auth_user *user, struct bytes role, b
 bool auth_user_add_role(struct auth_user *user, struct bytes role)
 {
     bool found;
-    size_t place = role_name_place(user, role, &found), capacity = user->role_count;
+    size_t place = role_name_place(user, role, &found);
     if (found) return false;
-    user->roles = open_gap(user->roles, user->role_count, &capacity, sizeof(*user->roles), place);
+    user->roles = open_gap(user->roles, user->role_count, sizeof(*user->roles), place);
     user->roles[place] = auth_bytes_copy(role);
     user->role_count++;
     return true;
@@ -170,9 +166,8 @@ bool auth_user_drop_role(struct auth_user *user, struct bytes role)
 void auth_role_insert_permission(struct auth_role *role, size_t place,
                                  const struct auth_permission *permission)
 {
-    size_t capacity = role->permission_count;
     role->permissions =
-        open_gap(role->permissions, role->permission_count, &capacity, sizeof(*role->permissions), place);
+        open_gap(role->permissions, role->permission_count, sizeof(*role->permissions), place);
     role->permissions[place] = (struct auth_permission){
         .type = permission->type,
         .key = auth_bytes_copy(permission->key),

@@ -30,9 +30,9 @@ struct auth_store {
     uint64_t revision;
     uint64_t epoch;           /* counts the calls of auth_forget_ranges */
     struct auth_user **users; /* sorted by name */
-    size_t user_count, user_capacity;
+    size_t user_count;
     struct auth_role **roles;
-    size_t role_count, role_capacity;
+    size_t role_count;
 };
 
 /* Allocates a copy. Free it with auth_bytes_free. */

@@ -1,6 +1,7 @@
 #include "backend/backend.h"
 
 #include "backend/backend_internal.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 
@@ -73,10 +74,7 @@ size_t backend_batch_bytes(const struct backend_batch *batch)
 
 static void batch_keep_blob(struct backend_batch *batch, struct blob *blob)
 {
-    if (batch->blob_count == batch->blob_capacity) {
-        batch->blob_capacity = batch->blob_capacity == 0 ? 64 : batch->blob_capacity * 2;
-        batch->blobs = mem_realloc(batch->blobs, batch->blob_capacity * sizeof(struct blob *));
-    }
+    ARRAY_RESERVE(batch->blobs, batch->blob_capacity, batch->blob_count + 1);
     batch->blobs[batch->blob_count++] = blob_ref(blob);
     batch->blob_bytes += sizeof(*blob) + blob->size;
 }
@@ -108,10 +106,8 @@ static struct row *rows_at(struct rows *rows, struct bytes key, struct arena *ar
     bool found;
     size_t at = rows_find(rows, key, &found);
     if (found) return &rows->rows[at];
-    if (rows->count == rows->capacity) {
-        rows->capacity = rows->capacity == 0 ? 16 : rows->capacity * 2;
-        rows->rows = mem_realloc(rows->rows, rows->capacity * sizeof(struct row));
-    }
+    enum { FIRST_ROWS = 16 };
+    ARRAY_RESERVE(rows->rows, rows->capacity, rows->count == 0 ? FIRST_ROWS : rows->count + 1);
     memmove(rows->rows + at + 1, rows->rows + at, (rows->count - at) * sizeof(struct row));
     rows->count++;
     rows->rows[at] = (struct row){.key = arena_copy(arena, key)};

@@ -10,6 +10,7 @@
  * Both contain their consistent index, so the log continues from either.
  */
 #include "backend/backend_internal.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "fs/space.h"
 
@@ -29,10 +30,7 @@ void backend_record(struct backend *backend, struct backend_batch *batch)
 {
     struct recording *recording = &backend->recording;
     if (!recording->active || recording->overflowed) return;
-    if (recording->count == recording->capacity) {
-        recording->capacity = recording->capacity == 0 ? 16 : recording->capacity * 2;
-        recording->batches = mem_realloc(recording->batches, recording->capacity * sizeof(batch));
-    }
+    ARRAY_RESERVE(recording->batches, recording->capacity, recording->count + 1);
     recording->batches[recording->count++] = backend_batch_ref(batch);
     recording->bytes += backend_batch_bytes(batch);
     recording->overflowed = recording->bytes > RECORDING_MAX;

@@ -6,6 +6,7 @@
  * Up to the first sync, only unused pages are written, so a failure leaves everything as it was. After that,
  * a failure means that the state on disk is unknown, so nothing is written any more.
  */
+#include "base/array.h"
 #include "base/memory.h"
 #include "bolt/db.h"
 #include "fs/fs.h"
@@ -39,14 +40,7 @@ static void assign_pages(struct bolt_tx *tx, struct tree_node *node)
             if (node->items[i].child != NULL) assign_pages(tx, node->items[i].child);
     uint64_t pages = tree_node_pages(node, tx->db->page_size);
     node->page = assign_page(tx, pages);
-    if (tx->dirty_count == tx->dirty_capacity) {
-        size_t capacity = tx->dirty_capacity * 2 + 64;
-        struct dirty_node *dirty = arena_alloc(tx->arena, capacity * sizeof(*dirty));
-        if (tx->dirty_count > 0) memcpy(dirty, tx->dirty, tx->dirty_count * sizeof(*dirty));
-        tx->dirty = dirty;
-        tx->dirty_capacity = capacity;
-    }
-    tx->dirty[tx->dirty_count++] = (struct dirty_node){node->page, pages, node};
+    ARRAY_ADD_IN(tx->arena, tx->dirty, tx->dirty_count, (struct dirty_node){node->page, pages, node});
 }
 
 static bool fits_inline(const struct bolt_tree *tree)

@@ -46,7 +46,6 @@ struct bolt_tx {
     struct spans allocated;   /* pages taken from the freelist, returned to it if the commit fails */
     struct dirty_node *dirty; /* in the arena */
     size_t dirty_count;
-    size_t dirty_capacity;
 };
 
 TAILQ_HEAD(bolt_readers, bolt_tx);

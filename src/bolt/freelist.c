@@ -1,5 +1,6 @@
 #include "bolt/freelist.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -22,10 +23,7 @@ void spans_add(struct spans *spans, uint64_t page, uint64_t count)
             return;
         }
     }
-    if (spans->count == spans->capacity) {
-        spans->capacity = spans->capacity == 0 ? 64 : spans->capacity * 2;
-        spans->items = mem_realloc(spans->items, spans->capacity * sizeof(*spans->items));
-    }
+    ARRAY_RESERVE(spans->items, spans->capacity, spans->count + 1);
     spans->items[spans->count++] = (struct span){page, count};
 }
 

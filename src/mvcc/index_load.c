@@ -1,6 +1,7 @@
 #include "mvcc/index_load.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "mvcc/key_record.h"
 
@@ -16,10 +17,7 @@ void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revis
                     int64_t created, int64_t version, int64_t lease)
 {
     if (rows->arena == NULL) rows->arena = arena_new();
-    if (rows->count == rows->capacity) {
-        rows->capacity = rows->capacity == 0 ? 64 : rows->capacity * 2;
-        rows->items = mem_realloc(rows->items, rows->capacity * sizeof(rows->items[0]));
-    }
+    ARRAY_RESERVE(rows->items, rows->capacity, rows->count + 1);
     struct key_moment moment = {revision.main, key_moment_pack(revision, tombstone), 0};
     rows->items[rows->count++] =
         (struct index_row){.record = key_record_new(rows->arena, key, moment, created, version),

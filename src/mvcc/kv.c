@@ -1,6 +1,7 @@
 #include "mvcc/kv.h"
 
 #include "api/keys.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "mvcc/kv_check.h"
 #include "mvcc/kv_state.h"
@@ -302,10 +303,7 @@ static struct error *evaluate(struct txn *txn, const Etcdserverpb__TxnRequest *r
     bool succeeded = true;
     for (size_t i = 0; succeeded && i < request->n_compare; i++)
         TRY(evaluate_compare(txn, request->compare[i], &succeeded));
-    if (txn->path_count == txn->path_capacity) {
-        txn->path_capacity = txn->path_capacity == 0 ? 8 : txn->path_capacity * 2;
-        txn->path = mem_realloc(txn->path, txn->path_capacity * sizeof(bool));
-    }
+    ARRAY_RESERVE(txn->path, txn->path_capacity, txn->path_count + 1);
     txn->path[txn->path_count++] = succeeded;
     struct branch branch = branch_of(request, succeeded);
     for (size_t i = 0; i < branch.count; i++)

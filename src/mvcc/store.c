@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "backend/backend.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "mvcc/store_state.h"
@@ -164,10 +165,7 @@ struct error *mvcc_scan(struct mvcc_store *store, struct mvcc_revision from, int
 
 void mvcc_pin(struct mvcc_store *store, int64_t revision)
 {
-    if (store->pin_count == store->pin_capacity) {
-        store->pin_capacity = store->pin_capacity == 0 ? 8 : store->pin_capacity * 2;
-        store->pins = mem_realloc(store->pins, store->pin_capacity * sizeof(int64_t));
-    }
+    ARRAY_RESERVE(store->pins, store->pin_capacity, store->pin_count + 1);
     store->pins[store->pin_count++] = revision;
 }
 
@@ -212,10 +210,7 @@ static void add_change(struct mvcc_store *store, struct mvcc_revision revision, 
 {
     struct mvcc_row_key row = mvcc_row_key_of(revision, deleted);
     backend_put_blob(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&row), blob, size);
-    if (store->change_count == store->change_capacity) {
-        store->change_capacity = store->change_capacity == 0 ? 16 : store->change_capacity * 2;
-        store->changes = mem_realloc(store->changes, store->change_capacity * sizeof(store->changes[0]));
-    }
+    ARRAY_RESERVE(store->changes, store->change_capacity, store->change_count + 1);
     /* The key is the first field: a tag of one byte, the size, then the key. */
     struct bytes key = bytes_of(blob->data + 1 + wire_varint_size(key_size), key_size);
     store->changes[store->change_count++] = (struct mvcc_change){revision, deleted, key, created, blob};

@@ -22,6 +22,8 @@
  */
 #include "node/node_internal.h"
 
+#include "base/array.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -56,10 +58,8 @@ static struct node_healing_peer *find_or_add_peer(struct node *node, uint64_t id
     struct node_healing *healing = &node->healing;
     struct node_healing_peer *peer = find_peer(node, id);
     if (peer != NULL || healing->peer_count == NODE_PEERS_MAX) return peer;
-    healing->peers = mem_realloc(healing->peers, (healing->peer_count + 1) * sizeof(*peer));
-    peer = &healing->peers[healing->peer_count++];
-    *peer = (struct node_healing_peer){.id = id};
-    return peer;
+    ARRAY_ADD(healing->peers, healing->peer_count, (struct node_healing_peer){.id = id});
+    return &healing->peers[healing->peer_count - 1];
 }
 
 void node_healing_deinit(struct node *node)

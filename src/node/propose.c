@@ -17,6 +17,7 @@
 #include "node/node_internal.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/prefetch.h"
 #include "base/wire.h"
 
@@ -45,10 +46,7 @@ uint64_t node_next_id(struct node *node)
 
 static void gather(struct node *node, uint64_t id, struct blob *entry, struct node_request *request)
 {
-    if (node->proposal_count == node->proposal_capacity) {
-        node->proposal_capacity = node->proposal_capacity == 0 ? 64 : node->proposal_capacity * 2;
-        node->proposals = mem_realloc(node->proposals, node->proposal_capacity * sizeof(*node->proposals));
-    }
+    ARRAY_RESERVE(node->proposals, node->proposal_capacity, node->proposal_count + 1);
     node->proposals[node->proposal_count++] = (struct node_proposal){id, entry, request};
 }
 

@@ -1,9 +1,11 @@
 #include "node/report.h"
 
+#include "base/json_writer.h"
 #include "base/wire.h"
 #include "raft/message.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "raft_internal.pb-c.h"
 
@@ -15,22 +17,32 @@ static void write_progress(struct buf *out, const struct raft *raft)
         [RAFT_PROBE] = "StateProbe", [RAFT_REPLICATE] = "StateReplicate", [RAFT_SNAPSHOT] = "StateSnapshot"};
     for (size_t i = 0; i < raft_progress_count(raft); i++) {
         struct raft_progress_status progress = raft_progress_at(raft, i);
-        buf_printf(out, "%s\"%" PRIx64 "\":{\"match\":%" PRIu64 ",\"next\":%" PRIu64 ",\"state\":\"%s\"}",
-                   i == 0 ? "" : ",", progress.id, progress.match, progress.next, states[progress.state]);
+        char id[17];
+        snprintf(id, sizeof(id), "%" PRIx64, progress.id);
+        json_open(out, id, '{');
+        json_add_uint(out, "match", progress.match);
+        json_add_uint(out, "next", progress.next);
+        json_add_string(out, "state", states[progress.state]);
+        json_close(out, '}');
     }
 }
 
 static void write_status(struct buf *out, const struct raft *raft)
 {
     struct raft_status status = raft_status(raft);
-    buf_printf(out,
-               "\"raft.status\": {\"id\":\"%" PRIx64 "\",\"term\":%" PRIu64 ",\"vote\":\"%" PRIx64
-               "\",\"commit\":%" PRIu64 ",\"lead\":\"%" PRIx64 "\",\"raftState\":\"%s\",\"applied\":%" PRIu64
-               ",\"progress\":{",
-               status.id, status.hard_state.term, status.hard_state.vote, status.hard_state.commit,
-               status.soft_state.lead, raft_role_name(status.soft_state.role), status.applied);
+    buf_append_string(out, "\"raft.status\": {");
+    json_add_hex(out, "id", status.id);
+    json_add_uint(out, "term", status.hard_state.term);
+    json_add_hex(out, "vote", status.hard_state.vote);
+    json_add_uint(out, "commit", status.hard_state.commit);
+    json_add_hex(out, "lead", status.soft_state.lead);
+    json_add_string(out, "raftState", raft_role_name(status.soft_state.role));
+    json_add_uint(out, "applied", status.applied);
+    json_open(out, "progress", '{');
     if (status.soft_state.role == RAFT_LEADER) write_progress(out, raft);
-    buf_printf(out, "},\"leadtransferee\":\"%" PRIx64 "\"}", status.lead_transferee);
+    json_close(out, '}');
+    json_add_hex(out, "leadtransferee", status.lead_transferee);
+    json_close(out, '}');
 }
 
 /* The name of the request in an entry, such as "put", "txn" or "lease_grant". */
@@ -61,9 +73,12 @@ static void write_log(struct buf *out, const struct raft *raft)
     buf_append_string(out, "\"raft.log\": [");
     for (size_t i = 0; readable && i < entries.count; i++) {
         const struct raft_entry *entry = &entries.items[i];
-        buf_printf(out, "%s{\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"kind\":\"%s\",\"size\":%zu}",
-                   i == 0 ? "" : ",", entry->index, entry->term, kind_of(entry),
-                   blob_bytes(entry->data).size);
+        json_open(out, NULL, '{');
+        json_add_uint(out, "index", entry->index);
+        json_add_uint(out, "term", entry->term);
+        json_add_string(out, "kind", kind_of(entry));
+        json_add_uint(out, "size", blob_bytes(entry->data).size);
+        json_close(out, '}');
     }
     buf_append_byte(out, ']');
     raft_entries_deinit(&entries);

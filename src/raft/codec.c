@@ -13,6 +13,7 @@
  */
 #include "raft/codec.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 
@@ -463,8 +464,7 @@ static struct error *add_single(struct raft_conf_change_v2 *change, struct bytes
     }
     struct raft_conf_change_single single = {0};
     TRY(read_single(&single, input));
-    change->changes = mem_realloc(change->changes, (change->count + 1) * sizeof(*change->changes));
-    change->changes[change->count++] = single;
+    ARRAY_ADD(change->changes, change->count, single);
     return NULL;
 }
 

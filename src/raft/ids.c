@@ -1,4 +1,5 @@
 /* Lists and sets of member ids. Configurations are small, so a set is a sorted array. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "raft/raft.h"
 
@@ -12,10 +13,7 @@ void raft_ids_deinit(struct raft_ids *ids)
 
 static void insert_at(struct raft_ids *ids, size_t position, uint64_t id)
 {
-    if (ids->count == ids->capacity) {
-        ids->capacity = ids->capacity == 0 ? 4 : ids->capacity * 2;
-        ids->items = mem_realloc(ids->items, ids->capacity * sizeof(*ids->items));
-    }
+    ARRAY_RESERVE(ids->items, ids->capacity, ids->count + 1);
     memmove(ids->items + position + 1, ids->items + position, (ids->count - position) * sizeof(*ids->items));
     ids->items[position] = id;
     ids->count++;
@@ -65,11 +63,7 @@ bool raft_ids_contain(const struct raft_ids *ids, uint64_t id)
 void raft_ids_copy(struct raft_ids *to, const struct raft_ids *from)
 {
     if (to == from) return;
-    if (to->capacity < from->count) {
-        free(to->items);
-        to->items = mem_alloc(from->count * sizeof(*to->items));
-        to->capacity = from->count;
-    }
+    ARRAY_RESERVE(to->items, to->capacity, from->count);
     if (from->count > 0) memcpy(to->items, from->items, from->count * sizeof(*to->items));
     to->count = from->count;
 }

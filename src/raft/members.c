@@ -1,5 +1,6 @@
 #include "raft/members.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "raft/quorum.h"
 
@@ -62,10 +63,7 @@ struct raft_progress *raft_members_add(struct raft_members *members, uint64_t id
 {
     size_t position = lower_bound(members, id);
     assert(position == members->count || members->items[position].id != id);
-    if (members->count == members->capacity) {
-        members->capacity = members->capacity == 0 ? 4 : members->capacity * 2;
-        members->items = mem_realloc(members->items, members->capacity * sizeof(*members->items));
-    }
+    ARRAY_RESERVE(members->items, members->capacity, members->count + 1);
     struct raft_progress *progress = &members->items[position];
     memmove(progress + 1, progress, (members->count - position) * sizeof(*progress));
     members->count++;

@@ -1,6 +1,7 @@
 /* Creation of a member, its roles and timers, and the check of terms that every message passes first. */
 #include "raft/raft.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "raft/confchange.h"
 #include "raft/core.h"
@@ -50,10 +51,7 @@ void raft_send(struct raft *raft, struct raft_message message)
 void raft_add_read_state(struct raft *raft, uint64_t index, struct blob *context)
 {
     struct raft_read_states *states = &raft->read_states;
-    if (states->count == states->capacity) {
-        states->capacity = states->capacity == 0 ? 4 : states->capacity * 2;
-        states->items = mem_realloc(states->items, states->capacity * sizeof(*states->items));
-    }
+    ARRAY_RESERVE(states->items, states->capacity, states->count + 1);
     states->items[states->count++] = (struct raft_read_state){.index = index, .context = blob_ref(context)};
 }
 

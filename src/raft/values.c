@@ -1,4 +1,5 @@
 /* Functions for the plain structs of raft.h: configurations, snapshots, messages and readies. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "raft/codec.h"
 #include "raft/raft.h"
@@ -170,10 +171,7 @@ void raft_messages_deinit(struct raft_messages *messages)
 
 void raft_messages_append(struct raft_messages *messages, struct raft_message message)
 {
-    if (messages->count == messages->capacity) {
-        messages->capacity = messages->capacity == 0 ? 4 : messages->capacity * 2;
-        messages->items = mem_realloc(messages->items, messages->capacity * sizeof(*messages->items));
-    }
+    ARRAY_RESERVE(messages->items, messages->capacity, messages->count + 1);
     messages->items[messages->count++] = message;
 }
 

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/search.h"
@@ -92,10 +93,7 @@ static struct sim_change *last_of(const struct sim_model *model, size_t key)
 
 static struct sim_change *add_change(struct sim_model *model, size_t key)
 {
-    if (model->change_count == model->change_capacity) {
-        model->change_capacity = model->change_capacity == 0 ? 1024 : 2 * model->change_capacity;
-        model->changes = mem_realloc(model->changes, model->change_capacity * sizeof(*model->changes));
-    }
+    ARRAY_RESERVE(model->changes, model->change_capacity, model->change_count + 1);
     struct sim_change *change = &model->changes[model->change_count++];
     *change =
         (struct sim_change){.revision = model->revision + 1, .key = key, .previous = model->keys[key].last};
@@ -395,10 +393,7 @@ static void take_request(struct sim_model *model, const Etcdserverpb__InternalRa
 
 static struct sim_entry *add_entry(struct sim_model *model)
 {
-    if (model->entry_count == model->entry_capacity) {
-        model->entry_capacity = model->entry_capacity == 0 ? 1024 : 2 * model->entry_capacity;
-        model->entries = mem_realloc(model->entries, model->entry_capacity * sizeof(*model->entries));
-    }
+    ARRAY_RESERVE(model->entries, model->entry_capacity, model->entry_count + 1);
     struct sim_entry *entry = &model->entries[model->entry_count++];
     *entry = (struct sim_entry){0};
     return entry;

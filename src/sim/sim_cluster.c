@@ -1,5 +1,6 @@
 #include "sim/sim_cluster.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -445,10 +446,7 @@ static void keep_in_inbox(struct place *place, const struct sim_packet *packet)
         report(place->cluster, packet, false);
         return;
     }
-    if (place->inbox_count == place->inbox_capacity) {
-        place->inbox_capacity = place->inbox_capacity == 0 ? 64 : 2 * place->inbox_capacity;
-        place->inbox = mem_realloc(place->inbox, place->inbox_capacity * sizeof(*place->inbox));
-    }
+    ARRAY_RESERVE(place->inbox, place->inbox_capacity, place->inbox_count + 1);
     place->inbox[place->inbox_count] = *packet;
     blob_ref(packet->bytes);
     if (packet->image != NULL) blob_ref(packet->image);

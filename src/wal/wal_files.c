@@ -1,6 +1,7 @@
 /* Finds, selects and reads segments. Also copies and purges them. */
 #include "wal/wal_files.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "raft/codec.h"
@@ -19,8 +20,7 @@ char *wal_segment_path(const char *directory, uint64_t sequence, uint64_t index)
 
 void wal_segments_add(struct wal_segments *segments, struct wal_segment segment)
 {
-    segments->items = mem_realloc(segments->items, (segments->count + 1) * sizeof(segment));
-    segments->items[segments->count++] = segment;
+    ARRAY_ADD(segments->items, segments->count, segment);
 }
 
 struct error *wal_segments_drop_front(struct wal_segments *segments, size_t count)
@@ -451,8 +451,7 @@ static struct error *visit_snapshots(void *context, const struct wal_record *rec
         return error;
     }
     struct wal_snapshots *snapshots = scan->snapshots;
-    snapshots->items = mem_realloc(snapshots->items, (snapshots->count + 1) * sizeof(snapshot));
-    snapshots->items[snapshots->count++] = snapshot;
+    ARRAY_ADD(snapshots->items, snapshots->count, snapshot);
     return NULL;
 }
 

@@ -121,8 +121,6 @@ bool kubernetes_is_secret(const json_t *object)
     return is_of(object, "v1", "Secret");
 }
 
-static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker);
-
 /* Whether a string contains a Secret, as kubectl's copy of an object in an annotation may. Only parsing the string
  * tells a Secret from a reference to one. JSON nested within that JSON is not parsed, which bounds the work;
  * `unpacker` is NULL at that level. */
@@ -131,12 +129,12 @@ static bool text_has_secret(struct bytes text, const struct kubernetes_unpacker 
     if (unpacker != NULL && unpacker->finds(unpacker->context, text)) return true;
     if (!kubernetes_may_be_secret(text)) return false;
     json_t *tree = unpacker != NULL ? tree_from_json(text, &(struct tree_budget){0}) : NULL;
-    bool has = tree == NULL || has_secret(tree, NULL);
+    bool has = tree == NULL || kubernetes_contains_secret(tree, NULL);
     json_decref(tree);
     return has;
 }
 
-static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
+bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
 {
     const json_t *kind = json_object_get(tree, "kind");
     if (json_is_string(tree)) return text_has_secret(tree_text(tree), unpacker);
@@ -150,15 +148,10 @@ static bool has_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
         return true;
 
     for (size_t i = 0; i < json_array_size(tree); i++)
-        if (has_secret(json_array_get(tree, i), unpacker)) return true;
+        if (kubernetes_contains_secret(json_array_get(tree, i), unpacker)) return true;
     for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
-        if (has_secret(json_object_iter_value(at), unpacker)) return true;
+        if (kubernetes_contains_secret(json_object_iter_value(at), unpacker)) return true;
     return false;
-}
-
-bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *unpacker)
-{
-    return has_secret(tree, unpacker);
 }
 
 bool kubernetes_is_key_of_secret(struct bytes key)

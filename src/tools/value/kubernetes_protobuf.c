@@ -1,11 +1,10 @@
 /* Turns the protobuf of a built-in kind into what Go's encoding/json makes of the same object. */
 #include "tools/value/kubernetes.h"
 
+#include "base/iso_time.h"
 #include "base/text.h"
 #include "base/wire.h"
 #include "tools/value/kubernetes_schema.h"
-
-#include <time.h>
 
 /* Each function returns NULL or false if its bytes are malformed or exceed the budget. */
 static json_t *read_message(const struct schema_message *message, struct bytes bytes,
@@ -34,18 +33,12 @@ static bool is_well_formed(struct bytes message)
 
 static json_t *time_of(struct bytes bytes, bool with_microseconds)
 {
-    time_t seconds = (time_t)field_of(bytes, 1).value;
-    struct tm at;
     if (bytes.size == 0) return json_null();
-    if (gmtime_r(&seconds, &at) == NULL) return json_integer(seconds);
-    struct buf text = {0};
-    buf_printf(&text, "%04ld-%02d-%02dT%02d:%02d:%02d", at.tm_year + 1900L, at.tm_mon + 1, at.tm_mday,
-               at.tm_hour, at.tm_min, at.tm_sec);
-    if (with_microseconds) buf_printf(&text, ".%06u", (unsigned)(field_of(bytes, 2).value / 1000));
-    buf_append_byte(&text, 'Z');
-    json_t *string = tree_string(buf_bytes(&text));
-    buf_deinit(&text);
-    return string;
+    int64_t seconds = (int64_t)field_of(bytes, 1).value;
+    int64_t microseconds = (uint32_t)(field_of(bytes, 2).value / 1000);
+    struct iso_time time =
+        iso_time_of_seconds(seconds, microseconds * 1000, with_microseconds ? ISO_MICROSECONDS : ISO_UTC);
+    return time.text[0] == 0 ? json_integer(seconds) : json_string(time.text);
 }
 
 static json_t *duration_of(struct bytes bytes)
