@@ -2,16 +2,16 @@
 
 #include "base/text.h"
 #include "tools/value/kubernetes.h"
-#include "tools/value/secretbox.h"
 
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <sodium.h>
 #include <stdio.h>
 
 /* ---- ciphers ---- */
 
-enum { AES_BLOCK = 16, GCM_NONCE = 12, GCM_TAG = 16 };
+enum { AES_BLOCK = 16, GCM_NONCE = 12, GCM_TAG = 16, SECRETBOX_KEY = crypto_secretbox_KEYBYTES };
 
 /* Decrypts with AES in `mode`, "CBC" or "GCM", and appends the result to `plain`. `tag` is empty for CBC. */
 static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, struct bytes text,
@@ -65,7 +65,15 @@ static bool open_gcm(struct bytes secret, struct bytes key, struct bytes data, s
 static bool open_box(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain)
 {
     (void)key;
-    return secretbox_open(secret.data, data, plain);
+    enum { NONCE = crypto_secretbox_NONCEBYTES, TAG = crypto_secretbox_MACBYTES };
+    /* sodium_init must precede any other use of libsodium. Any thread may call it, and more than once. */
+    if (data.size < NONCE + TAG || sodium_init() < 0) return false;
+
+    size_t boxed = data.size - NONCE;
+    uint8_t *at = buf_reserve(plain, boxed);
+    if (crypto_secretbox_open_easy(at, data.data + NONCE, boxed, data.data, secret.data) != 0) return false;
+    plain->size += boxed - TAG;
+    return true;
 }
 
 static const struct provider {
