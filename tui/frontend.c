@@ -16,7 +16,7 @@ void frontend_draw(struct frontend *frontend, struct canvas *canvas)
     app_draw(frontend->app, canvas, width, height);
 }
 
-/* ---- From the terminal ---- */
+/* ---- Callbacks of the terminal ---- */
 
 static void on_input(void *context, const struct input *input)
 {
@@ -31,7 +31,7 @@ static void on_end(void *context, int status)
     loop_stop(frontend->loop);
 }
 
-/* ---- The app's edges ---- */
+/* ---- Callbacks of the app ---- */
 
 static void edge_quit(void *context)
 {
@@ -76,6 +76,7 @@ static void edge_picture(void *context, const char *path)
         app_message(app, MODEL_WARNING, "not done: only .svg files are overwritten, and %s exists", path);
         return;
     }
+
     struct canvas canvas = {.width = 0};
     struct buf picture = {0};
     frontend_draw(frontend, &canvas);
@@ -83,6 +84,7 @@ static void edge_picture(void *context, const char *path)
     struct arena *arena = arena_new();
     struct error *error = replacement_write(repl_expand_home(path, arena), 0, buf_bytes(&picture));
     arena_free(arena);
+
     if (error == NULL)
         app_message(app, MODEL_NOTE, "the picture was saved to %s", path);
     else
@@ -93,7 +95,7 @@ static void edge_picture(void *context, const char *path)
     canvas_deinit(&canvas);
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 static bool is_set(const char *variable)
 {
@@ -113,6 +115,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
         return error;
     }
     screen_mark_pastes();
+
     struct app_edges all = *edges;
     all.context = frontend;
     all.quit = edge_quit;
@@ -130,6 +133,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.writes = runner_writes;
     all.is_complete = runner_is_complete;
     all.read_watch = runner_read_watch;
+
     bool read_only = options_forbid_changes(options) || edges->terminal == NULL;
     *frontend = (struct frontend){.options = options, .loop = loop};
     frontend->app = app_new(model, &all, options->glyphs, read_only, &options->settings);

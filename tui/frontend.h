@@ -1,7 +1,7 @@
-/* frontend: the app on the terminal, whether its model comes from a running cluster (dashboard.h) or from a
- * recording (replay.h).
+/* frontend: connects the app (tui/app/app.h) to the terminal, the clipboard and the settings file.
  *
- * Each of the two embeds a frontend as its first member, which is the context of all callbacks. */
+ * The live dashboard (dashboard.h) and the replay of a recording (replay.h) share it. Each embeds a frontend as its
+ * first member, so that one pointer is the context of all callbacks. */
 #ifndef TUI_FRONTEND_H
 #define TUI_FRONTEND_H
 
@@ -13,15 +13,16 @@ struct frontend {
     struct options *options;
     struct loop *loop;
     struct app *app;
-    struct rewind *rewind; /* set and freed by the source; NULL for a recording and for stored data */
+    /* Set and freed by the frontend's owner; NULL for a recording and for stored data. */
+    struct rewind *rewind;
     struct canvas canvas;
     struct terminal terminal;
     int status;
 };
 
-/* Takes control of the terminal and makes the app. `edges` are those that reach the source of the model; the
- * others are added here. Without `terminal`, the app is read-only. `draw` is called when the terminal needs a
- * frame, and `on_job_end`, which may be NULL, when a program that has borrowed it ends. Options, loop and model are borrowed. */
+/* Takes control of the terminal and creates the app. `edges` has the callbacks that reach the cluster or recording; the
+ * others are added here. Without edges->terminal, the app is read-only. `draw` is called when the terminal needs a
+ * frame, and `on_job_end`, which may be NULL, when a foreground program ends. Options, loop and model are borrowed. */
 struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
                             const struct model *model, const struct app_edges *edges,
                             void (*draw)(void *context), void (*on_job_end)(void *context, int status))

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 struct replay {
-    struct frontend frontend; /* first */
+    struct frontend frontend; /* must be first: callbacks get its address as that of the replay */
     struct recording *recording;
     struct loop_timer play_timer;
     size_t at; /* index of the present refresh */
@@ -25,7 +25,7 @@ static void draw(void *context)
     struct replay *replay = context;
     struct key_request request;
     frontend_draw(&replay->frontend, &replay->frontend.canvas);
-    /* What became visible is asked for, and refused at once. */
+    /* There is no cluster to ask, so fail the views' requests at once, and draw again to show that. */
     bool refused = false;
     while (app_next_request(replay->frontend.app, &request)) {
         const struct key_answer answer = {.id = request.id, .kind = request.kind, .error = not_here};
@@ -49,7 +49,7 @@ static void show(struct replay *replay)
 
 /* ---- Playing ---- */
 
-/* Takes as long as the refresh took originally. */
+/* Schedules the next refresh after its recorded delay, but after two intervals at most. */
 static void play_on(struct replay *replay)
 {
     loop_timer_clear(replay->frontend.loop, &replay->play_timer);
@@ -82,7 +82,7 @@ static void on_play_timer(struct loop *loop, struct loop_timer *timer)
     draw(replay);
 }
 
-/* ---- The app's edges ---- */
+/* ---- Callbacks of the app ---- */
 
 static void edge_command(void *context, const struct app_job *job, size_t columns)
 {
@@ -146,6 +146,7 @@ struct error *replay_run(struct options *options, int *status)
                                     .set_interval = edge_set_interval,
                                     .pause = edge_pause,
                                     .step = edge_step};
+
     TRY(recording_open(options->replay, &replay.recording));
     const struct model *model = recording_model(replay.recording);
     struct loop *loop = loop_new();
@@ -159,6 +160,7 @@ struct error *replay_run(struct options *options, int *status)
         loop_timer_clear(loop, &replay.play_timer);
         frontend_close(&replay.frontend);
     }
+
     loop_free(loop);
     recording_free(replay.recording);
     return error;
@@ -191,7 +193,7 @@ static struct error *show_history(struct options *options, const struct app_hist
     return error;
 }
 
-/* `context` is when the line is next drawn. */
+/* Prints how much has been read, four times a second. `context` points to the time of the next update. */
 static bool show_progress(void *context, uint64_t done, uint64_t total)
 {
     int64_t *due = context;

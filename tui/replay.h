@@ -1,12 +1,13 @@
-/* replay: shows a recording in the same views, without the cluster. */
+/* replay: runs etcdtop on files instead of a cluster: on a recording, or on flight recorders and logs. The usual views
+ * draw a model that is rebuilt from the files, and their requests are refused. */
 #ifndef TUI_REPLAY_H
 #define TUI_REPLAY_H
 
 #include "tui/options.h"
 
-/* Runs on the terminal until the user quits. *status is the exit code. */
+/* Shows the recording options->replay until the user quits. *status is the exit code. */
 struct error *replay_run(struct options *options, int *status) __attribute__((warn_unused_result));
-/* The same for the flight recorders and logs in options->paths. */
+/* Like replay_run, for the flight recorders and logs in options->paths. */
 struct error *replay_paths(struct options *options, int *status) __attribute__((warn_unused_result));
 
 #endif

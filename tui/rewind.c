@@ -9,16 +9,17 @@
 
 #include <stdlib.h>
 
-#define MARGIN HOUR /* that is fetched around a time, for the steps that follow */
+#define MARGIN HOUR /* extra time that is fetched on each side, so that nearby steps need no fetch */
 
-enum { LEARNING_REFRESHES = 4 }; /* for which the charts wait to learn what kind the members are */
+/* The most refreshes that the charts wait to learn which kind of etcd each member runs. */
+enum { LEARNING_REFRESHES = 4 };
 
 struct rewind {
     struct app *app;
     struct app_history history;
-    struct model *shown; /* NULL: the present */
+    struct model *shown; /* the model of the past on the screen; NULL while the present is shown */
 
-    /* Only for a cluster. */
+    /* These fields are used only with a live cluster. */
     struct client *client;
     struct model *present;
     void (*on_change)(void *context);
@@ -26,11 +27,11 @@ struct rewind {
     struct flight_fetch *fetch;
     struct flight_span fetching, fetched;
     struct buf lacks;
-    struct flight_span timeline_span; /* by the timeline */
+    struct flight_span timeline_span; /* the time that the timeline covers */
     struct timeline_job *job;
 
-    /* What waits for a fetch. */
-    int64_t wall, step; /* wall 0: nothing */
+    /* Work that waits for a fetch to finish. */
+    int64_t wall, step; /* the time to go to, or 0, and the step of its charts */
     enum { CHARTS_EMPTY, CHARTS_WANTED, CHARTS_FILLED } charts;
 };
 
@@ -46,7 +47,7 @@ static void show(struct rewind *rewind, struct model *model)
     rewind->shown = model;
 }
 
-/* Views remember members by their serials. */
+/* Gives the members of a past model their serials in `known`, because views identify members by serial. */
 static void adopt_serials(struct model *model, const struct model *known)
 {
     uint64_t serials[MODEL_MEMBERS_MAX] = {0};
@@ -134,14 +135,14 @@ static void on_fetched(void *context)
     rewind->on_change(rewind->context);
 }
 
-/* Whether the members have been asked for the span. If not, asks for that and a margin. */
+/* Returns true if the span has been fetched. Otherwise starts to fetch it, with a margin on each side. */
 static bool ensure_fetched(struct rewind *rewind, struct flight_span span, int64_t margin)
 {
     const struct flight_span old = rewind->fetched;
     if (rewind->client == NULL || (old.since <= span.since && span.until <= old.until)) return true;
     if (rewind->fetch != NULL) return false;
 
-    /* A member that was lacking is asked for all of it again. */
+    /* Fetch only the new part, unless a member failed to answer last time: then fetch the whole span again. */
     bool goes_on = old.since <= span.since && span.since <= old.until && rewind->lacks.size == 0;
     int64_t now = clock_wall(), until = span.until + margin < now ? span.until + margin : now;
     rewind->fetching = (struct flight_span){goes_on ? old.until - MINUTE : span.since - margin,
@@ -173,7 +174,7 @@ static void proceed(struct rewind *rewind)
 
     struct flight_span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
     if (rewind->wall == 0 || !ensure_fetched(rewind, span, MARGIN)) return;
-    /* To say where the records begin, all that follow are needed. */
+    /* If the time is before all known records, fetch up to them, to be able to say where the records begin. */
     span.until = flights_span(flights).since;
     if (span.until > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
     show_time(rewind, rewind->wall, rewind->step);
@@ -188,7 +189,7 @@ void rewind_go(struct rewind *rewind, int64_t wall, int64_t step)
         return;
     }
 
-    /* A member that was lacking may be back. */
+    /* Fetch again on leaving the present, because a member that did not answer may be back. */
     if (rewind->shown == NULL && rewind->lacks.size > 0) rewind->fetched = (struct flight_span){0};
     rewind->wall = wall > 0 ? wall : 1;
     rewind->step = step;
@@ -227,7 +228,7 @@ const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
     return &rewind->history;
 }
 
-/* ---- Life ---- */
+/* ---- Creating and freeing ---- */
 
 struct rewind *rewind_of_cluster(struct app *app, struct client *client, struct model *present,
                                  void (*on_change)(void *context), void *context)

@@ -1,4 +1,5 @@
-/* Runs etcdctl commands, one at a time: those that only read on a page, the others as jobs (app.h). */
+/* Runs etcdctl commands for the app, one at a time. A command that only reads shows its output in the pager. Any other
+ * runs as a job (app.h), whose result appears in the status line. */
 #include "tui/app/app_internal.h"
 
 #include "base/text.h"
@@ -10,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { RESULT_LINES = 3 }; /* a longer result of a job gets the page */
+enum { RESULT_LINES = 3 }; /* a job's result with more lines is shown in the pager */
 
 static struct view *pager_of(struct app *app)
 {
@@ -39,7 +40,8 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
         app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
         return;
     }
-    if (!has_page && app_shows(app, &view_pager)) app_leave(app); /* its text is replaced */
+    if (!has_page && app_shows(app, &view_pager)) app_leave(app); /* the job overwrites the pager */
+
     struct arena *arena = arena_new();
     const struct app_job copy = {.line = copy_or_null(arena, job->line),
                                  .title = copy_or_null(arena, job->title != NULL ? job->title
@@ -54,6 +56,7 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
                                  .then = job->then};
     arena_free(run->arena);
     *run = (struct run){copy, arena, app_current(app), judge, .is_running = true, .has_page = has_page};
+
     clear_page(app);
     if (has_page) app_open(app, &view_pager);
     /* The pager's text begins in the second column. */
@@ -127,11 +130,11 @@ static void enter_contexts(struct app *app, const char *name)
     app_switch(app, &view_contexts);
 }
 
-/* The commands that the shell does not have. */
+/* The commands of the : line that etcdctl's shell does not have. */
 static const struct own_command {
     const char *name;
     void (*enter)(struct app *app, const char *rest);
-    const char *in_shell; /* what it means if words follow; or NULL */
+    const char *in_shell; /* the shell command that runs instead if arguments follow; or NULL */
 } own_commands[] = {
     {"theme", app_change_theme, NULL},
     {"picture", enter_picture, NULL},
@@ -152,7 +155,7 @@ bool app_is_own_line(const char *line)
 {
     const char *rest;
     const struct own_command *own = find_own(line, &rest);
-    /* The menu completes the name of a theme. */
+    /* "theme NAME" counts as incomplete, so that the menu offers the matching themes first. */
     return own != NULL && (own->in_shell != NULL || rest[0] == 0);
 }
 
@@ -211,14 +214,15 @@ void app_enter_line(struct app *app, const char *line)
     arena_free(arena);
 }
 
-/* ---- While it runs ---- */
+/* ---- Output and questions of the running command ---- */
 
 void app_command_output(struct app *app, struct bytes text)
 {
     view_pager_append(pager_of(app), text);
 }
 
-/* What the user is typing for another purpose must not answer a command that has taken a while to ask. */
+/* Whether the command may ask a question now. If another prompt or menu is open, the command is stopped instead, so
+ * that keys typed for that prompt cannot answer it by accident. */
 static bool may_ask(struct app *app)
 {
     if (app->mode == MODE_VIEW) return true;
@@ -297,7 +301,7 @@ void app_command_answered(struct app *app, bool goes_on)
     if (!app->run.has_page) clear_page(app);
 }
 
-/* ---- Its end ---- */
+/* ---- Showing the result ---- */
 
 static void end_page(struct app *app, const struct app_outcome *outcome)
 {
@@ -338,6 +342,7 @@ static void end_job(struct app *app, const struct app_outcome *outcome)
     bool is_short = join_lines(outcome->output, &text);
     if (has_failed && !run->is_declined && run->job.retry != NULL)
         buf_printf(&text, "  (%s)", run->job.retry);
+
     if (has_failed && run->is_declined)
         app_message(app, MODEL_NOTE, "not done: %.80s  %s", run->job.title,
                     is_short ? buf_string(&text) : "");
@@ -348,7 +353,7 @@ static void end_job(struct app *app, const struct app_outcome *outcome)
     else if (!has_failed && run->job.done != NULL)
         app_message(app, MODEL_NOTE, "%s%s", run->job.done, undo);
     else if (has_failed && outcome->output.size == 0 && app->message[0] != 0)
-        app->message_severity = MODEL_ALERT; /* the app has said why */
+        app->message_severity = MODEL_ALERT; /* keep the message that already explains the failure */
     else if (is_short)
         app_message(app, has_failed ? MODEL_ALERT : MODEL_NOTE, "%s%s",
                     text.size > 0 ? buf_string(&text)

@@ -1,5 +1,5 @@
-/* Tab on the command line and in fields: commands, flags and views, and the members, leases, users, roles and keys that
- * exist. What the model lacks is requested, and completed when the answer arrives. */
+/* Tab completion for the command line and for input fields. It offers commands, flags, views, members, leases, users,
+ * roles and keys. Names that the model lacks are requested from the cluster, and completed when they arrive. */
 #include "tui/app/app_internal.h"
 
 #include "api/message.h"
@@ -20,13 +20,13 @@ void app_append_word(struct buf *line, struct bytes word)
         word.size > 0 && quoted.size == word.size + 2 && strpbrk(buf_string(&quoted), " ';|<>&#$`{[") == NULL;
     if (is_plain) buf_append_bytes(line, word);
 
-    /* Even in quotes, these would begin a variable or a command. */
+    /* Escape $ and the backtick: even in quotes, they would begin a variable or a command. */
     for (size_t i = 0; !is_plain && i < quoted.size; i++)
         buf_printf(line, quoted.data[i] == '$' || quoted.data[i] == '`' ? "\\x%02x" : "%c", quoted.data[i]);
     buf_deinit(&quoted);
 }
 
-/* The text before the cursor, of which the last word is the partial one. */
+/* Returns the text before the cursor, and sets *partial to its last word, which is to be completed. */
 static struct bytes before_cursor(const struct app *app, struct bytes *partial)
 {
     struct bytes before = bytes_of(app->prompt.text.data, app->prompt.cursor);
@@ -75,7 +75,7 @@ static void offer_names(struct candidates *candidates, const struct command *com
     for (size_t i = 0; repl_meta_name(i) != NULL; i++) candidates_offer(candidates, repl_meta_name(i));
 }
 
-/* The choices show each id with its member's name. */
+/* Offers the members' ids and names. The list of choices shows each id with its name. */
 static void offer_members(struct candidates *candidates, struct arena *arena, const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++) {
@@ -181,7 +181,7 @@ void app_complete(struct app *app)
     arena_free(arena);
 }
 
-/* ---- What the cluster is asked for ---- */
+/* ---- Fetching names from the cluster ---- */
 
 bool app_complete_request(struct app *app, struct key_request *request)
 {
@@ -219,7 +219,7 @@ static bool needs_next_page(struct app *app, const struct key_answer *answer)
     return completion->is_due;
 }
 
-/* Returns whether the last one goes on after a slash. */
+/* Offers the fetched keys. Returns whether the last one ends in a slash, so that no blank may follow it. */
 static bool offer_keys(struct candidates *candidates, const struct completions *keys)
 {
     for (size_t i = 0; i < keys->count; i++) offer_plain(candidates, keys->words[i]);
@@ -228,7 +228,7 @@ static bool offer_keys(struct candidates *candidates, const struct completions *
         if (candidates->common.size > keys->common.size) candidates->common.size = keys->common.size;
         buf_printf(candidates->choices, "%s%s", candidates->count > 0 ? "  and " : "",
                    keys->is_cut ? "more" : "keys that need quotes");
-        candidates->count += 2; /* so that none is taken for the only one */
+        candidates->count += 2; /* a single candidate must not look like a unique match */
     }
 
     struct bytes last = keys->count > 0 ? keys->words[keys->count - 1] : BYTES_EMPTY;

@@ -1,20 +1,20 @@
-/* Draws the frame around the view: the verdict, the bar of views, and from the bottom up the keys or a prompt, the
- * status line and a menu. */
+/* Draws everything around the visible view. At the top are the cluster's health and the bar of views. At the bottom are
+ * the key hints or a prompt, and above them the status line and a menu. */
 #include "tui/app/app_internal.h"
 
 #include <stdio.h>
 
-/* ---- The bar ---- */
+/* ---- The bar of views ---- */
 
-/* A view has one name at every width. Where room is short, its key takes the place of its first letter if it can,
- * and then the last views are only keys. */
+/* How compactly the bar of views is drawn. Names are never abbreviated. On a narrow screen a view's key replaces the
+ * first letter of its name if they match, and after that the last views show only their keys. */
 struct bar_form {
     bool joins_keys; /* "Keys" and "W:clients"; otherwise "K keys" and "W clients" */
     int gap;
-    size_t named; /* so many views have their names, and so has the present one */
+    size_t named; /* how many views show their names; the visible view always does */
 };
 
-/* Returns the width. */
+/* Positions the tabs of the bar in this form, and returns their total width. */
 static int place_tabs(struct app *app, struct bar_form form)
 {
     int x = 1;
@@ -35,7 +35,7 @@ static int place_tabs(struct app *app, struct bar_form form)
     return x - form.gap + 1;
 }
 
-/* A bar that is still too long for the screen moves, so that the present view is in it. */
+/* Chooses the most readable form that fits. If none does, scrolls the bar to the visible view's tab. */
 static void layout_bar(struct app *app)
 {
     struct bar_form form = {.gap = 3, .named = VIEW_COUNT};
@@ -76,7 +76,7 @@ static void draw_bar(const struct app *app, struct canvas *canvas)
     canvas_band(canvas, 0, BAR_ROW, canvas->width, GROUND_BAR);
 }
 
-/* ---- The keys ---- */
+/* ---- Key hints in the bottom line ---- */
 
 enum { BUTTON_GAP = 2 }; /* wider than the blank between a key and its label */
 
@@ -92,7 +92,7 @@ static struct bytes shown_key(const struct view *view, const struct binding *bin
     return bytes_of(shown.data, size);
 }
 
-/* Takes its width from *room, unless there is too little. */
+/* Adds a key hint to the bottom line if it fits into *room, and subtracts its width. */
 static void add_button(struct app *app, const struct binding *binding, const char *label, int *room)
 {
     struct bytes key = shown_key(app_current(app), binding);
@@ -112,13 +112,13 @@ static void add_key(struct app *app, const struct binding *binding, int *room)
     add_button(app, binding, app_label(app, binding), room);
 }
 
-/* What stands before the buttons; or "". */
+/* The text at the left of the bottom line: the replay position, the pause, or the user and context; or "". */
 static const char *state_text(const struct app *app)
 {
     return app->place[0] != 0 ? app->place : app->is_paused ? "paused: z resumes" : app->badge;
 }
 
-/* The keys that lead everywhere else are always at the right. The keys of a list come first at the left. */
+/* Lays out the key hints. Back, help and menu are always at the right; the common list keys come first at the left. */
 static void layout_buttons(struct app *app)
 {
     static const uint32_t at_right[] = {'q', '?', ':'}, of_lists[] = {'a', 'e', 'x', 'y', '/'},
@@ -126,11 +126,13 @@ static void layout_buttons(struct app *app)
     const struct view *view = app_current(app);
     app->button_count = 0;
     if (app->mode != MODE_VIEW) return;
+
     int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3,
         room = app->width - 1 - x + BUTTON_GAP;
     for (size_t i = 0; i < sizeof(at_right) / sizeof(at_right[0]); i++)
         add_key(app, app_binding_of(app, at_right[i]), &room);
     size_t right = app->button_count;
+
     if (view->type->filter_text != NULL && !view->type->only_searches &&
         view->type->filter_text(view)[0] != 0 &&
         app_binding_of(app, INPUT_ESCAPE) != app_binding_of(app, 'q'))
@@ -140,6 +142,7 @@ static void layout_buttons(struct app *app)
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
     for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
         add_key(app, app_binding_of(app, at_last[i]), &room);
+
     int end = app->width - 1;
     for (size_t i = 0; i < app->button_count; i++) {
         struct button *button = &app->buttons[i];
@@ -149,7 +152,7 @@ static void layout_buttons(struct app *app)
     }
 }
 
-/* ---- From the bottom up. Each returns the first row that it has used. ---- */
+/* ---- The bottom lines, drawn upwards. Each function returns the top row that it has used. ---- */
 
 static int draw_field(const struct app *app, struct canvas *canvas, int y)
 {
@@ -212,7 +215,7 @@ static int draw_status(const struct app *app, struct canvas *canvas, int y)
     return first;
 }
 
-/* Whether the view's completeness needs a line below it. */
+/* Whether a line below the view must say that its list is incomplete or limited. */
 static bool needs_completeness_line(const struct app *app)
 {
     const struct view *view = app_current(app);
@@ -248,6 +251,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     app_layout(app);
     layout_bar(app);
     layout_buttons(app);
+
     view->type->draw(view, app->model, canvas);
     if (app->model != app->present) app_draw_past(app, canvas);
     if (app->stored != NULL)
@@ -256,14 +260,16 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
         view_draw_stored(canvas, "logs, without a flight recorder");
     else
         view_draw_verdict(canvas, app->model, false);
+
     draw_bar(app, canvas);
     int y = draw_completeness(app, canvas, draw_status(app, canvas, draw_bottom_line(app, canvas)));
     if (app->mode == MODE_MENU || (app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND))
         app_menu_draw(app, canvas, y);
+
     if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
     if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)
         canvas_copy(&app->before, canvas);
-    /* After a key, rows may have moved. Only two refreshes with nothing in between can be compared. */
+    /* Changed values are highlighted only between two refreshes in a row, because a key may have moved the rows. */
     app->marks_are_valid = app->refreshed;
     app->refreshed = false;
 }

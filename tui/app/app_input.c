@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- Asking ---- */
+/* ---- Opening prompts and questions ---- */
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial)
 {
@@ -116,7 +116,7 @@ static void enter_field(struct app *app)
         start_field(app);
         return;
     }
-    struct form whole = *form; /* `done` may start the next one */
+    struct form whole = *form; /* copied, because `done` may start another form */
     form->arena = NULL;
     whole.done(app->asking_view, app, whole.answers);
     arena_free(whole.arena);
@@ -196,7 +196,7 @@ void app_prompt_changed(struct app *app)
 static void handle_prompt(struct app *app, uint32_t key)
 {
     bool is_command = app->prompt_use == USE_COMMAND;
-    /* A terminal that does not mark pastes sends the tabs of a value as keys. */
+    /* Without bracketed paste, the tabs in a pasted value arrive as keys, so they are inserted. */
     if (key == INPUT_TAB && app->prompt_use == USE_FIELD && app->form.fields[app->form.at].takes_lines) {
         prompt_insert(&app->prompt, BYTES_LITERAL("\t"));
         return;
@@ -205,7 +205,7 @@ static void handle_prompt(struct app *app, uint32_t key)
         app_complete(app);
         return;
     }
-    /* Once a line is recalled, the arrows stay in the history. */
+    /* Up and Down move in the menu, unless the user is already stepping through the history. */
     if (is_command && app->prompt.history_at == app->commands.count && app_menu_move(app, key)) return;
     enum prompt_outcome outcome = prompt_key(&app->prompt, key);
     if (outcome == PROMPT_CHANGED) app_prompt_changed(app);
@@ -213,7 +213,7 @@ static void handle_prompt(struct app *app, uint32_t key)
     if (outcome == PROMPT_LEFT) prompt_left(app);
 }
 
-/* The key of an item chooses it, too. */
+/* Handles a key in the edit menu. An item is chosen by Enter or by its own shortcut. */
 static void handle_menu(struct app *app, uint32_t key)
 {
     struct menu *menu = &app->menu;
@@ -232,7 +232,7 @@ static void handle_question(struct app *app, uint32_t key)
     bool yes = key == 'y' || key == 'Y';
     bool no = key == 'n' || key == 'N' || key == INPUT_ESCAPE || key == INPUT_ENTER || key == 'q' ||
               key == INPUT_CONTROL('C');
-    if (!yes && !no) { /* the changes that it is about may be long */
+    if (!yes && !no) { /* allow scrolling: the changes to confirm may be long */
         const struct binding *binding = app_find_binding(view_pager.bindings, view_pager.binding_count, key);
         if (app_shows(app, &view_pager) && binding != NULL && app_only_moves(binding))
             app_run_binding(app, binding);
@@ -345,7 +345,7 @@ static void paste_into_prompt(struct app *app, const char *text)
     buf_deinit(&quoted);
 }
 
-/* Pasted text is no series of keys, and it confirms nothing. It waits in a line for Enter. */
+/* Puts pasted text into an input line, where it waits for Enter. It never runs shortcuts or confirms a question. */
 static void handle_paste(struct app *app, const char *text)
 {
     struct view *view = app_current(app);
@@ -357,7 +357,7 @@ static void handle_paste(struct app *app, const char *text)
         return;
     }
     if (app->mode == MODE_VIEW) app_begin_command(app, BYTES_EMPTY);
-    /* The guides write commands with their colon. */
+    /* Drop a leading colon, because commands that are copied from the guides have one. */
     if (app->prompt_use == USE_COMMAND && app->prompt.text.size == 0) text += strspn(text, "\n :");
     paste_into_prompt(app, text);
 }

@@ -11,22 +11,22 @@
 enum { BUTTONS_MAX = 64, BAR_ROW = 1 };
 struct button {
     int x, end;
-    struct bytes key; /* may be empty */
+    struct bytes key; /* the key as it is shown; may be empty */
     const char *label;
     const struct binding *binding;
     const struct view_type *view;
 };
 
-/* The keys go to the view, to a prompt, to a question, or to the menu of app_offer_edits. */
+/* Who receives the keyboard's input: the view, a prompt, a yes/no question, or the edit menu. */
 enum mode { MODE_VIEW, MODE_PROMPT, MODE_QUESTION, MODE_MENU };
 
-/* A view to go to, a binding of a view or of all views, or a command line. */
+/* One row of a menu. It opens a view, runs a key binding, or runs a command line. */
 struct menu_item {
     const struct view_type *view;
     const struct binding *binding;
     const char *line;
     const char *name, *help;
-    int rank; /* the lowest comes first */
+    int rank; /* items are sorted by rank, the lowest first */
 };
 
 enum { MENU_ITEMS_MAX = 160, MENU_ROWS = 12 };
@@ -34,50 +34,51 @@ enum { MENU_ITEMS_MAX = 160, MENU_ROWS = 12 };
 struct menu {
     struct menu_item items[MENU_ITEMS_MAX];
     struct selection rows;
-    bool has_selection; /* otherwise Enter does nothing, and Up recalls */
+    bool has_selection; /* a row is highlighted; until then Enter does nothing, and Up recalls a command */
     struct arena *arena;
 };
 
-/* What app_prompt asks for. */
+/* The input fields that app_prompt asks for one by one, and the answers so far. */
 struct form {
     struct app_field fields[APP_FIELDS_MAX];
     const char *answers[APP_FIELDS_MAX];
     size_t count, at;
-    bool is_for_command; /* that waits for the answer */
+    bool is_for_command; /* the running command waits for the answer */
     void (*done)(struct view *view, struct app *app, const char *const *answers);
     struct arena *arena;
 };
 
 /* The command that runs, or that ran last. Its output is in the pager. */
 struct run {
-    struct app_job job; /* in the arena */
+    struct app_job job; /* its strings are in `arena` */
     struct arena *arena;
-    struct view *view;                                                        /* that has started it */
-    void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict); /* may be NULL */
+    struct view *view; /* the view that started the command */
+    /* Appends a comparison of the members' hashes to the output; may be NULL. */
+    void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict);
     bool is_running, is_stopped, is_declined;
-    bool has_page;     /* it is no job */
-    bool borrows_page; /* for a question */
-    bool is_slow;      /* it has run since the last refresh */
+    bool has_page;     /* the output goes to the pager instead of the status line */
+    bool borrows_page; /* the pager is open only to show what a question is about */
+    bool is_slow;      /* the command has been running since the last refresh */
 };
 
 enum prompt_use { USE_COMMAND, USE_FILTER, USE_FIELD, USE_SECRET, USE_NUMBER };
 
-/* What Tab asks the cluster for. */
+/* The state of a Tab completion that needs names from the cluster. */
 struct completion {
     bool is_due;
     enum key_request_kind kind;
     uint64_t id;
     struct buf before; /* the line up to the cursor; the answer is dropped if that has changed */
     struct arena *arena;
-    struct completions *keys; /* in the arena: those found so far */
+    struct completions *keys; /* the keys found so far, in `arena` */
     Etcdserverpb__RangeRequest next_page;
-    struct completeness completeness; /* of the choices */
+    struct completeness completeness; /* whether the list of choices is complete */
 };
 
 struct app {
-    const struct model *model; /* that is shown: `present`, or one of the past */
+    const struct model *model; /* the model on the screen: `present`, or one of the past */
     const struct model *present;
-    int64_t past_step; /* that the user has chosen; 0: none */
+    int64_t past_step; /* the length of a step in the past, as set by the user; 0: automatic */
     struct app_edges edges;
     struct settings *settings;
     char *sought; /* the last searched text, for n and N; or NULL */
@@ -85,11 +86,12 @@ struct app {
     char place[96]; /* position in a recording */
     const struct glyphs *glyphs;
     bool read_only;
-    const char *stored; /* the title of stored data; NULL: a cluster */
+    /* The title of the snapshot or data directory that is shown; NULL for a live cluster. */
+    const char *stored;
 
     struct feed_source feeds;
     struct stream_list streams;
-    struct stream *asked_stream;    /* that a prompt is about; may no longer exist */
+    struct stream *asked_stream;    /* the stream that the open prompt is about; may have been freed */
     struct view *views[VIEW_COUNT]; /* in the order of view_types */
     struct view *stack[VIEW_COUNT];
     size_t depth;
@@ -99,7 +101,7 @@ struct app {
     enum prompt_use prompt_use;
     char prompt_label[MODEL_TEXT * 2 + 64];
     char *filter_before;
-    struct view *asking_view; /* that the prompt or the question belongs to */
+    struct view *asking_view; /* the view that opened the prompt or question */
     struct form form;
     struct menu menu;
     struct prompt_history commands;
@@ -113,18 +115,18 @@ struct app {
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
     bool is_dry;
-    bool can_undo; /* the last job that has succeeded */
+    bool can_undo; /* the last successful job can be undone */
 
-    char message[MODEL_TEXT * 4]; /* "": none */
+    char message[MODEL_TEXT * 4]; /* the text of the status line; "": none */
     enum model_severity message_severity;
     int64_t message_age; /* nanoseconds */
 
     struct button buttons[BUTTONS_MAX], tabs[VIEW_COUNT];
     size_t button_count, tab_count;
 
-    int width, height; /* of the last frame */
+    int width, height; /* the size of the last frame */
     struct canvas before;
-    bool refreshed; /* since the last frame */
+    bool refreshed; /* the model was refreshed since the last frame */
     int64_t ticked; /* time of the last refresh */
     bool marks_are_valid;
 };
@@ -137,28 +139,29 @@ void app_layout(struct app *app);
 
 bool app_can_show(const struct app *app, const struct view_type *type);
 
-/* The view whose word is marked in the bar. */
+/* The view whose tab is highlighted in the bar. */
 const struct view_type *app_current_tab(const struct app *app);
 
-/* The bindings that all views share. A view's own come first, and the keys of the views last. */
+/* The key bindings that all views share. A view's own bindings override them, and they override keys that open
+ * views. */
 const struct binding *app_common_bindings(size_t *count);
-/* NULL: the key has no binding. */
+/* Returns the binding of the key, or NULL if it has none. */
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key);
 /* The visible view's binding of the key, or else the common one, or NULL. */
 const struct binding *app_binding_of(const struct app *app, uint32_t key);
-/* Whether --read-only disables the binding. */
+/* Whether the binding is disabled: by --read-only, while the past is shown, or because it needs the root role. */
 bool app_is_off(const struct app *app, const struct binding *binding);
 bool app_lacks_root_for(const struct app *app, const struct binding *binding);
-/* What a binding of the visible view, or a common one, is called as things are; NULL: it would do nothing. */
+/* The label of a binding in the visible view's current state, or NULL if its key would do nothing. */
 const char *app_label(const struct app *app, const struct binding *binding);
 bool app_only_moves(const struct binding *binding);
 void app_run_binding(struct app *app, const struct binding *binding);
 /* Sets the theme with this name; "": the next one. */
 void app_change_theme(struct app *app, const char *name);
 
-/* Whether the line is one of the dashboard's own commands, with all that it needs. */
+/* Whether the line is a complete command of etcdtop itself, such as "login", and not one of etcdctl. */
 bool app_is_own_line(const char *line);
-/* What the user must do to be let in; NULL: nothing. */
+/* A hint on how to log in if the cluster refuses the user, or NULL. */
 const char *app_login_advice(const struct app *app);
 /* Runs what the user has typed after the colon. */
 void app_enter_line(struct app *app, const char *line);
@@ -166,12 +169,12 @@ void app_enter_line(struct app *app, const char *line);
 void app_command_answered(struct app *app, bool goes_on);
 
 bool app_is_past(const struct app *app);
-/* In the past, says that `what` is not available, and returns true. */
+/* If the past is shown, tells the user that `what` is not available, and returns true. */
 bool app_refuses_in_past(struct app *app, const char *what);
-/* Negative: back. */
+/* Moves the shown time by `steps`; negative steps go back. */
 void app_step_in_past(struct app *app, long steps);
 void app_ask_for_time(struct view *view, struct app *app);
-/* Puts the time in front of the top line. */
+/* Draws "PAST" and the shown time at the start of the top line. */
 void app_draw_past(const struct app *app, struct canvas *canvas);
 
 /* Fills the menu with what matches the command line. */
@@ -179,14 +182,14 @@ void app_menu_match(struct app *app);
 /* Handles the keys that move in the menu. Returns false for others. */
 bool app_menu_move(struct app *app, uint32_t key);
 void app_menu_choose(struct app *app);
-/* Draws it above row y. */
+/* Draws the menu above row y. */
 void app_menu_draw(const struct app *app, struct canvas *canvas, int y);
 
 /* Tells the user, once, of each stream that can no longer be saved. */
 void app_tell_file_errors(struct app *app);
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);
-/* Brings the menu or the filter up to date. */
+/* Updates the menu or the view's filter after the prompt's text has changed. */
 void app_prompt_changed(struct app *app);
 
 /* Completes the word before the cursor of the command line, now or when the cluster has answered. */

@@ -93,7 +93,7 @@ static void run_previous_view(struct view *view, struct app *app)
     step_in_bar(app, VIEW_COUNT - 1);
 }
 
-/* ---- Going to the next one that was searched for ---- */
+/* ---- Next and previous match ---- */
 
 static void find(struct view *view, struct app *app, bool forward)
 {
@@ -115,7 +115,7 @@ static void run_find_previous(struct view *view, struct app *app)
     find(view, app, false);
 }
 
-/* ---- How often, and how it looks ---- */
+/* ---- Pause, time steps, refresh interval and theme ---- */
 
 static void run_pause(struct view *view, struct app *app)
 {

@@ -1,4 +1,4 @@
-/* Which cluster and user the session has, and the offer to log in. */
+/* Shows the session's user and context in the bottom line, and lets the user log in. */
 #include "tui/app/app_internal.h"
 
 #include "base/error.h"

@@ -1,5 +1,5 @@
-/* The menus: that of the : line, which finds any view or action by a part of its name, and that of a list's edits.
- * Enter does what the marked row says. */
+/* The app's two menus. That of the : line finds any view or action by a part of its name, and the edit menu lists the
+ * ways to change the selected row. Enter runs the highlighted item. */
 #include "tui/app/app_internal.h"
 
 #include "tui/screen/panel.h"
@@ -11,7 +11,7 @@
 enum rank {
     RANK_VIEW_BEGINS,
     RANK_COMMAND,
-    RANK_NAME, /* of an action: first of the visible view, then of the others */
+    RANK_NAME, /* the name of an action matches; those of the visible view come first */
     RANK_NAME_ELSEWHERE,
     RANK_VIEW_CONTAINS,
     RANK_HELP,
@@ -28,7 +28,7 @@ static void clear(struct menu *menu)
     menu->rows = (struct selection){0};
 }
 
-/* Items of one rank stay in their order. */
+/* Inserts the item by its rank, after the items of the same rank. */
 static void add(struct menu *menu, struct menu_item item)
 {
     size_t at = menu->rows.count;
@@ -59,7 +59,8 @@ static bool has_words(const char *text, const char *typed)
 
 static enum rank rank_of_name(const char *name, const char *typed)
 {
-    enum { TYPO_LEAST = 4 }; /* letters: shorter words are all alike */
+    /* The fewest letters for fuzzy matching; shorter words all resemble each other. */
+    enum { TYPO_LEAST = 4 };
     const char *found = name == NULL ? NULL : strcasestr(name, typed);
     if (found != NULL) return found == name ? RANK_VIEW_BEGINS : RANK_VIEW_CONTAINS;
     size_t size = strlen(typed);
@@ -77,7 +78,7 @@ static void add_view(struct menu *menu, const struct view_type *type, const char
     add(menu, (struct menu_item){.view = type, .name = type->name, .help = type->help, .rank = rank});
 }
 
-/* `type` is NULL for the common bindings. */
+/* Adds a binding of the view `type` to the menu if it matches. `type` is NULL for the common bindings. */
 static void add_action(struct app *app, const struct view_type *type, const struct binding *binding,
                        const char *typed)
 {
@@ -85,7 +86,7 @@ static void add_action(struct app *app, const struct view_type *type, const stru
     bool is_here = type == NULL || type == app_current(app)->type;
     if (binding->help == NULL || app_only_moves(binding) || app_is_off(app, binding)) return;
     if (is_here && app_label(app, binding) == NULL) return;
-    /* Of other views, not the keys that only get around in them. */
+    /* Leave out the navigation keys of other views. */
     if (!is_here && (binding->flags == 0 || (binding->keys[0] != INPUT_NONE &&
                                              (binding->keys[0] < ' ' || binding->keys[0] >= INPUT_UP))))
         return;
@@ -160,7 +161,7 @@ void app_offer_edits(struct view *view, struct app *app)
     if (menu->rows.count > 0) app->mode = MODE_MENU;
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 bool app_menu_move(struct app *app, uint32_t key)
 {
@@ -179,7 +180,7 @@ static void choose_action(struct app *app, const struct menu_item *item)
     if (!is_here) app_switch(app, item->view);
     if (is_here || (binding->flags & BINDING_ANYWHERE) != 0)
         app_run_binding(app, binding);
-    else if (binding->shown != NULL) /* the user has not seen which row it would act on */
+    else if (binding->shown != NULL) /* the action needs a row, and the user has not chosen one yet */
         app_message(app, MODEL_NOTE, "select a row, then press %c: %s", binding->shown[0], binding->help);
     else
         app_message(app, MODEL_NOTE, "select a row, then type :%s", binding->label);

@@ -1,4 +1,5 @@
-/* Going back in time: the same views on a model of the past, while that of the present is kept up to date. */
+/* Lets the user go back in time. The usual views then draw a model of the past, while the model of the present is still
+ * refreshed. */
 #include "tui/app/app_internal.h"
 
 #include "base/duration.h"
@@ -119,7 +120,7 @@ void app_draw_past(const struct app *app, struct canvas *canvas)
         1 + snprintf(text, sizeof(text), " PAST %s ",
                      moment_brief(app->model->wall, app->edges.has_no_present ? 0 : app->present->wall).text);
 
-    /* The view's title moves to the right. */
+    /* Shift the view's title to the right, to make room for the time. */
     for (int x = canvas->width - 1; x >= width; x--)
         *canvas_cell(canvas, x, 0) = *canvas_cell(canvas, x - width + 1, 0);
     for (size_t i = 0; i < canvas->live_count; i++)

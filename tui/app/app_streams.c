@@ -47,7 +47,7 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
     return NULL;
 }
 
-/* A stream from the present is not opened twice. */
+/* Opens a stream for the range. If it is to start now and such a stream is already open, shows that one. */
 static struct stream *open_range(struct app *app, const struct stream *wanted, struct access_range range)
 {
     bool is_from_present = wanted->start_revision == 0 && wanted->start_time == 0;
@@ -58,7 +58,8 @@ static struct stream *open_range(struct app *app, const struct stream *wanted, s
     return add_stream(app, stream);
 }
 
-/* Frees `wanted`. A user who may read only parts of its range gets a stream for each, and the first is returned. */
+/* Opens the stream that `wanted` describes, and frees `wanted`. A user who may read only parts of the range gets a
+ * stream for each part, and the first is returned. */
 static struct stream *open_readable(struct app *app, struct stream *wanted)
 {
     const struct access *access = &app->model->access;
@@ -116,7 +117,7 @@ static bool is_listed(const struct app *app, const struct stream *stream)
     return is_there;
 }
 
-/* The answer is a prefix, unless it begins with options of its own. */
+/* Starts the watch that the user has typed. The text is a prefix, unless it begins with an option. */
 static void take_watch(struct view *view, struct app *app, const char *const *answers)
 {
     const char *text = answers[0] + strspn(answers[0], " ");

@@ -10,14 +10,14 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* One request to the cluster. */
+/* A request that has been sent and not answered yet. */
 struct pending {
     struct requester *requester;
     uint64_t id;     /* id of the request */
-    uint64_t member; /* the serial of the one that is asked */
+    uint64_t member; /* for KEY_REQUEST_CALL: the serial of the member that was asked */
     enum key_request_kind kind;
     enum client_rpc rpc;
-    struct buf name; /* for users and roles: the name */
+    struct buf name; /* the user or role that the request is about */
 };
 
 struct requester {

@@ -1,6 +1,7 @@
-/* ask: sends the requests of views to the cluster and passes the answers to the app.
+/* requester: sends the requests of etcdtop's views (key_request.h) to the cluster, and passes each answer to a handler.
  *
- * This is for single requests. What is always on the screen is collected in rounds (tools/triage/collect/collect.h). */
+ * Views do no I/O, so they only describe what they need. The data that is always on the screen does not come this way:
+ * it is collected in rounds (tools/triage/collect/collect.h). */
 #ifndef TUI_APP_REQUESTER_H
 #define TUI_APP_REQUESTER_H
 
@@ -16,7 +17,7 @@ struct requester_handler {
     void (*on_answer)(void *context, const struct key_answer *answer);
 };
 
-/* All arguments must outlive the asker. */
+/* The client, the model and the collector must outlive the requester. */
 struct requester *requester_new(struct client *client, struct model *model, struct collector *collector,
                                 const struct requester_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));

@@ -68,7 +68,7 @@ void settings_complain(struct settings *settings, const char *format, ...)
     settings->problem = (char *)buf_take(&text, NULL);
 }
 
-/* Removes a comment, and the quotes that people write who know TOML or a shell. */
+/* Strips a trailing comment from a value, and quotes as in TOML or a shell. */
 static struct bytes bare_value(struct bytes value)
 {
     bool is_quoted = value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'');

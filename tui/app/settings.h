@@ -17,25 +17,25 @@ struct settings {
         char *name, *value;
     } items[SETTINGS_MAX];
     size_t count;
-    char *path;    /* NULL: no place for the file is known */
+    char *path;    /* the settings file; NULL if the environment names no home */
     char *problem; /* the first mistake in the file, to be shown at the start; or NULL */
 };
 
 /* Reads the file that the environment names. */
 void settings_load(struct settings *settings);
 void settings_deinit(struct settings *settings);
-/* NULL if it is not set. Valid until the setting changes. */
+/* Returns the setting's value, or NULL if it is not set. It is valid until the setting changes. */
 const char *settings_get(const struct settings *settings, const char *name);
 /* A value of NULL removes the setting. Newlines become blanks. Settings beyond the maximum number are
  * ignored. */
 void settings_set(struct settings *settings, const char *name, const char *value);
-/* Replaces the whole file. */
+/* Writes all settings to the file, replacing it. */
 struct error *settings_save(const struct settings *settings) __attribute__((warn_unused_result));
 
 void settings_complain(struct settings *settings, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Reads lines in the file's format. Invalid lines are left out, with a complaint. */
+/* Parses text in the file's format. Invalid lines are skipped, and the first is reported in `problem`. */
 void settings_read(struct settings *settings, struct bytes text);
 
 #endif

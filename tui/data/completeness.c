@@ -88,7 +88,7 @@ void completeness_write(const struct completeness *completeness, struct buf *out
     if (completeness->text[0] != 0)
         buf_printf(out, "%s%s", openings[completeness->state].separator, completeness->text);
 
-    /* 100% would read as finished. */
+    /* Show at most 99%, because 100% would look finished. */
     if (completeness->fraction > 0)
         buf_printf(out, ", %d%%", completeness->fraction < 1 ? (int)(completeness->fraction * 100) : 99);
     if (completeness->key != NULL) buf_printf(out, "; %s", completeness->key);

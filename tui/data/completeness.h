@@ -1,7 +1,7 @@
-/* completeness: how much of the truth a list shows.
+/* completeness: tells whether a list on the screen has all of its items and, if not, why.
  *
- * Every view supplies one (view.h). The words for an empty list come from completeness_write_empty, so only a
- * complete list can say that there is nothing. */
+ * Every view reports one (view.h), and the app shows it below the list. The text of an empty list comes from
+ * completeness_write_empty, so a list that is still loading or has failed never claims that there are no items. */
 #ifndef TUI_DATA_COMPLETENESS_H
 #define TUI_DATA_COMPLETENESS_H
 
@@ -17,35 +17,35 @@ enum completeness_state {
     COMPLETENESS_STALE,    /* it was complete, but may have changed since */
 };
 
-/* Zero-initialised: reading, and nothing more is known. */
+/* The state of one list. Zero-initialised means that it is being read. */
 struct completeness {
     enum completeness_state state;
-    double fraction; /* READING: how far, up to 1; 0: unknown */
+    double fraction; /* while READING: the progress from 0 to 1; 0: unknown */
     char text[320];  /* what is being read, what is covered, or why it is not */
-    const char *key; /* STOPPED, STALE: the key that goes on, and what it does: "F5 reloads"; or NULL */
+    const char *key; /* if STOPPED or STALE: a hint such as "F5 reloads"; or NULL */
 };
 
-/* The text says what is being read: "revisions". */
+/* A list that is still being read. The text names what is read, such as "revisions". */
 struct completeness completeness_reading(double fraction, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 struct completeness completeness_complete(void);
 /* Complete within bounds that the user should know: "alice may read /app/". */
 struct completeness completeness_within(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* The text says why. `key` is a static text. */
+/* A list whose reading has ended early. The text gives the reason; `key` must be a static string. */
 struct completeness completeness_stopped(const char *key, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 struct completeness completeness_refused(const char *format, ...) __attribute__((format(printf, 1, 2)));
 struct completeness completeness_stale(const char *key, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* For a list of the keys with this prefix: complete, complete within what the user may read, or refused. */
+/* The state of a list of the keys with this prefix, by whether the user may read all, some or none of them. */
 struct completeness completeness_of_prefix(const struct access *access, struct bytes prefix);
-/* For a list with two sources: the one that leaves more in doubt. On a tie, the first that has a text. */
+/* Returns the less complete of two states, for a list with two sources. On a tie, prefers `a` if it has a text. */
 struct completeness completeness_worse(struct completeness a, struct completeness b);
 
 /* Appends one line, such as "reading revisions, 61%". Nothing if it is complete without bounds. */
 void completeness_write(const struct completeness *completeness, struct buf *out);
-/* Appends what stands in place of the rows of an empty list. That is `none` only if the list is complete. */
+/* Appends the text for an empty list: `none` if the list is complete, and otherwise its state. */
 void completeness_write_empty(const struct completeness *completeness, const char *none, struct buf *out);
 
 #endif

@@ -8,9 +8,10 @@
 
 #include <stdlib.h>
 
-enum { DEPTH_FIRST = 1000, DEPTH_GROWTH = 16 }; /* revisions */
+/* The first scan covers DEPTH_FIRST revisions, and each further one DEPTH_GROWTH times as many. */
+enum { DEPTH_FIRST = 1000, DEPTH_GROWTH = 16 };
 
-/* One of the ranges that the user may read. */
+/* A scan has one feed for each range of the prefix that the user may read. */
 struct part {
     struct feed feed;
     struct deleted_scan *scan;
@@ -22,14 +23,14 @@ struct deleted_scan {
     struct part *parts;
     uint64_t access_generation;
     int64_t from, depth, compacted;
-    /* Only a list that has been full is read again with the filter. */
+    /* NULL, unless the list has overflowed: then the scan is repeated, and stores only keys that pass this filter. */
     struct filter *filter;
     uint64_t filter_number;
 
-    struct deleted_key *oldest; /* the others follow through hh.next */
+    struct deleted_key *oldest; /* hash table of the keys, linked from the oldest deletion on */
     size_t bytes;
     bool has_dropped;
-    bool has_hole; /* a compaction has overtaken it, so its keys may have been created again unseen */
+    bool has_hole; /* the scan has lost events to a compaction, so its keys may exist again */
 };
 
 /* ---- One scan ---- */
@@ -86,7 +87,7 @@ static struct deleted_scan *scan_new(struct deleted_keys *keys, int64_t revision
     scan->arena = arena_new();
     scan->access_generation = keys->access->generation;
     scan->depth = depth;
-    /* A scan of a large part would only delay that of the whole. */
+    /* If the scan would cover a quarter of the history or more, read all of it at once. */
     scan->from = revision > 4 * depth ? revision - depth : 1;
     scan->filter = filters ? filter_new(buf_string(&keys->filter_text)) : NULL;
     scan->filter_number = keys->filter_number;

@@ -1,8 +1,8 @@
-/* deleted_keys: the keys of a prefix that are deleted now, and whose deletion is still in the history.
+/* deleted_keys: finds the deleted keys of a prefix, as far as their deletions are still in the cluster's history.
  *
- * A scan reads the events from some revision to the present, and then follows the changes. Before it has arrived, it
- * may hold keys that were created again, so only a finished scan is shown. The first one covers the last moments,
- * and each further one reaches further back, until the history ends or the list is full. There is no I/O here. */
+ * A scan watches the prefix from an earlier revision, and keeps following it. Until it has caught up, it may hold keys
+ * that were created again, so only a finished scan is shown. The first scan covers the latest revisions, and each
+ * further one reaches further back, until the history ends or the list is full. There is no I/O here. */
 #ifndef TUI_DATA_DELETED_KEYS_H
 #define TUI_DATA_DELETED_KEYS_H
 
@@ -13,34 +13,34 @@
 enum { DELETED_KEYS_MAX = 20000, DELETED_KEYS_BYTES_MAX = 8 * 1024 * 1024 };
 
 struct deleted_key {
-    int64_t revision; /* of the deletion */
+    int64_t revision; /* the revision that deleted the key */
     bool had_lease, passes;
-    uint64_t filter_number; /* the number of the filter that `passes` is about */
+    uint64_t filter_number; /* identifies the filter for which `passes` was computed */
     UT_hash_handle hh;
     size_t size;
     uint8_t name[];
 };
 
-/* Zero-initialised: closed. */
+/* The list of deleted keys. Zero-initialised means closed. */
 struct deleted_keys {
-    /* Those that pass the filter, the newest first. They are valid until the next event arrives. */
+    /* The keys that pass the filter, the newest first. They are valid until the next event arrives. */
     const struct deleted_key **rows;
     size_t count;
 
     struct buf prefix, filter_text;
     uint64_t filter_number;
-    const struct feed_source *source; /* NULL: closed */
+    const struct feed_source *source; /* NULL while the list is closed */
     const struct access *access;
-    struct deleted_scan *shown, *running; /* or NULL */
+    struct deleted_scan *shown, *running; /* the last finished scan and the next one; each may be NULL */
 };
 
-/* The source and the access are borrowed. */
+/* Starts listing the deleted keys of the prefix. `source` and `access` are borrowed. */
 void deleted_keys_open(struct deleted_keys *keys, struct bytes prefix, const struct feed_source *source,
                        const struct access *access);
 void deleted_keys_close(struct deleted_keys *keys);
-/* Starts the next scan if one is due, and sets the rows. `revision` is about the cluster's; 0: unknown. */
+/* Starts the next scan if one is due, and fills `rows`. `revision` is roughly the cluster's current one; 0: unknown. */
 void deleted_keys_update(struct deleted_keys *keys, const char *filter, int64_t revision);
-/* As of the last update. */
+/* How complete the list was at the last deleted_keys_update. */
 struct completeness deleted_keys_completeness(const struct deleted_keys *keys);
 /* The revision before which the history is compacted; 0: the scans have not met it. */
 int64_t deleted_keys_compacted(const struct deleted_keys *keys);

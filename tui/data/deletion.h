@@ -1,5 +1,7 @@
-/* deletion: keys and prefixes that the user wants to delete. They are counted anew before the user confirms,
- * because the numbers in the tree may be old. There is no I/O here; see key_request.h. */
+/* deletion: prepares the deletion of keys and prefixes that the user has selected in the key tree.
+ *
+ * The counts in the tree may be old, so the keys are counted again before the user confirms. The resulting transaction
+ * fails if keys were added since. There is no I/O here; see key_request.h. */
 #ifndef TUI_DATA_DELETION_H
 #define TUI_DATA_DELETION_H
 
@@ -9,15 +11,15 @@ enum { DELETION_RANGES_MAX = 128 }; /* etcd's default limit for one transaction 
 
 struct deletion_range {
     struct buf key, end;
-    int64_t revision; /* at which it was counted; keys that are created later must not be deleted */
+    int64_t revision; /* when the range was counted; keys created later must not be deleted */
 };
 
-/* All zero: empty. */
+/* The ranges to delete, and how far their counting is. Zero-initialised is empty. */
 struct deletion {
     struct deletion_range ranges[DELETION_RANGES_MAX];
     size_t count, asked, answered;
     uint64_t first_id;
-    int64_t keys; /* counted so far */
+    int64_t keys; /* the number of keys counted so far */
 };
 
 enum deletion_state { DELETION_COUNTING, DELETION_COUNTED, DELETION_FAILED };

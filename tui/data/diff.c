@@ -11,7 +11,7 @@ static bool is_word(uint8_t byte)
     return isalnum(byte) || byte >= 0x80;
 }
 
-/* Shows that 800 became 500, not that 8 became 5. */
+/* Whether `at` splits a word. A diff avoids that, to show that 800 became 500 and not that 8 became 5. */
 static bool is_inside_word(struct bytes text, size_t at)
 {
     return at > 0 && at < text.size && is_word(text.data[at - 1]) && is_word(text.data[at]);
@@ -79,6 +79,7 @@ struct diff_change diff_next(struct bytes *before, struct bytes *after)
         old_size = old.size - ends.head - ends.tail;
         new_size = new.size - ends.head - ends.tail;
     }
+
     *before = rest_of(old, same + old_size);
     *after = rest_of(new, same + new_size);
     return (struct diff_change){bytes_of(new.data, same), bytes_of(old.data + same, old_size),

@@ -1,4 +1,4 @@
-/* diff: shows how one value became another. It does no I/O. */
+/* diff: finds the words that differ between two values, so that a change fits on one line. It does no I/O. */
 #ifndef TUI_DATA_DIFF_H
 #define TUI_DATA_DIFF_H
 

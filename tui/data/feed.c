@@ -81,7 +81,8 @@ void feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, i
         if (feed->stops != stops) return;
     }
 
-    /* Beside events, etcd's header has the revision of the store, and not how far the watch has come. */
+    /* In a response with events, etcd's header has the store's revision, so only the events tell the watch's
+     * progress. */
     if (response->created) {
         feed->present = revision;
         feed->sent = (struct position){0, 0};

@@ -1,7 +1,7 @@
-/* feed: the events of a range of keys from some position on, each one once and in order.
+/* feed: delivers the events of a key range from a given position on, each once and in order, across broken watches.
  *
- * Streams and the list of deleted keys read feeds. A source (follow.h) fills each one from a watch, and from a new
- * watch whenever that breaks. There is no I/O here. */
+ * A source (feed_client.h) passes watch responses in, and opens a new watch when one breaks. The feed drops repeated
+ * events, and calls its reader: a stream, or the list of deleted keys. There is no I/O here. */
 #ifndef TUI_DATA_FEED_H
 #define TUI_DATA_FEED_H
 
@@ -9,10 +9,10 @@
 
 #include "rpc.pb-c.h"
 
-/* A place in the history of a range. One revision may have more events than fit into memory. */
+/* A position in the history of a range. It can be inside a revision, which may have more events than fit in memory. */
 struct position {
     int64_t revision;
-    int64_t event; /* the number of events before it in that revision */
+    int64_t event; /* the index of the event within its revision */
 };
 
 static inline bool position_is_before(struct position a, struct position b)
@@ -22,16 +22,17 @@ static inline bool position_is_before(struct position a, struct position b)
 
 struct feed;
 
-/* Neither function may pass events to the feed before it has returned. */
+/* Opens and closes the watches of feeds. Neither function may deliver events before it has returned. */
 struct feed_source {
     void *context;
-    /* Sets feed->watch, or calls feed_end. */
+    /* Starts a watch and sets feed->watch, or calls feed_end if it cannot. */
     void (*start)(void *context, struct feed *feed);
-    /* Only called while feed->watch is set. */
+    /* Ends the watch. It is only called while feed->watch is set. */
     void (*stop)(void *context, struct feed *feed);
 };
 
-/* feed->next has already moved on when these are called. They may stop or restart the feed, but not free it. */
+/* The callbacks that receive a feed's events, after feed->next has advanced. They may stop or restart the feed, but not
+ * free it. */
 struct feed_reader {
     void (*on_event)(struct feed *feed, struct position at, const Mvccpb__Event *event, int64_t wall);
     /* The events from this position to feed->next were compacted. Optional. */
@@ -43,42 +44,42 @@ struct feed_reader {
 enum feed_state {
     FEED_IDLE,
     FEED_OPENING,     /* the server has not confirmed the watch */
-    FEED_CATCHING_UP, /* events from before the watch may follow */
-    FEED_UNCONFIRMED, /* the same, but nothing has come for a long time */
+    FEED_CATCHING_UP, /* past events may still be on their way */
+    FEED_UNCONFIRMED, /* still catching up, but the server has long been silent */
     FEED_LIVE,
-    FEED_BROKEN, /* the source is trying to continue */
+    FEED_BROKEN, /* the watch has broken, and the source is opening a new one */
     FEED_ENDED,
     FEED_REFUSED,
-    FEED_REWOUND, /* the cluster has gone back to an earlier revision, so its history is another one */
+    FEED_REWOUND, /* the cluster's revision has gone back, as after a restore */
 };
 
 struct feed {
-    /* Set by the reader, and borrowed. All else starts as zeros. */
+    /* The reader sets these first fields, whose memory is borrowed, and zeroes the others. */
     struct bytes key, range_end;
     const struct feed_reader *reader;
     const struct feed_source *source;
     int64_t start_time; /* if not 0, the source begins with the first revision after this time */
 
     enum feed_state state;
-    char *why;            /* it has failed */
-    struct position next; /* all earlier events have been passed on; revision 0: it begins at the present */
+    char *why;            /* the reason, if the feed has failed */
+    struct position next; /* the next event to deliver; revision 0: start at the present */
     int64_t first;        /* the revision at which the present watch began */
-    int64_t present;      /* the cluster's revision at that time */
+    int64_t present;      /* the cluster's revision when that watch was created */
     int64_t seen;         /* the highest revision that a member has reported */
     int64_t compacted;    /* the revision after the last gap; 0: there was none */
-    struct position
-        sent; /* where that watch is. It begins with a whole revision, so it may be behind `next` */
+    /* The position of the current watch. A watch starts at a whole revision, so this may be before `next`. */
+    struct position sent;
     uint64_t stops;
-    void *watch; /* belongs to the source */
+    void *watch; /* the source's own state for this feed */
 };
 
 /* ---- For the reader ---- */
 
 void feed_start(struct feed *feed, struct position from);
-/* Also frees its memory. */
+/* Ends the feed's watch, and frees its memory. */
 void feed_stop(struct feed *feed);
 bool feed_has_failed(const struct feed *feed);
-/* Complete once it is live. */
+/* A feed counts as complete once it has caught up with the cluster. */
 struct completeness feed_completeness(const struct feed *feed);
 
 /* ---- For the source ---- */
@@ -88,9 +89,9 @@ struct completeness feed_completeness(const struct feed *feed);
 void feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall);
 /* The watch has ended, and the source will make a new one. */
 void feed_break(struct feed *feed);
-/* The same, because the history now begins at this revision. */
+/* Like feed_break, for a watch that a compaction has ended. The feed skips to `revision`, and reports the gap. */
 void feed_skip(struct feed *feed, int64_t revision);
-/* `state` is FEED_ENDED or a later one. */
+/* Marks the feed as failed. `state` is FEED_ENDED, FEED_REFUSED or FEED_REWOUND. */
 void feed_end(struct feed *feed, enum feed_state state, const char *why);
 
 #endif

@@ -10,22 +10,22 @@
 /* Events may take this much of each period. The rest is for the keyboard and the screen. */
 #define BUDGET (8 * MILLISECOND)
 #define PERIOD (25 * MILLISECOND)
-/* How long to wait before a watch is made again that has broken. */
+/* The delay before a broken watch is opened again. */
 #define RETRY_DELAY     (500 * MILLISECOND)
 #define REQUEST_TIMEOUT (5 * SECOND)
-#define SILENCE         (10 * SECOND)
+#define SILENCE         (10 * SECOND) /* after which a feed that is catching up counts as unconfirmed */
 
-/* So often, a member with an earlier revision may just be a follower that lags. */
+/* A member that reports an older revision may just lag. After this many in a row, the cluster counts as restored. */
 enum { LAGS_MAX = 6 };
 
-/* One watch. It outlives its feed until the client has released it. */
+/* The watch of one feed. After the feed is dropped, this lives on until the client has released the watch. */
 struct subscription {
     struct feed_client *feeds;
-    struct feed *feed;          /* NULL: dropped */
-    struct client_watch *watch; /* NULL: must be started again */
+    struct feed *feed;          /* NULL once the feed has been dropped */
+    struct client_watch *watch; /* NULL while waiting to start the next watch */
     bool asks_for_start;        /* a call of RevisionTimes is under way */
-    bool is_canceled;           /* by the server */
-    int64_t compacted;          /* because the history before this revision was compacted */
+    bool is_canceled;           /* the server has canceled the watch */
+    int64_t compacted;          /* the compact revision, if a compaction canceled the watch */
     unsigned lags; /* watches in a row that were given up because the member was behind the feed */
     struct loop_timer retry, silence;
     LIST_ENTRY(subscription) all;
@@ -34,12 +34,12 @@ struct subscription {
 struct feed_client {
     struct loop *loop;
     const struct client_options *options;
-    struct client *client; /* NULL: there was no watch yet */
+    struct client *client; /* NULL until the first watch starts */
     LIST_HEAD(, subscription) all;
     void (*on_change)(void *context);
     void *context;
     struct loop_timer period;
-    int64_t spent;        /* in this period */
+    int64_t spent;        /* time spent on events in the current period */
     bool is_reconnecting; /* the client is being replaced */
 };
 
@@ -56,7 +56,7 @@ static void start_after(struct subscription *subscription, int64_t pause)
     loop_timer_set(subscription->feeds->loop, &subscription->retry, clock_monotonic() + pause);
 }
 
-/* ---- Sharing the time ---- */
+/* ---- Limiting the time spent on events ---- */
 
 static void on_period(struct loop *loop, struct loop_timer *timer)
 {
@@ -86,7 +86,7 @@ static bool is_transient(const struct subscription *subscription, const struct c
     return !subscription->is_canceled && (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
 }
 
-/* The client has released the watch. */
+/* Handles the end of a watch: schedules a new one, or ends the feed if the error is permanent. */
 static void take_end(struct subscription *subscription, const struct client_error *error)
 {
     struct feed *feed = subscription->feed;
@@ -210,7 +210,8 @@ void feed_client_set_route(struct feed_client *feeds, const struct route *route)
     struct client *client;
     if (feeds->client == NULL || route->refusal != NULL) return;
     struct error *error = open_client(feeds, route, &client);
-    if (error != NULL) { /* The files of the certificates are gone, but the old client has read them. */
+    /* If the certificate files are gone, keep the old client, which has read them. */
+    if (error != NULL) {
         error_free(error);
         client_set_endpoints(feeds->client, route->endpoints, route->serving);
         return;

@@ -1,8 +1,8 @@
-/* follow: fills feeds (feed.h) from watches of the cluster.
+/* feed_client: runs the cluster watches that fill feeds (feed.h), and reopens them at another member if one dies.
  *
- * It uses its own client, so that a flood of events does not delay the requests of the other views. It reads
- * only for a share of the time, so that a flood does not slow down the screen. The rest waits at the server
- * and nothing is lost. If a member dies, the feeds continue at another one. */
+ * It has a client of its own, so that a flood of events does not delay the requests of other views. It handles events
+ * only for a share of the time, so that the screen stays responsive. The rest waits at the server, and nothing is
+ * lost. */
 #ifndef TUI_DATA_FEED_CLIENT_H
 #define TUI_DATA_FEED_CLIENT_H
 
@@ -17,13 +17,13 @@ struct feed_client;
 struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
                                     void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
-/* After this call no feed changes. Accepts NULL. */
+/* Ends all watches; no feed changes afterwards. Accepts NULL. */
 void feed_client_free(struct feed_client *feeds);
 
-/* These two make a feed_source. The feed is borrowed until it is dropped. */
+/* These two start and stop a feed's watch, for a feed_source. The feed is borrowed until it is dropped. */
 void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route);
 void feed_client_drop(struct feed *feed);
-/* The feeds continue on this route. */
+/* Moves all watches to the endpoints of this route. */
 void feed_client_set_route(struct feed_client *feeds, const struct route *route);
 
 #endif

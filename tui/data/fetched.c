@@ -23,7 +23,7 @@ static bool is_refused(const struct model_fetch *fetch)
     return fetch->asked && !fetch->good && failure_is_refusal(fetch->trouble);
 }
 
-/* Then nothing but the status is asked for, so the other fetches stay as they were. */
+/* Whether no member answers. Only the status is requested then, so the outcomes of other requests are outdated. */
 static bool is_cut_off(const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++)

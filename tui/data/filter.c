@@ -8,8 +8,8 @@
 #include <wctype.h>
 
 enum {
-    LONG_TEXT = 1024,       /* bytes */
-    NEAR = LONG_TEXT / 4,   /* bytes */
+    LONG_TEXT = 1024,       /* a text with more bytes is bisected before regexec locates a match */
+    NEAR = LONG_TEXT / 4,   /* bytes by which each half of a bisected text reaches into the other */
     REPETITIONS_MAX = 1000, /* regcomp copies a part once for each repetition that {n} asks for */
 };
 
@@ -17,8 +17,8 @@ struct word {
     struct buf text;
     bool is_negated, has_capitals, is_regex;
     regex_t regex;
-    /* regexec tries every start anew, which takes quadratic time in a long line. This form of
-     * the expression tells in one pass whether there is one. */
+    /* The same expression after "any text", which tells in one pass whether there is a match. With `regex`, regexec
+     * tries every start anew, which takes quadratic time in a long line. */
     regex_t anywhere;
 };
 
@@ -27,7 +27,7 @@ struct filter {
     struct word words[];
 };
 
-/* ---- Reading ---- */
+/* ---- Parsing ---- */
 
 /* Returns the character at *at and moves past it. A byte that is not UTF-8 gets a code of its own. */
 static uint32_t next_character(struct bytes text, size_t *at)
@@ -156,7 +156,7 @@ void filter_free(struct filter *filter)
 
 /* ---- Matching ---- */
 
-/* Only looks for matches that start before `until`. */
+/* Finds the word as plain text. The match must start at or after `from`, and before `until`. */
 static bool find_literal(const struct word *word, struct bytes text, size_t from, size_t until,
                          struct filter_match *match)
 {
@@ -212,7 +212,7 @@ static bool narrow(const struct word *word, const struct buf *text, struct filte
     return true;
 }
 
-/* The match may be empty. The text is copied because regexec wants a zero byte after it. */
+/* Finds the word as a regular expression; the match may be empty. regexec needs a zero-terminated copy of the text. */
 static bool find_regex(const struct word *word, struct bytes text, size_t from, struct filter_match *match)
 {
     struct buf copy = {0};
@@ -220,7 +220,7 @@ static bool find_regex(const struct word *word, struct bytes text, size_t from, 
     const char *string = buf_string(&copy);
     *match = (struct filter_match){from, text.size};
 
-    /* The dot in `anywhere` does not get past bytes that are no text. */
+    /* Bisect only valid UTF-8 without zero bytes, because the dot in `anywhere` matches nothing else. */
     bool is_long = text.size - from > LONG_TEXT && strlen(string) == text.size && text_is_utf8(text);
     bool is_found = !is_long || matches_between(word, &copy, from, text.size);
     if (is_found && (!is_long || narrow(word, &copy, match))) {
@@ -279,11 +279,13 @@ static bool find_first(const struct filter *filter, struct bytes text, size_t fr
     return match->start < text.size;
 }
 
-/* A search takes time for all of its text. So it looks at growing pieces, and many matches take no quadratic time. */
+/* Each search costs time for its whole text. Searching pieces of growing size keeps many matches from being
+ * quadratic. */
 bool filter_find(const struct filter *filter, struct bytes text, size_t from, struct filter_match *match)
 {
     if (filter == NULL || from >= text.size) return false;
-    size_t start = from > 0 ? from - 1 : 0; /* ^ looks at the character before */
+    /* Include the previous character, which decides whether ^ matches. */
+    size_t start = from > 0 ? from - 1 : 0;
     while (start > 0 && (text.data[start] & 0xc0) == 0x80) start--;
 
     for (size_t reach = NEAR;; reach *= 4) {

@@ -15,25 +15,24 @@
 
 struct filter;
 
-/* Returns NULL if the text has no word. All functions take NULL as the filter that everything passes. */
+/* Parses a filter. Returns NULL if the text has no word; all functions take NULL as a filter that passes everything. */
 struct filter *filter_new(const char *text) __attribute__((warn_unused_result));
 /* Takes the whole text as one word, as grep and less do. */
 struct filter *filter_new_phrase(const char *text) __attribute__((warn_unused_result));
 void filter_free(struct filter *filter);
 
-/* ^ and $ match at the ends of each line. */
+/* Whether the text passes the filter. ^ and $ match at the ends of each line. */
 bool filter_passes(const struct filter *filter, struct bytes text);
-/* For a row with several fields: each word is in one of them, and no negated word is in any. */
+/* Whether a row passes: each word must be in one of its fields, and no negated word in any. */
 bool filter_passes_fields(const struct filter *filter, const struct bytes *fields, size_t count);
-/* Whether every text that begins with this one passes. It is never sure if a word is negated or is a regular
- * expression. */
+/* Whether every text with this prefix is sure to pass. Always false if a word is negated or a regular expression. */
 bool filter_passes_prefix(const struct filter *filter, struct bytes prefix);
 
 struct filter_match {
     size_t start, end;
 };
 
-/* Finds the first word, from an offset on. The match is never empty. */
+/* Finds the first match of any word at or after the offset `from`. The match is never empty. */
 bool filter_find(const struct filter *filter, struct bytes text, size_t from, struct filter_match *match);
 
 #endif

@@ -12,7 +12,7 @@
 
 #define LOG_PERIOD  (2 * SECOND)
 #define DOWN_PERIOD (4 * SECOND)
-/* A member that was started by hand leaves no trace, so it must be seen while it runs. */
+/* The host is scanned even while all is well: a member that was started by hand leaves no trace once it has died. */
 #define SCAN_PERIOD   MINUTE
 #define SURVEY_PERIOD (10 * SECOND)
 #define RESCAN_LEAST  (10 * SECOND)
@@ -21,10 +21,10 @@ struct host_reader {
     struct host_reader_handler handler;
     uv_async_t *wake;
     bool is_found, is_busy;
-    int64_t ended; /* the last reading; 0: none has */
-    uint64_t down; /* the sum of the serials that it found down */
+    int64_t ended; /* when the last reading ended; 0: never */
+    uint64_t down; /* the sum of the serials of the members that were down, to notice a change */
 
-    /* These belong to the thread while it runs. */
+    /* The reading thread owns these fields while it runs. */
     struct host host;
     int64_t scanned;
     char *obstacle;
@@ -33,7 +33,7 @@ struct host_reader {
     size_t count, wanted;
     struct buf survey;
     bool wants_survey;
-    uint64_t occasion; /* of the last survey */
+    uint64_t occasion; /* what survey_occasion last returned; a change triggers a survey */
     int64_t surveyed;
     struct survey_terms terms;
     struct local_log log;
@@ -53,7 +53,7 @@ static void destroy(struct host_reader *reader)
     free(reader);
 }
 
-/* ---- On the thread ---- */
+/* ---- On the reading thread ---- */
 
 static void read_log(struct host_reader *reader)
 {
@@ -75,11 +75,12 @@ static void read_log(struct host_reader *reader)
 static void *read_host(void *context)
 {
     struct host_reader *reader = context;
-    /* To follow a log, the members need not be searched each time. */
+    /* While all members are up, scan for them only now and then, and not each time that a log is read. */
     if (reader->scanned == 0 || reader->down != 0 || clock_monotonic() - reader->scanned >= RESCAN_LEAST) {
         host_scan(&reader->host);
         reader->scanned = clock_monotonic();
     }
+
     for (size_t i = 0; i < reader->count; i++) {
         buf_clear(&reader->reports[i]);
         postmortem_write(&reader->host, &reader->subjects[i], reader->obstacle, &reader->reports[i]);
@@ -90,6 +91,7 @@ static void *read_host(void *context)
         survey_write(&reader->host, reader->subjects, reader->count, &reader->terms, &reader->survey);
         reader->surveyed = clock_monotonic();
     }
+
     pthread_mutex_lock(&reader->mutex);
     bool is_abandoned = reader->is_abandoned;
     reader->is_reading = false;
@@ -99,7 +101,7 @@ static void *read_host(void *context)
     return NULL;
 }
 
-/* ---- On the loop's ---- */
+/* ---- On the event loop's thread ---- */
 
 static void on_wake(uv_async_t *wake)
 {
@@ -153,6 +155,7 @@ void host_reader_free(struct host_reader *reader)
 void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log)
 {
     if (reader->is_busy) return;
+
     uint64_t down = 0;
     reader->count = model->member_count;
     for (size_t i = 0; i < reader->count; i++) {
@@ -160,6 +163,7 @@ void host_reader_poll(struct host_reader *reader, const struct model *model, siz
         reader->subjects[i].is_found = reader->is_found;
         if (reader->subjects[i].is_silent) down += reader->subjects[i].serial;
     }
+
     int64_t period = log != SIZE_MAX ? LOG_PERIOD : down != 0 ? DOWN_PERIOD : SCAN_PERIOD;
     bool has_changed =
         reader->ended == 0 || down != reader->down || (log != SIZE_MAX && log != reader->wanted);
@@ -169,6 +173,7 @@ void host_reader_poll(struct host_reader *reader, const struct model *model, siz
     reader->occasion = occasion;
     reader->terms = survey_terms_of(model);
     if (!has_changed && !reader->wants_survey && clock_monotonic() - reader->ended < period) return;
+
     reader->down = down;
     reader->wanted = log;
     reader->is_busy = reader->is_reading = true;

@@ -1,8 +1,8 @@
-/* local: asks this host about its members (tools/host/host.h) while the dashboard runs: why one is down, and what it
- * logs.
+/* host_reader: inspects the members on etcdtop's own host (tools/host/host.h), to read their logs and to explain why
+ * one is down.
  *
- * Files and the journal may be slow, and a broken disk may never answer. So a thread does the reading, for which
- * nobody waits. Handlers are called on the loop's thread. */
+ * Files and the journal may be slow, and a broken disk may never answer. So a detached thread does the reading, and
+ * nobody waits for it. Handlers are called on the event loop's thread. */
 #ifndef TUI_DATA_HOST_READER_H
 #define TUI_DATA_HOST_READER_H
 
@@ -14,17 +14,19 @@ struct host_reader;
 
 /* The log of one of the cluster's members on this host. */
 struct local_log {
-    size_t members, which; /* how many there are, and which this is; with 0 members nothing else is set */
+    /* The number of members on this host, and the index of this one. With no members, nothing else is set. */
+    size_t members, which;
     char name[64];
     struct member_log log;
 };
 
 struct host_reader_handler {
     void *context;
-    /* The text is that of tools/host/postmortem.h, or with the serial 0 of tools/host/survey.h.
- * Empty: the host has nothing to say about this member. */
+    /* Delivers a report on why a member is down (tools/host/postmortem.h) or, with the serial 0, on the host itself
+     * (tools/host/survey.h). The text is empty if nothing was found. */
     void (*on_report)(void *context, uint64_t serial, struct bytes text);
-    void (*on_log)(void *context, struct local_log *log); /* may take the log, and leave it empty */
+    /* Delivers the wanted log. The handler may move its content out, and leave it empty. */
+    void (*on_log)(void *context, struct local_log *log);
 };
 
 /* `root` and `obstacle` are as for host_init and postmortem_write. They are copied. `is_found`: the endpoint
@@ -32,10 +34,10 @@ struct host_reader_handler {
 struct host_reader *host_reader_new(struct loop *loop, const char *root, const char *obstacle, bool is_found,
                                     const struct host_reader_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Calls no handler, and does not wait. Accepts NULL. */
+/* Frees the reader without waiting for its thread. No handler is called afterwards. Accepts NULL. */
 void host_reader_free(struct host_reader *reader);
-/* Call this often: it begins to read only if that is due. `log` is the number of the wanted log, modulo the
- * number of members; SIZE_MAX: none is wanted. */
+/* Starts a reading if one is due; call it often. `log` is the index of the local member whose log is wanted, modulo
+ * their number, or SIZE_MAX for none. */
 void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log);
 
 #endif

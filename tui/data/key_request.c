@@ -7,7 +7,7 @@ void key_request_prefix_end(struct bytes prefix, struct buf *end)
     buf_clear(end);
     buf_append(end, prefix.data, key_prefix_end_size(prefix));
     if (end->size == 0)
-        buf_append_byte(end, 0); /* up to the last key */
+        buf_append_byte(end, 0); /* a range_end of one zero byte means no upper bound */
     else
         end->data[end->size - 1]++;
 }

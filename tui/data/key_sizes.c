@@ -27,7 +27,7 @@ void key_sizes_deinit(struct key_sizes *sizes)
     buf_deinit(&sizes->prefix);
 }
 
-/* ---- asking ---- */
+/* ---- Requests ---- */
 
 void key_sizes_want(struct key_sizes *sizes, struct bytes prefix, bool may_read_pages, int64_t now)
 {
@@ -72,9 +72,9 @@ bool key_sizes_next(struct key_sizes *sizes, struct key_request *request)
     return true;
 }
 
-/* ---- results ---- */
+/* ---- Results ---- */
 
-/* A key may be named like its directory, which comes first. */
+/* Sorts rows by path. A directory comes before a key with the same name. */
 static int compare_paths(const void *a, const void *b)
 {
     const struct size_row *first = a, *second = b;

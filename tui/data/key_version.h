@@ -1,4 +1,4 @@
-/* key_version: what a key held from one change to the next. */
+/* key_version: one version of a key, with its revisions, its lease and a copy of its value. */
 #ifndef TUI_DATA_KEY_VERSION_H
 #define TUI_DATA_KEY_VERSION_H
 
@@ -9,12 +9,12 @@
 struct key_version {
     int64_t create_revision, mod_revision, lease;
     int64_t version; /* 0: the key did not exist */
-    int64_t held_at; /* the latest revision known to have it; a compaction may have passed mod_revision */
-    int64_t time;    /* when it was made; 0: not known */
+    int64_t held_at; /* the latest revision known to have this version; mod_revision may be compacted */
+    int64_t time;    /* when the version was written; 0: unknown */
     struct buf value;
 };
 
-/* Keeps at most `size_max` bytes of the value. */
+/* Fills the version from a key-value pair, with at most `size_max` bytes of the value. */
 static inline void key_version_set(struct key_version *version, const Mvccpb__KeyValue *kv, size_t size_max)
 {
     buf_deinit(&version->value);

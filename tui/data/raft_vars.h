@@ -12,12 +12,12 @@ struct raft_vars {
     uint64_t commit, applied;
     struct {
         uint64_t id, match, next;
-        char state[16];               /* "replicate" */
-    } members[RAFT_VARS_MEMBERS_MAX]; /* only reported by a leader */
+        char state[16];               /* raft's progress state, such as "replicate" */
+    } members[RAFT_VARS_MEMBERS_MAX]; /* each member's progress, which only a leader reports */
     size_t member_count;
     struct {
         uint64_t index, term, size;
-        char kind[24]; /* "put" */
+        char kind[24]; /* the type of request, such as "put" */
     } entries[RAFT_VARS_ENTRIES_MAX];
     size_t entry_count;
 };

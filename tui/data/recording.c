@@ -16,11 +16,11 @@
 
 enum record_field {
     FIELD_RECORD = 1, /* The only field of the file. */
-    /* The kind of a record, */
+    /* A record begins with one of these three fields, which gives its kind. */
     FIELD_BEGIN = 1,   /* the first record: the version of the format */
-    FIELD_REFRESH = 2, /* 1 */
-    FIELD_ANSWER = 3,  /* 1 + enum answer_kind */
-    /* and its content. */
+    FIELD_REFRESH = 2, /* a refresh of the model; always 1 */
+    FIELD_ANSWER = 3,  /* an answer of the cluster: 1 + enum answer_kind */
+    /* The other fields are the record's content. */
     FIELD_NOW = 4,
     FIELD_WALL = 5,
     FIELD_SERIAL = 6,
@@ -28,10 +28,10 @@ enum record_field {
     FIELD_FAILURE = 8,
     FIELD_MESSAGE = 9,
     FIELD_PAGE = 10,     /* a whole metrics page */
-    FIELD_SAME = 11,     /* number of unchanged lines since the last page, */
-    FIELD_LINE = 12,     /* followed by this line */
-    FIELD_ENDPOINT = 13, /* BEGIN */
-    FIELD_INTERVAL = 14, /* BEGIN */
+    FIELD_SAME = 11,     /* how many lines to copy from the member's previous page */
+    FIELD_LINE = 12,     /* replaces the next line of that page */
+    FIELD_ENDPOINT = 13, /* in the first record: an endpoint that the user gave */
+    FIELD_INTERVAL = 14, /* in the first record: the time between refreshes */
     FIELD_TROUBLE = 15,  /* for FIELD_FAILURE: enum model_trouble. Early recordings lack it. */
 };
 
@@ -81,7 +81,7 @@ struct recorder {
     struct buf record;
 };
 
-/* The stream remembers a failure. Nothing follows it, so that the file has no hole. */
+/* Appends the record to the file. Nothing is written after an error, so that the file has no hole. */
 static void write_record(struct recorder *recorder)
 {
     struct buf framed = {0};
@@ -110,7 +110,7 @@ struct error *recorder_open(const char *path, const struct model *model, struct 
     return NULL;
 }
 
-/* Nearly always, two pages of one member differ only in values. */
+/* Writes only the changed lines of a metrics page, or the whole page if its number of lines has changed. */
 static void write_page(struct recorder *recorder, uint64_t serial, struct bytes page)
 {
     struct buf *last = page_of(&recorder->pages, serial), changes = {0};
@@ -126,17 +126,19 @@ static void write_page(struct recorder *recorder, uint64_t serial, struct bytes 
         wire_bytes_field(&changes, FIELD_LINE, new);
         same = 0;
     }
+
     is_alike = is_alike && before.size == 0;
     if (is_alike)
         buf_append_bytes(&recorder->record, buf_bytes(&changes));
     else
         wire_bytes_field(&recorder->record, FIELD_PAGE, page);
     buf_deinit(&changes);
+
     buf_clear(last);
     buf_append_bytes(last, page);
 }
 
-/* A recording has no keys, and the kinds of requests have their prefixes. */
+/* Packs a client list without its kinds of requests. They name key prefixes, which a recording must not contain. */
 static void pack_without_keys(struct buf *out, const ProtobufCMessage *message)
 {
     struct arena *arena = arena_new();
@@ -155,6 +157,7 @@ void recorder_answer(struct recorder *recorder, const struct answer *answer)
     wire_uint_field(record, FIELD_WALL, (uint64_t)answer->wall);
     wire_uint_field(record, FIELD_SERIAL, answer->serial);
     wire_uint_field(record, FIELD_ROUND_TRIP, (uint64_t)answer->round_trip);
+
     if (answer->failure.why != NULL) {
         wire_bytes_field(record, FIELD_FAILURE, bytes_from_string(answer->failure.why));
         wire_uint_field(record, FIELD_TROUBLE, answer->failure.trouble);
@@ -178,7 +181,7 @@ void recorder_refresh(struct recorder *recorder, int64_t now, int64_t wall)
     wire_uint_field(&recorder->record, FIELD_NOW, (uint64_t)now);
     wire_uint_field(&recorder->record, FIELD_WALL, (uint64_t)wall);
     write_record(recorder);
-    /* Whatever happens to this program, everything that it has seen is in the file. */
+    /* Flush at each refresh, so that the recording survives if the program is killed. */
     (void)fflush(recorder->file);
 }
 
@@ -198,7 +201,7 @@ struct error *recorder_close(struct recorder *recorder)
 
 struct step {
     bool is_refresh;
-    struct answer answer;         /* holds the times of a refresh, too */
+    struct answer answer;         /* a refresh uses only its `now` and `wall` */
     const struct scrape *metrics; /* parsed once, because going back applies it again */
 };
 
@@ -206,7 +209,7 @@ struct recording {
     struct arena *arena; /* holds the memory of the steps */
     struct step *steps;
     size_t count;
-    size_t *refreshes; /* steps */
+    size_t *refreshes; /* the index in `steps` of each refresh */
     size_t refresh_count;
     int64_t interval;
     const char *endpoints[MODEL_MEMBERS_MAX];
@@ -254,7 +257,7 @@ static void take_page(struct recording *recording, struct step *step, struct buf
     changes->page = (struct buf){0};
 }
 
-/* Returns false if the record is not in this format. */
+/* Parses one record into `step`. Returns false if the record is invalid. */
 static bool read_step(struct recording *recording, struct pages *pages, struct bytes record,
                       struct step *step)
 {
@@ -263,6 +266,7 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
     struct change_reader changes = {0};
     struct buf *last = NULL;
     bool good = true;
+
     while (good && wire_next(&reader, &field)) {
         struct answer *answer = &step->answer;
         if (field.number == FIELD_REFRESH) step->is_refresh = true;
@@ -296,6 +300,7 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
         }
         take_change(&changes, &field);
     }
+
     const ProtobufCMessage *message = step->answer.message;
     good &=
         !reader.failed && (message == NULL || message->descriptor == answer_descriptor(step->answer.kind));
@@ -348,6 +353,7 @@ struct error *recording_open(const char *path, struct recording **result)
         text.size += size;
     } while (size > 0 && text.size < FILE_SIZE_MAX);
     fclose(file);
+
     struct recording *recording = mem_zalloc(1, sizeof(*recording));
     recording->arena = arena_new();
     bool good = read_file(recording, buf_bytes(&text));
@@ -357,6 +363,7 @@ struct error *recording_open(const char *path, struct recording **result)
         recording_free(recording);
         return error_new(ERROR_INVALID, "%s is empty or is not an etcdtop recording", path);
     }
+
     recording_go(recording, 0);
     *result = recording;
     return NULL;

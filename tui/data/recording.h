@@ -1,4 +1,4 @@
-/* recording: an incident as a file that anyone can go through later without the cluster.
+/* recording: saves what etcdtop receives from a cluster to a file, so that it can be replayed without the cluster.
  *
  * Each answer that the collector received (tools/triage/collect/answer.h) is written with its time, and so is each refresh.
  * Applied in the same order to an empty model, they rebuild the same model. So every view that draws from the
@@ -18,7 +18,7 @@
 
 struct recorder;
 
-/* Creates the file, replacing an existing one. The model must be new, with its endpoints. */
+/* Creates the file; fails if it exists and is not empty. The model must be new, and have only its endpoints. */
 struct error *recorder_open(const char *path, const struct model *model, struct recorder **recorder)
     __attribute__((warn_unused_result));
 void recorder_answer(struct recorder *recorder, const struct answer *answer);
@@ -34,11 +34,11 @@ struct error *recording_open(const char *path, struct recording **recording)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
 void recording_free(struct recording *recording);
-/* At least 1. */
+/* The number of refreshes in the recording, which is at least 1. */
 size_t recording_refreshes(const struct recording *recording);
 /* The time of the refresh in nanoseconds since 1970. */
 int64_t recording_wall(const struct recording *recording, size_t refresh);
-/* The pointer stays valid; recording_go changes the content. */
+/* The replayed model. The pointer stays valid; recording_go changes its content. */
 struct model *recording_model(struct recording *recording) __attribute__((returns_nonnull));
 /* Sets the model to its state at that refresh. Going back takes as long as replaying everything before it. */
 void recording_go(struct recording *recording, size_t refresh);

@@ -34,10 +34,10 @@ struct route route_choose(const struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->from_user || serves(model, member) || model_member_is_foreign(model, member)) continue;
-        /* An endpoint that is not in the member list may turn out to be foreign when it comes up. */
+        /* An endpoint outside the member list is a last resort: it may turn out to belong to another cluster. */
         if (member->listed || route.serving == 0) route.endpoints[route.count++] = member->endpoint;
     }
-    /* A user who may not ask for the status may still read keys. */
+    /* If no endpoint is known to serve, try them all: a user who may not ask for the status may still read keys. */
     if (route.serving == 0) route.serving = route.count;
     /* What is meant for one cluster must not reach another. */
     if (route.count == 0 || model_is_successor(model))

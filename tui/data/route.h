@@ -10,9 +10,9 @@
 struct route {
     const char *endpoints[MODEL_MEMBERS_MAX]; /* borrowed until the model changes */
     size_t count;
-    /* So many come first and get requests. The others are there for `endpoint health` to report. */
+    /* The first `serving` endpoints get requests. The others are listed only for `endpoint health` to report. */
     size_t serving;
-    const char *refusal; /* why there are none, or NULL */
+    const char *refusal; /* why no endpoint may be used, or NULL */
 };
 
 struct route route_choose(const struct model *model);

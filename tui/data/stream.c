@@ -82,9 +82,9 @@ int stream_save(struct stream *stream, struct stream_sink *sink)
     return flush_sink(stream);
 }
 
-/* ---- What comes ---- */
+/* ---- Incoming events ---- */
 
-/* Then the window stays closed: the events before its beginning are yet to happen. */
+/* Whether the cluster has not reached the stream's start revision yet. The window stays empty until it has. */
 static bool is_in_future(const struct stream *stream)
 {
     return stream->feed.state == FEED_LIVE && stream->count == 0 &&
@@ -175,7 +175,7 @@ struct completeness stream_completeness(const struct stream *stream)
     return completeness_worse(feed_completeness(&stream->feed), stream_window_completeness(&stream->window));
 }
 
-/* ---- Why keys went ---- */
+/* ---- Telling lease expiry from deletion ---- */
 
 /* Counts backwards through the recent events, and then through the window. NULL: there are no more. */
 static struct stream_event *event_from_end(const struct stream *stream, size_t number)
@@ -200,7 +200,8 @@ int64_t stream_next_lease(struct stream *stream)
 
 void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended)
 {
-    int64_t last = 0; /* A lease takes all its keys in one revision, which is the last one that names it. */
+    /* An ending lease deletes all its keys in one revision, so only its last revision can be the expiry. */
+    int64_t last = 0;
     struct stream_event *event;
     for (size_t i = 0; (event = event_from_end(stream, i)) != NULL; i++) {
         if (event->lease != lease) continue;

@@ -1,6 +1,7 @@
-/* stream: a watch of the user, with its newest events, their rate, and a window onto its history.
+/* stream: a watch that the user has opened in etcdtop.
  *
- * The watches view and the stream view read it. There is no I/O here. */
+ * A feed (feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
+ * file. Its window (stream_window.h) holds the events on the screen, which may be older. There is no I/O here. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
@@ -10,7 +11,7 @@
 /* Where a stream is saved to; see stream_file.h. */
 struct stream_sink {
     char *name;
-    /* `value` is the whole one, if it is at hand. */
+    /* Writes one event. `value` is its uncut value, if that is still available. */
     void (*write)(struct stream_sink *sink, const struct stream_event *event, struct bytes value);
     /* Both return an errno, or 0. */
     int (*flush)(struct stream_sink *sink);
@@ -18,20 +19,20 @@ struct stream_sink {
 };
 
 struct stream {
-    /* Set by the creator. */
+    /* The stream's creator sets these fields before stream_start. */
     struct buf key, range_end;
     int64_t start_revision;      /* 0: from the current revision */
     int64_t start_time;          /* if not 0, from the first revision after this time */
-    struct value_options values; /* for summaries, the filter and the file */
+    struct value_options values; /* how values are decoded for summaries, the filter and the file */
 
     struct feed feed;
     struct event_queue recent; /* the newest events of the feed, without regard to the filter */
     struct stream_window window;
     uint64_t count, counted; /* events so far, and at the last stream_tick */
-    uint64_t paused_count;   /* and when the window was paused */
+    uint64_t paused_count;   /* `count` when the window was paused */
     struct ring rates;       /* events per second */
 
-    struct stream_sink *sink; /* or NULL */
+    struct stream_sink *sink; /* NULL unless the stream is being saved */
     int file_error;           /* the errno with which saving has stopped, or 0 */
     bool file_error_is_reported;
 };
@@ -45,9 +46,9 @@ struct stream_list {
 
 struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t start_revision)
     __attribute__((returns_nonnull, warn_unused_result));
-/* The source is borrowed. */
+/* Starts watching. `source` is borrowed. */
 void stream_start(struct stream *stream, const struct feed_source *source);
-/* Continues whatever has failed. */
+/* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);
 /* Accepts NULL. */
 void stream_free(struct stream *stream);
@@ -56,13 +57,14 @@ void stream_name(const struct stream *stream, struct buf *out);
 /* Call this at each refresh, with the seconds since the previous one. */
 void stream_tick(struct stream *stream, double seconds);
 void stream_pause(struct stream *stream, bool paused);
-/* About the window, with the revisions that it covers. */
+/* How complete the stream's window is, and which revisions it covers. */
 struct completeness stream_completeness(const struct stream *stream);
 
 /* Takes the sink, and writes the recent events and all future ones to it. NULL stops saving. Returns an errno, or 0. */
 int stream_save(struct stream *stream, struct stream_sink *sink);
 
-/* A lease whose end would explain deletions; 0: none. Pass the answer to stream_take_lease_state. */
+/* Returns a lease to look up, because its end would explain deleted keys; 0: none. Pass the result to
+ * stream_take_lease_state. */
 int64_t stream_next_lease(struct stream *stream);
 void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended);
 

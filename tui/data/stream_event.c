@@ -80,7 +80,7 @@ bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *
     struct buf shown = {0};
     value_searched_text(key, stored, version->mod_revision, options, &shown);
 
-    /* A deletion may still turn out to be the end of a lease. */
+    /* A deletion may still turn out to be a lease expiry, so try each kind that the event may get. */
     enum stream_kind last = event->lease_check == LEASE_CHECK_DONE ? event->kind : STREAM_GONE;
     bool passes = false;
     for (enum stream_kind kind = event->kind; kind <= last && !passes; kind++) {

@@ -1,4 +1,5 @@
-/* stream_event: a change of a key as a stream keeps it, and a bounded queue of them. */
+/* stream_event: a change of a key as a watch stream (stream.h) stores it, and a bounded queue of such events. Events
+ * are reference counted, because several queues share them. */
 #ifndef TUI_DATA_STREAM_EVENT_H
 #define TUI_DATA_STREAM_EVENT_H
 
@@ -8,9 +9,9 @@
 #include "tui/data/key_version.h"
 
 enum {
-    STREAM_EVENTS_MAX = 2000,           /* in one queue */
-    STREAM_BYTES_MAX = 4 * 1024 * 1024, /* of their keys and values */
-    STREAM_VALUE_MAX = 16 * 1024,       /* of one stored value, unless all of it is needed to decode it */
+    STREAM_EVENTS_MAX = 2000,           /* the most events in one queue */
+    STREAM_BYTES_MAX = 4 * 1024 * 1024, /* the most bytes of keys and values in one queue */
+    STREAM_VALUE_MAX = 16 * 1024,       /* longer values are cut, unless decoding needs all of them */
 };
 
 enum stream_kind {
@@ -18,7 +19,7 @@ enum stream_kind {
     STREAM_CHANGED,     /* put of an existing key */
     STREAM_DELETED,     /* deleted by a request, as far as is known */
     STREAM_LEASE_ENDED, /* deleted because its lease expired or was revoked */
-    STREAM_GONE,        /* either of the two: it happened before the stream began, and the lease has ended */
+    STREAM_GONE,        /* deleted or expired: the event predates the stream, and its lease has ended */
     STREAM_GAP,         /* not an event: history before this revision was compacted before it was read */
 };
 
@@ -28,21 +29,22 @@ enum lease_check { LEASE_CHECK_DONE, LEASE_CHECK_DUE, LEASE_CHECK_SENT };
 struct stream_event {
     unsigned references;
     enum stream_kind kind;
-    struct position at, end; /* `end` is right after it */
+    struct position at, end; /* the event's position, and the position right after it */
     int64_t wall;            /* time of arrival; 0: it was read from the history */
     int64_t lease;
     struct buf key;
-    /* The values are cut at STREAM_VALUE_MAX. before.mod_revision is 0 if there was none, or it is not known. */
+    /* The key after and before the event, with values cut at STREAM_VALUE_MAX. before.mod_revision is 0 if the key is
+     * new or its earlier version is unknown. */
     struct key_version after, before;
     size_t after_size, before_size;
-    struct buf summary; /* of a value that has to be decoded: its changes, or its label */
+    struct buf summary; /* one line that describes an encoded value or its changes */
     bool is_summarized, is_timed;
     enum lease_check lease_check;
-    uint64_t filter_number; /* the number of the filter that `passes` is about */
+    uint64_t filter_number; /* identifies the filter for which `passes` was computed */
     bool passes;
 };
 
-/* Both return one reference. */
+/* These two create an event with one reference, which the caller releases. */
 struct stream_event *stream_event_new(struct position at, const Mvccpb__Event *from, int64_t wall)
     __attribute__((returns_nonnull, warn_unused_result));
 struct stream_event *stream_event_new_gap(struct position from, struct position to)
@@ -51,11 +53,11 @@ void stream_event_release(struct stream_event *event);
 
 bool stream_event_is_put(const struct stream_event *event);
 bool stream_event_is_cut(const struct stream_event *event);
-/* The filter sees the key, the kind, and the value that was put or deleted. `from` has the values uncut, and may be
- * NULL. A gap always passes. */
+/* Whether the event's key, kind and value pass the filter. `from` has the uncut values, and may be NULL. A gap always
+ * passes. */
 bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *from,
                          const struct filter *filter, const struct value_options *options);
-/* Makes the summary, unless it has one. Most events of a busy stream are never seen, so this is left to the view. */
+/* Fills event->summary, once. The view calls this for visible events only, because most are never seen. */
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow);
 /* "PUT", "NEW", "DELETE", "EXPIRED" ... */
@@ -63,21 +65,21 @@ const char *stream_kind_name(enum stream_kind kind);
 
 /* ---- Queues ---- */
 
-/* All events from `begin` to `end` that its owner wants. The owner drops events when it is full, and may exceed the
- * limits until then. Zero-initialised is empty. */
+/* A ring of events that covers the history from `begin` to `end`, less those that its owner has filtered out. The owner
+ * drops events when it is full, and may exceed the limits until then. Zero-initialised is empty. */
 struct event_queue {
     struct stream_event *ring[2 * STREAM_EVENTS_MAX];
     size_t first, count, bytes;
     struct position begin, end;
 };
 
-/* Empties it. */
+/* Empties the queue, and moves both of its ends to `at`. */
 void event_queue_reset(struct event_queue *queue, struct position at);
 bool event_queue_is_full(const struct event_queue *queue);
 struct stream_event *event_queue_at(const struct event_queue *queue, size_t index);
 /* The number of events before the position. */
 size_t event_queue_find(const struct event_queue *queue, struct position at);
-/* These move `begin` or `end` past the event. The queue takes a reference of its own. */
+/* These add or drop an event at one end, and move `begin` or `end` with it. The queue has its own references. */
 void event_queue_append(struct event_queue *queue, struct stream_event *event);
 void event_queue_prepend(struct event_queue *queue, struct stream_event *event);
 void event_queue_drop_first(struct event_queue *queue);

@@ -4,9 +4,9 @@
 #include "tools/triage/units.h"
 
 enum {
-    ROWS_AHEAD = STREAM_EVENTS_MAX / 4, /* that one reading brings, in either direction */
+    ROWS_AHEAD = STREAM_EVENTS_MAX / 4, /* rows that are read ahead at a time, in either direction */
     BYTES_AHEAD = STREAM_BYTES_MAX / 2,
-    SPAN_FIRST = 1000, /* revisions; etcd sends so many at a time */
+    SPAN_FIRST = 1000, /* revisions in the first span of older events: one batch of etcd's */
     SPAN_GROWTH = 4,
 };
 
@@ -20,7 +20,7 @@ static struct position earlier_of(struct position a, struct position b)
     return position_is_before(a, b) ? a : b;
 }
 
-/* The window does not grow beyond this. */
+/* The newest position that the window may include. */
 static struct position limit_of(const struct stream_window *window)
 {
     return window->is_paused ? window->paused_at : window->recent->end;
@@ -31,7 +31,7 @@ static bool is_at_limit(const struct stream_window *window)
     return !position_is_before(window->events.end, limit_of(window));
 }
 
-/* Nor does it look for older events before this. */
+/* The oldest position at which the window looks for events. */
 static struct position floor_of(const struct stream_window *window)
 {
     return start_of(window->may_pass_origin || window->origin < window->oldest ? window->oldest
@@ -80,7 +80,7 @@ void stream_window_apply_filter(const struct stream_window *window, struct strea
     event->filter_number = window->filter_number;
 }
 
-/* Returns false if a value has been cut, so that only the server can tell. */
+/* Tests the event against a changed filter. Returns false if its value was cut, so that it must be fetched again. */
 static bool reapply_filter(const struct stream_window *window, struct stream_event *event)
 {
     if (event->filter_number == window->filter_number) return true;
@@ -91,7 +91,7 @@ static bool reapply_filter(const struct stream_window *window, struct stream_eve
 
 /* ---- Newer events ---- */
 
-/* Rows on the screen only go if the selection is on the last one. */
+/* Whether the oldest row may make room. A visible row may only if the selection is on the last row. */
 static bool may_drop_first(const struct stream_window *window)
 {
     if (rows_below(window) == 0) return window->selected > 0;
@@ -109,7 +109,7 @@ static bool make_room_below(struct stream_window *window)
     return !event_queue_is_full(&window->events) || rows_below(window) == 0;
 }
 
-/* Returns false if there is no room. */
+/* Extends the window over the next event, and stores it if it passes. Returns false if the window is full. */
 static bool take_newer(struct stream_window *window, struct stream_event *event)
 {
     if (event->passes && !make_room_below(window)) return false;
@@ -119,7 +119,7 @@ static bool take_newer(struct stream_window *window, struct stream_event *event)
     return true;
 }
 
-/* Returns false if the next event has to come from the server. */
+/* Extends the window from the stream's recent events. Returns false if the next event must come from the server. */
 static bool take_newer_from_memory(struct stream_window *window)
 {
     const struct event_queue *recent = window->recent;
@@ -148,7 +148,7 @@ static void grow_down(struct stream_window *window)
     }
 }
 
-/* Memory may have supplied the event in the meantime. */
+/* Takes an event from the feed `newer`, unless the recent events have supplied it in the meantime. */
 static void take_from_newer(struct stream_window *window, struct stream_event *event)
 {
     if (!position_is_before(event->at, limit_of(window)))
@@ -176,7 +176,8 @@ static void on_newer_gap(struct feed *feed, struct position from)
     window->oldest = feed->compacted;
     if (!position_is_before(end, to)) return;
 
-    /* The recent events may outlast the compaction. What is missing after them needs a gap of its own. */
+    /* The recent events may still have compacted revisions, so the gap ends where they begin. Revisions that are
+     * missing after them get another gap. */
     if (position_is_before(end, window->recent->begin)) to = earlier_of(to, window->recent->begin);
     feed_stop(feed);
     struct stream_event *gap = stream_event_new_gap(end, to);
@@ -194,7 +195,7 @@ static void on_newer_progress(struct feed *feed)
 
 /* ---- Older events ---- */
 
-/* Returns false if there is no room. */
+/* Adds an event at the top of the window. Returns false if the window is full. */
 static bool take_older(struct stream_window *window, struct stream_event *event)
 {
     struct event_queue *events = &window->events;
@@ -218,7 +219,7 @@ static bool take_older(struct stream_window *window, struct stream_event *event)
     return true;
 }
 
-/* Takes what the queue has right before the window. */
+/* Extends the window upwards with the queue's events that come right before it. */
 static void take_older_from(struct stream_window *window, const struct event_queue *queue)
 {
     struct event_queue *events = &window->events;
@@ -252,7 +253,7 @@ static void grow_up(struct stream_window *window)
     feed_start(&window->older, window->span.begin);
 }
 
-/* The span joins the window only when it has reached it, so that the window never has a hole. */
+/* Adds the span of older events to the window, but only once it reaches the window, so that there is no hole. */
 static void on_older_progress(struct feed *feed)
 {
     struct stream_window *window = CONTAINER(feed, struct stream_window, older);
@@ -433,7 +434,7 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
     stream_window_update(window);
 }
 
-/* The user has turned round. A filter's search for a screenful of matches goes on. */
+/* Stops fetching older events for scrolling up. A filter's search for a screenful of matches goes on. */
 static void stop_climbing(struct stream_window *window)
 {
     if (!window->may_pass_origin) return;

@@ -14,8 +14,9 @@
 
 struct stream_window {
     struct event_queue events;
-    size_t selected, top, height; /* rows */
-    bool is_pinned;               /* the selection stays in place instead of following the newest event */
+    /* The selected row, the first visible row, and the number of visible rows. */
+    size_t selected, top, height;
+    bool is_pinned; /* the selection stays in place instead of following the newest event */
     bool is_paused;
     struct position paused_at;
 
@@ -26,13 +27,13 @@ struct stream_window {
     uint64_t filter_number;
 
     int64_t origin; /* the earliest revision that the user has asked for; 0: the stream has not begun */
-    int64_t oldest; /* the server has no earlier one, as far as is known */
+    int64_t oldest; /* the oldest revision that the server is believed to have */
 
     struct feed newer, older;
-    struct event_queue span; /* what `older` has found so far */
+    struct event_queue span; /* events that the feed `older` has read, until they join the window */
     int64_t span_revisions;
-    size_t rows_wanted;   /* above the first one */
-    size_t rows_to_climb; /* by which the selection moves up when they come */
+    size_t rows_wanted;   /* how many older rows are still to be fetched */
+    size_t rows_to_climb; /* how far the selection moves up as those rows arrive */
     bool may_pass_origin;
 };
 
@@ -54,14 +55,15 @@ struct completeness stream_window_completeness(const struct stream_window *windo
 
 /* ---- For the view ---- */
 
-/* A new filter searches backwards from the newest event, as far as the origin. */
+/* Sets the window's filter and height. A new filter searches backwards from the newest event, as far as `origin`. */
 void stream_window_show(struct stream_window *window, const char *filter, size_t height);
-/* Negative: up. Above the first row it goes further into the past. On the newest event, it follows. */
+/* Moves the selection; negative is up. Moving above the first row fetches older events, and selecting the newest event
+ * follows new ones. */
 void stream_window_move(struct stream_window *window, long rows);
-/* Goes to the origin, and from there to the beginning of the history. */
+/* Goes to the stream's first event or, if it is already there, to the oldest event that the server has. */
 void stream_window_go_to_start(struct stream_window *window);
 void stream_window_go_to_end(struct stream_window *window);
-/* NULL if there is none. */
+/* The selected event, or NULL if the window is empty. */
 struct stream_event *stream_window_selected(const struct stream_window *window);
 
 #endif

@@ -11,7 +11,7 @@ struct timeline_job {
     struct incident *incident;
     struct host host;
     const struct timeline *_Atomic result;
-    atomic_int owners; /* the caller and the thread */
+    atomic_int owners; /* reference count, shared by the caller and the thread */
 };
 
 void timeline_job_free(struct timeline_job *job)

@@ -7,11 +7,11 @@
 
 struct timeline_job;
 
-/* Copies what it needs. `lacks` says whose recorders are missing; it may be empty. */
+/* Starts the job with copies of its arguments. `lacks` names the members whose recorders are missing, or is "". */
 struct timeline_job *timeline_job_start(int64_t since, const struct model *model, struct flights *flights,
                                         const char *lacks)
     __attribute__((returns_nonnull, warn_unused_result));
-/* NULL until it is done. */
+/* Returns the timeline, or NULL while the job is running. */
 const struct timeline *timeline_job_result(const struct timeline_job *job);
 /* Accepts NULL. */
 void timeline_job_free(struct timeline_job *job);

@@ -9,8 +9,8 @@
 
 enum {
     COLUMNS = 80,
-    DIFF_LINES_MAX = 400 * 1000,  /* of both values */
-    BRIEF_SEARCH_LINES_MAX = 600, /* see difference_of */
+    DIFF_LINES_MAX = 400 * 1000,  /* values with this many lines together are not compared */
+    BRIEF_SEARCH_LINES_MAX = 600, /* limits the search of difference_of for a small pane */
     HEAD_SHOWN = 12,              /* bytes before the change in a line that is too long */
 };
 
@@ -35,7 +35,7 @@ void value_paint(struct coloured *out, const struct value *value, int columns)
 
 /* ---- Differences ---- */
 
-/* `partner` is the line that it replaces or is replaced by, or NULL. */
+/* Writes a - or + line of a diff, and highlights where it differs from `partner`, its other version, if any. */
 static void paint_changed_line(struct coloured *out, const struct difference_line *line,
                                const struct difference_line *partner, bool is_brief,
                                const struct value_look *look)
@@ -127,7 +127,7 @@ static void paint_difference(struct coloured *out, struct bytes key, const struc
         value_free(value);
     }
 
-    /* Indenting JSON and ending the last line hide differences that programs may notice. */
+    /* Formatting hides differences in JSON's white space and in the final newline. Show them, as programs may care. */
     bool look_alike = bytes_equal(buf_bytes(&texts[0]), buf_bytes(&texts[1]));
     for (size_t i = 0; i < 2 && are_text && !bytes_equal(stored[0], stored[1]); i++) {
         bool ends_line = stored[i].data[stored[i].size - 1] == '\n';
@@ -176,7 +176,7 @@ void value_paint_change(struct coloured *out, struct bytes key, struct bytes bef
 
 /* ---- Plain text ---- */
 
-/* Like strings(1). */
+/* Appends the readable parts of binary data, like strings(1). Other bytes become newlines. */
 static void append_text_in(struct bytes stored, struct buf *out)
 {
     size_t at = out->size;

@@ -40,7 +40,8 @@ void version_cursor_open(struct version_cursor *cursor, struct bytes key, int64_
     *cursor = opened;
 }
 
-/* A version of a missing key has the revision at which it was found missing. */
+/* Whether `version` is a change after `shown`. For a missing key, mod_revision is only where it was found missing, so
+ * two such versions count as the same. */
 static bool is_later(const struct key_version *version, const struct key_version *shown)
 {
     return version->mod_revision > shown->mod_revision && version->version + shown->version > 0;
@@ -56,7 +57,7 @@ bool version_cursor_is_newest(const struct version_cursor *cursor)
     return cursor->has_newest && !is_later(&cursor->newest, &cursor->shown);
 }
 
-/* Makes the steps that need no further answer. */
+/* Takes a pending step back if the older version is known, and drops steps beyond either end. */
 static void settle(struct version_cursor *cursor)
 {
     if (cursor->shown_state == VERSION_WANTED) return;
@@ -118,7 +119,7 @@ static void choose_question(struct version_cursor *cursor)
 
 bool version_cursor_next(struct version_cursor *cursor, struct key_request *request)
 {
-    /* The time is an extra, and must not hold up a step. */
+    /* A version's timestamp is optional, so a step does not wait for it. */
     if (cursor->asks == ASKS_TIME && cursor->steps != 0) cursor->asks = ASKS_NOTHING;
     if (cursor->key.size == 0 || cursor->has_failed || cursor->asks != ASKS_NOTHING) return false;
     choose_question(cursor);
@@ -143,7 +144,7 @@ static void take_newest(struct version_cursor *cursor, const struct key_version 
     cursor->wants_newest = false;
 }
 
-/* `found` is NULL if that revision is compacted. */
+/* Narrows the search for the next version with the result of one read. `found` is NULL for a compacted revision. */
 static void bisect(struct version_cursor *cursor, const struct key_version *found)
 {
     const struct key_version *shown = &cursor->shown, *later = &cursor->later;

@@ -1,8 +1,8 @@
-/* version_cursor: one version of a key with the one before it, and steps to older and newer ones.
+/* version_cursor: steps through the versions of one key, for the value viewer.
  *
- * It holds only these, however long the history is. A read before a version's revision gives the older one. Nothing
- * points to the newer one, and a watch would make etcd read all later history, so it is found by bisection. There is
- * no I/O here; see key_request.h. */
+ * It holds only the shown version and the one before it, however long the history is. Reading just below a version's
+ * revision gives the older one. Nothing points to the newer one, and a watch would make etcd read all later history, so
+ * it is found by bisecting the revisions. There is no I/O here; see key_request.h. */
 #ifndef TUI_DATA_VERSION_CURSOR_H
 #define TUI_DATA_VERSION_CURSOR_H
 
@@ -14,17 +14,18 @@
 
 enum version_state { VERSION_WANTED, VERSION_KNOWN, VERSION_COMPACTED };
 
-/* Zero-initialised: it has no key. */
+/* A zero-initialised cursor has no key, and requests nothing. */
 struct version_cursor {
     struct buf key;
     struct key_version shown, before;
     enum version_state shown_state, before_state;
-    struct key_version newest; /* without its value */
+    struct key_version newest; /* the key's current version, without its value */
     bool has_newest, wants_newest, wants_time;
-    uint64_t changes; /* of `shown` and `before` */
-    long steps;       /* still to be made; negative: to older ones */
+    uint64_t changes; /* goes up whenever `shown` or `before` changes */
+    long steps;       /* steps that wait for an answer; negative: to older versions */
 
-    /* The bisection: at revision `same` the key is as shown, and at that of `later` it is not. 0: none runs. */
+    /* The bounds of the search for the next version: the key is unchanged at revision `same`, and has changed by
+     * `later`. `same` is 0 while no search runs. */
     int64_t same;
     struct key_version later;
 
@@ -41,7 +42,7 @@ void version_cursor_deinit(struct version_cursor *cursor);
  * then read. */
 void version_cursor_open(struct version_cursor *cursor, struct bytes key, int64_t revision,
                          const struct key_version *shown, const struct key_version *before);
-/* Negative: to older ones. Steps beyond an end are dropped. */
+/* Moves by `steps` versions; negative is older. It stops at the oldest and the newest version. */
 void version_cursor_step(struct version_cursor *cursor, long steps);
 bool version_cursor_is_oldest(const struct version_cursor *cursor);
 bool version_cursor_is_newest(const struct version_cursor *cursor);

@@ -7,11 +7,11 @@
 struct candidates {
     struct bytes partial; /* the partial word; borrowed */
     struct buf *choices;  /* collects the matching candidates */
-    struct buf common;    /* their common beginning */
+    struct buf common;    /* the common prefix of the candidates */
     size_t count;
 };
 
-/* Ignores the text unless it begins with the partial word. */
+/* Adds the text as a candidate if it begins with the partial word. */
 void candidates_offer(struct candidates *candidates, const char *text);
 /* Appends the text that can be added to the word. `choices` stays filled only if there are several
  * candidates. */

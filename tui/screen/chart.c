@@ -11,9 +11,10 @@ struct plot {
     const struct chart *chart;
     struct canvas *canvas;
     struct panel area;
-    size_t step; /* values in a column */
-    size_t
-        ahead; /* so many the last column still lacks; a value stays in its column, and the graph keeps its shape */
+    size_t step; /* the number of values that one column stands for */
+    /* How many values the last column still lacks. With this offset the same values stay together in a column, so that
+     * the graph keeps its shape as it scrolls. */
+    size_t ahead;
     double top; /* the value that fills a lane */
 };
 
@@ -24,7 +25,7 @@ struct lane {
     struct panel rows;
 };
 
-/* The age of the newest value in a column, which may be one beyond the first. */
+/* The age, in samples, of the newest value in a column. Column -1 gives the end of the oldest column. */
 static size_t age_at(const struct plot *plot, int column)
 {
     size_t age = (size_t)(plot->area.width - 1 - column) * plot->step;
@@ -50,7 +51,7 @@ static double seconds_at(const struct plot *plot, int column)
     return ring_at(times, 0) - ring_at(times, known) + (double)(age - known) * plot->chart->interval;
 }
 
-/* The next round number, so that the scale stays the same for a while. */
+/* Rounds up to a round number, so that the scale does not change with every value. */
 static double round_up(double value)
 {
     static const double factors[] = {1, 2, 3, 4, 6, 8, 10};
@@ -101,7 +102,7 @@ static void draw_lane(const struct plot *plot, const struct lane *lane)
 
 /* ---- Axes ---- */
 
-/* At the right of the top edge, unless the title reaches so far. */
+/* Draws the range of the scale at the right of the top edge, unless the title is in the way. */
 static void draw_scale(const struct plot *plot, struct panel panel, int title_end)
 {
     char text[64];
@@ -152,6 +153,7 @@ static void draw_times(const struct plot *plot)
     double least = seconds_at(plot, 0) * TICK_DISTANCE / plot->area.width;
     size_t step = 0;
     while (step + 1 < sizeof(steps) / sizeof(steps[0]) && steps[step] < least) step++;
+
     put_if_free(plot, plot->area.x + plot->area.width + VALUE_WIDTH - 3 - plot->chart->is_past, STYLE_DIM,
                 plot->chart->is_past ? " then " : " now ");
     double next = steps[step];
@@ -170,7 +172,7 @@ static void draw_times(const struct plot *plot)
     }
 }
 
-/* The columns before the graphs. */
+/* The width of the series' names, at the left of the graphs. */
 static int names_width(const struct canvas *canvas, const struct lane *all, size_t lanes, int width)
 {
     int most = lanes < all->count ? (int)strlen(name_of(all)) : 0,
@@ -194,8 +196,8 @@ static bool begin(struct plot *plot, struct panel panel, int *title_end)
                     chart->if_empty);
         return false;
     }
-    /* Charts side by side get the same step, whatever their names take. It divides the size of the ring, whose next
-     * place then tells how full the last column is. */
+    /* The step ignores the width of the names, so that charts side by side get the same one. It divides RING_SIZE, so
+     * the ring's write position tells how full the last column is. */
     size_t columns = (size_t)(rest.width - NAME_USUAL - VALUE_WIDTH - 2);
     plot->step = 1;
     while (RING_SIZE % plot->step != 0 || plot->step * columns + 1 < chart->times->count) plot->step++;
@@ -239,7 +241,7 @@ static double total_at(const struct chart *chart, size_t age)
     return total;
 }
 
-/* Of the moments that the column stands for, the one with the highest stack. */
+/* The age of the sample with the highest total among those that the column stands for. */
 static size_t peak_age(const struct plot *plot, int column)
 {
     size_t peak = age_at(plot, column);
@@ -263,7 +265,7 @@ static size_t series_between(const struct chart *chart, size_t age, double low, 
     return found;
 }
 
-/* A stack that is lower than half a row is a thin line. */
+/* Draws one column of a stacked chart. A total of less than half a row is a thin line. */
 static void draw_stack(const struct plot *plot, int column, const char *const *fills)
 {
     const struct chart *chart = plot->chart;
@@ -281,7 +283,7 @@ static void draw_stack(const struct plot *plot, int column, const char *const *f
     }
 }
 
-/* In the order of the stack. If rows are short, those with the most area in the graph are named. */
+/* Draws the legend in the order of the stack. If rows are short, it names the series with the largest areas. */
 static void draw_legend(const struct plot *plot, const char *const *fills)
 {
     const struct chart *chart = plot->chart;

@@ -1,10 +1,11 @@
-/* chart: draws the history of some numbers in a panel. Each has a lane of its own, with its name, its filled graph
- * and its newest value, so that none can hide another. All lanes have the same scale, which stands in the top edge.
- * The bottom edge is the time axis, on which events are marked. Lanes that do not fit become one, with the largest
- * of their values.
+/* chart: draws time series in a panel.
  *
- * It shows all that the rings hold, less what long names take. Where a column stands for several values it has the largest, so that no peak is
- * lost. */
+ * Each series has a lane of its own, with its name, its filled graph and its newest value, so that none can hide
+ * another. The lanes share one scale, which is shown in the top edge. The bottom edge is the time axis, with marks for
+ * events. If the lanes do not fit, a single lane shows their maximum.
+ *
+ * The chart covers the whole history in the rings, except that long names take columns from it. A column that stands
+ * for several values shows the largest, so that no peak is lost. */
 #ifndef TUI_SCREEN_CHART_H
 #define TUI_SCREEN_CHART_H
 
@@ -17,7 +18,7 @@ enum { CHART_HEIGHT_LEAST = 5, CHART_WIDTH_LEAST = 30, CHART_STACKED_MAX = 16 };
 struct chart_series {
     const char *name; /* may be "" */
     const struct ring *ring;
-    int colour; /* below STYLE_TERMS */
+    int colour; /* an index into the theme's palette, below STYLE_TERMS */
 };
 
 struct chart_mark {
@@ -30,19 +31,19 @@ struct chart {
     const char *title;
     const char *if_empty; /* shown while no value is known */
     struct unit_text (*format)(double value);
-    double floor;             /* the scale reaches at least so far, so that noise does not look like peaks */
-    const struct ring *times; /* of the values, in seconds since 1970 */
-    double interval;          /* seconds between them, for the time before the first */
+    double floor;             /* the smallest top of the scale, so that noise does not look like peaks */
+    const struct ring *times; /* the time of each value, in seconds since 1970 */
+    double interval;          /* seconds between values, to extend the axis before the first */
     const struct chart_series *series;
     size_t series_count;
-    const struct chart_mark *marks; /* of two in one column, the later one in this list is shown */
+    const struct chart_mark *marks; /* events on the time axis; if two share a column, the later entry wins */
     size_t mark_count;
-    bool is_past; /* the newest value is not that of now */
+    bool is_past; /* the chart ends at an earlier time than now */
 };
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart);
-/* For the parts of a whole: one graph, with the first series at the bottom. Each has one of `fills`, which are a column
- * wide, so that colour is not needed. A legend names the largest, with their newest values. */
+/* Draws the series stacked in one graph, the first at the bottom. Each is filled with its character from `fills`, so
+ * that colour is not needed. A legend names the largest series, with their newest values. */
 void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct chart *chart,
                         const char *const *fills);
 

@@ -3,7 +3,7 @@
 #include <sys/auxv.h>
 #include <unistd.h>
 
-/* The link still leads to this program after its file has been replaced or deleted. */
+/* The path of this executable. /proc/self/exe works even after the file has been replaced or deleted. */
 static const char *own_program(void)
 {
     static const char link[] = "/proc/self/exe";

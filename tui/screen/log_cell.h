@@ -11,7 +11,7 @@ enum log_cell_state {
     LOG_CELL_SENT,   /* sent, but not stored yet */
 };
 
-/* Leaves one column free after the box. */
+/* Draws the entry's term and text in a box. The last of the `width` columns stays free. */
 void log_cell_draw(struct canvas *canvas, int x, int y, int width, uint64_t term, const char *text,
                    enum log_cell_state state);
 

@@ -1,4 +1,4 @@
-/* panel: a rectangle of a canvas with a frame, in whose top edge stand a title and remarks. */
+/* panel: divides a canvas into rectangles, and draws frames around them with a title and remarks in the top edge. */
 #ifndef TUI_SCREEN_PANEL_H
 #define TUI_SCREEN_PANEL_H
 
@@ -6,14 +6,14 @@
 
 enum { PANEL_FRAME = 2 }; /* rows that the frame takes */
 
-/* With its frame. A height of 0: it is not shown. */
+/* A rectangle, including its frame. A panel of height 0 is not shown. */
 struct panel {
     int x, y, width, height;
 };
 
-/* What is inside the frame, and a blank column at each side. */
+/* The area inside the frame, less one blank column at each side. */
 struct panel panel_inside(struct panel panel);
-/* Cut a part off the top or the left of `rest`, as much as there is. */
+/* These two cut rows off the top, or columns off the left, of `rest`, and return them. They take at most all of it. */
 struct panel panel_take_rows(struct panel *rest, int rows);
 struct panel panel_take_columns(struct panel *rest, int columns);
 

@@ -51,6 +51,7 @@ static int write_run(const struct canvas *canvas, int x, int y, struct buf *out)
         if (cell->style != first->style || cell->ground != first->ground || cell->bold != first->bold) break;
         canvas_cell_text(cell, &text);
     }
+
     unsigned front = rgb(look.foreground, default_front()), back = rgb(look.background, default_back());
     int left = MARGIN + start * CELL_WIDTH, top = MARGIN + y * CELL_HEIGHT, width = (x - start) * CELL_WIDTH;
     if ((look.attributes & THEME_REVERSE) != 0) {
@@ -61,6 +62,7 @@ static int write_run(const struct canvas *canvas, int x, int y, struct buf *out)
     if (back != default_back())
         buf_printf(out, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#%06x\"/>\n", left, top,
                    width, CELL_HEIGHT, back);
+
     size_t blanks = 0;
     while (blanks < text.size && text.data[blanks] == ' ') blanks++;
     if (blanks < text.size) {

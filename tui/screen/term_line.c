@@ -29,6 +29,7 @@ void term_line_draw(const struct term_line *line, struct canvas *canvas, int x, 
     int end = width - (int)strlen(" now");
     canvas_fill(canvas, x, y + 1, end, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_text(canvas, x + end + 1, y + 1, STYLE_DIM, "now");
+
     /* The newest terms matter most: if there is no room for all labels, older ones are left out. */
     int term_end = end + 1, name_end = end + 1;
     for (size_t i = line->count; i-- > 0;) {

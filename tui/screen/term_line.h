@@ -14,7 +14,7 @@ enum { TERM_LINE_MAX = 256, TERM_LINE_ROWS = 3 };
 /* Zero-initialised is empty. */
 struct term_line {
     struct {
-        int64_t since; /* wall, nanoseconds */
+        int64_t since; /* when the span began, in nanoseconds since 1970 */
         uint64_t term;
         char leader[32]; /* "": no leader */
     } spans[TERM_LINE_MAX];

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
- * the wait is too short to notice. */
+/* How long to wait after an ESC for the rest of an escape sequence. That is enough for a slow connection, and too short
+ * to notice. */
 #define ESCAPE_TIMEOUT (200 * MILLISECOND)
 
 static const int signal_numbers[TERMINAL_SIGNALS] = {SIGWINCH, SIGINT, SIGTERM, SIGHUP, SIGCONT};
@@ -32,7 +32,7 @@ void terminal_show(struct terminal *terminal, const struct canvas *canvas)
 
 /* ---- Input ---- */
 
-/* The terminal is raw, so it does not make a signal of Control-Z. Returns when the job goes on. */
+/* Suspends the program for Control-Z, which sends no signal in raw mode. Returns when the shell resumes it. */
 static void suspend(void)
 {
     screen_lend();
@@ -80,11 +80,11 @@ static void take_back(struct terminal *terminal)
 static void on_keyboard(uv_poll_t *poll, int status, int events)
 {
     struct terminal *terminal = poll->data;
-    /* This is also how a closed terminal shows. */
+    /* A closed terminal shows as a poll error or a disconnect. */
     if (status < 0 || (events & UV_DISCONNECT) != 0) {
         end(terminal, 0);
     } else if (terminal->lent == TERMINAL_SHOWS_OUTPUT) {
-        char line[256]; /* a borrowed terminal delivers whole lines */
+        char line[256]; /* the terminal is not in raw mode now, so it delivers whole lines */
         if (read(STDIN_FILENO, line, sizeof(line)) >= 0) take_back(terminal);
     } else {
         read_keys(terminal);
@@ -163,7 +163,7 @@ static void on_signal(uv_signal_t *handle, int number)
     }
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 void terminal_open(struct terminal *terminal, struct loop *loop, const struct terminal_handler *handler)
 {

@@ -18,7 +18,8 @@ struct terminal_handler {
      * given back */
     void (*draw)(void *context);
     void (*end)(void *context, int status); /* the terminal was closed (0), or signal n arrived (128 + n) */
-    void (*on_job_end)(void *context, int status); /* of terminal_lend; may be NULL */
+    /* Called when the program that terminal_lend has started ends; may be NULL. */
+    void (*on_job_end)(void *context, int status);
 };
 
 enum terminal_lent { TERMINAL_OURS, TERMINAL_LENT, TERMINAL_SHOWS_OUTPUT };
@@ -38,7 +39,7 @@ struct terminal {
 
 /* Call this after screen_open. */
 void terminal_open(struct terminal *terminal, struct loop *loop, const struct terminal_handler *handler);
-/* Call this before the loop is freed, which must happen before this memory is. */
+/* Call this before freeing the loop. The struct must stay valid until the loop has been freed. */
 void terminal_close(struct terminal *terminal);
 void terminal_show(struct terminal *terminal, const struct canvas *canvas);
 /* Runs a program on the terminal. `title` describes it; its output stays until Enter is pressed. NULL: the

@@ -162,7 +162,8 @@ struct theme_look theme_look(const struct theme *theme, int colours, enum style 
 
 enum theme_background theme_background_of_report(const char *report)
 {
-    static const double weights[] = {0.299, 0.587, 0.114}; /* of red, green and blue in the brightness */
+    /* The shares of red, green and blue in brightness. */
+    static const double weights[] = {0.299, 0.587, 0.114};
     const char *at = strncmp(report, "rgb", 3) == 0 ? strchr(report, ':') : NULL;
     double brightness = 0;
     for (size_t i = 0; i < 3; i++) {

@@ -1,4 +1,5 @@
-/* theme: the look of each style. Colours only repeat what a sign or a word says. */
+/* theme: maps the styles of a canvas to terminal colours and attributes. Colours only repeat what a sign or a word
+ * says, so the screen can be read without them. */
 #ifndef TUI_SCREEN_THEME_H
 #define TUI_SCREEN_THEME_H
 
@@ -7,15 +8,16 @@
 enum { THEME_BOLD = 1, THEME_UNDERLINE = 2, THEME_REVERSE = 4 };
 
 struct theme_row {
-    /* With 256 colours, and with 8 in curses' order. -1: the terminal's default. */
+    /* The text colour on terminals with 256 colours, and with curses' 8. -1: the terminal's default. */
     short foreground256, foreground8;
     unsigned attributes;
 };
 
-/* Bands have a background of their own, so they take the colours of the theme that suits it. */
+/* The colours of rows with a background of their own: the bars and the selected row. Their text takes its colours from
+ * the theme that suits that background. */
 struct theme_bands {
     const struct theme *colours;
-    short text, bar, selected; /* of 256 colours */
+    short text, bar, selected; /* the default text colour and the two backgrounds, of the 256 colours */
 };
 
 struct theme {
@@ -35,13 +37,13 @@ struct theme_look {
 
 /* The first theme is the default. The list ends with a NULL name. */
 extern const struct theme themes[];
-/* The default becomes the dark or the light theme once the background is known. Other themes stay. */
+/* Resolves the theme "auto" to dark or light if the background is known. Returns any other theme unchanged. */
 const struct theme *theme_for(const struct theme *chosen, enum theme_background background);
-/* On a terminal with so many colours. */
+/* The colours and attributes of a style on a terminal that has `colours` colours. */
 struct theme_look theme_look(const struct theme *theme, int colours, enum style style, enum ground ground);
-/* From a terminal's answer to OSC 11, such as "rgb:ffff/ffff/dddd". */
+/* Tells a dark from a light background by the terminal's answer to OSC 11, such as "rgb:ffff/ffff/dddd". */
 enum theme_background theme_background_of_report(const char *report);
-/* From the variable COLORFGBG, such as "0;15". Accepts NULL. */
+/* Tells a dark from a light background by the variable COLORFGBG, such as "0;15". Accepts NULL. */
 enum theme_background theme_background_of_variable(const char *value);
 /* NULL if there is no theme with this name. */
 const struct theme *theme_find(const char *name);

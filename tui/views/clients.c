@@ -17,9 +17,9 @@ enum { LISTED_MAX = 500, DETAILS_MAX = 50, NAME_SIZE = 600 };
 
 /* A row that can be selected. */
 struct row {
-    const char *name;   /* tells it from the other rows */
-    const char *id;     /* of its client; NULL: none */
-    const char *target; /* for `client kill`; NULL: none */
+    const char *name;   /* identifies the row across refreshes */
+    const char *id;     /* the id of the row's client, or NULL */
+    const char *target; /* the argument for `client kill`, or NULL */
     const Cetcdpb__Load *load;
     const Cetcdpb__Client *client;
     const Cetcdpb__Connection *connection;
@@ -27,20 +27,21 @@ struct row {
     const Cetcdpb__SlowRequest *slow;
 };
 
-/* The state of each of the four. */
+/* The state of one view. All four views of this file use this struct. */
 struct clients {
     struct sheet sheet;
     struct poll poll;
     Cetcdpb__ClientListRequest list_request;
     Cetcdpb__SlowLogRequest slow_request;
-    char id[NAME_SIZE]; /* of the client on the page */
+    char id[NAME_SIZE]; /* the client that view_client shows */
 
-    /* Made by `layout`. */
+    /* `layout` rebuilds these fields from the members' responses. */
     struct arena *arena;
     const Cetcdpb__ClientListResponse *sum;
     struct row *rows;
     size_t row_count;
-    size_t followed_row; /* the selection stays on the row with this name, once the user has moved it */
+    /* The index and the name of the selected row. Once the user has moved the selection, it stays on that name. */
+    size_t followed_row;
     char followed[NAME_SIZE];
 };
 
@@ -49,7 +50,7 @@ static struct clients *clients_of(struct view *view)
     return (struct clients *)view;
 }
 
-/* ---- asking ---- */
+/* ---- Requests ---- */
 
 static void tick(struct view *view, struct app *app)
 {
@@ -87,9 +88,9 @@ static void deinit(struct view *view)
     arena_free(clients_of(view)->arena);
 }
 
-/* ---- columns ---- */
+/* ---- Columns ---- */
 
-/* The measures follow the first column in their own order. */
+/* The columns of load figures that follow a table's first column, in the order of enum measure_id. */
 #define MEASURE_COLUMNS                                                                                      \
     {"CALLS/s", 8, 0, TABLE_RIGHT, 0}, {"IN/s", 5, 0, TABLE_RIGHT, 5}, {"OUT/s", 6, 0, TABLE_RIGHT, 0},      \
         {"NODE", 5, 0, TABLE_RIGHT, 3}, {"ERR/s", 6, 0, TABLE_RIGHT, 4}, {"WATCH", 6, 0, TABLE_RIGHT, 4},    \
@@ -155,7 +156,7 @@ static void begin_table(struct page *page, const struct sheet *sheet, const stru
 #define BEGIN_TABLE(page, sheet, columns, table)                                                             \
     begin_table(page, sheet, columns, sizeof(columns) / sizeof((columns)[0]), table)
 
-/* ---- cells ---- */
+/* ---- Cells ---- */
 
 struct cells {
     const struct clients *own;
@@ -177,7 +178,7 @@ static struct unit_text duration(uint64_t nanoseconds)
     return units_seconds((double)nanoseconds / (double)SECOND);
 }
 
-/* Returns the number by which the cell is sorted; NAN: by its text. */
+/* Writes a cell of the slow log. Returns the number to sort it by, or NAN to sort it by its text. */
 static double write_slow_cell(const struct cells *cells, const Cetcdpb__SlowRequest *slow, size_t column,
                               struct buf *out)
 {
@@ -218,7 +219,7 @@ static void write_name(const struct cells *cells, const struct row *row, struct 
                    load_text_age(row->connection->age_seconds).text);
 }
 
-/* The same for any row. */
+/* Writes a cell of any table. Returns the number to sort it by, or NAN to sort it by its text. */
 static double write_cell(const struct cells *cells, const struct row *row, size_t column, struct buf *out)
 {
     if (row->slow != NULL) return write_slow_cell(cells, row->slow, column, out);
@@ -261,7 +262,7 @@ static void draw_row(const struct cells *cells, struct page *page, const struct 
     buf_deinit(&text);
 }
 
-/* ---- rows ---- */
+/* ---- Rows ---- */
 
 static struct sheet_value sort_value(const void *context, size_t item, size_t column)
 {
@@ -355,7 +356,8 @@ static void make_slow_rows(struct clients *own, void **responses, size_t count)
     }
 }
 
-/* Any client can call itself etcdtop, so a filter finds those that are left out. */
+/* Lists the clients without the dashboards that only poll. A filter shows those too, as anyone can claim to be
+ * etcdtop. */
 static void make_client_rows(struct clients *own)
 {
     struct row *rows = new_rows(own, own->sum->n_clients);
@@ -393,7 +395,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
         make_slow_rows(own, responses, count);
     else
         own->sum = summary_of_clients((void *)responses, count, own->arena);
-    /* The model has the heaviest few: until the first answer, and in a recording. */
+    /* Before the first response, and in a recording, show the few busiest clients that the model has. */
     bool takes_model = view->type == &view_clients || (view->type == &view_requests && model->is_replayed);
     if (takes_model && count == 0 && model->clients.now != NULL) own->sum = model->clients.now;
     if (view->type == &view_clients) make_client_rows(own);
@@ -408,7 +410,7 @@ static const struct row *selected_row(const struct clients *own)
     return own->sheet.selected < own->row_count ? &own->rows[own->sheet.selected] : NULL;
 }
 
-/* ---- pages ---- */
+/* ---- Pages ---- */
 
 static bool are_all_upstream(const struct clients *own)
 {
@@ -473,7 +475,7 @@ static void write_approximations(const struct clients *own, struct page *page)
                   "there are too many prefixes, so some requests are grouped under shorter ones");
 }
 
-/* Below the selected one. */
+/* Writes the details of the selected slow request below its row. */
 static void write_slow_details(struct page *page, const Cetcdpb__SlowRequest *slow)
 {
     struct buf text = {0};
@@ -546,6 +548,7 @@ static void write_watchers_and_leases(struct page *page, const Cetcdpb__Client *
                   buf_string(&text));
     }
     write_rest(page, client->load->watchers, client->n_watchers);
+
     if (client->n_leases > 0) page_heading(page, "leases, newest first");
     buf_clear(&text);
     for (size_t i = 0; i < client->n_leases; i++) {
@@ -575,6 +578,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     if (client == NULL)
         page_empty(page, sheet, completeness(&sheet->view, model), "the members no longer track this client");
     if (client == NULL) return;
+
     page_paragraph(page, "user", STYLE_NORMAL, client->caller->user);
     page_paragraph(page, "cert", STYLE_NORMAL, client->caller->certificate);
     page_paragraph(page, "address", STYLE_NORMAL, client->caller->address);
@@ -584,12 +588,14 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
         buf_printf(&totals, "; last seen %s ago", load_text_age(client->idle_seconds).text);
     page_paragraph(page, "in total", STYLE_NORMAL, buf_string(&totals));
     buf_deinit(&totals);
+
     page_line(page);
     BEGIN_TABLE(page, sheet, kind_columns, &table);
     for (size_t i = 0; i < client->n_requests; i++)
         draw_row(&cells, page, &table,
                  &(struct row){.kind = client->requests[i], .load = client->requests[i]->load},
                  page_line(page));
+
     size_t shown = client->n_connections < CONNECTIONS_SHOWN ? client->n_connections : CONNECTIONS_SHOWN;
     if (shown > 0) {
         page_line(page);
@@ -603,7 +609,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     write_watchers_and_leases(page, client);
 }
 
-/* The charts are of the whole cluster. On the page of one client they would be taken for its own. */
+/* The charts show the whole cluster, so they are left off the page of one client, where they would mislead. */
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     static const enum panel_chart charts[] = {CHART_WAITS, CHART_REQUESTS, CHART_SENT,
@@ -639,9 +645,9 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
         write_total(own, out);
 }
 
-/* ---- keys ---- */
+/* ---- Key bindings ---- */
 
-/* A key is handled right after `layout`, so the rows are those of the present answers. */
+/* Opens the selected client's page. The rows are valid, because `layout` runs before each key. */
 static void open_client(struct sheet *sheet, struct app *app)
 {
     const struct row *row = selected_row((struct clients *)sheet);
@@ -659,7 +665,7 @@ static const char *target_of(const struct clients *own)
     return selected_row(own) == NULL ? NULL : selected_row(own)->target;
 }
 
-/* The command asks for confirmation itself. */
+/* Disconnects the selected client with `client kill`, which asks for confirmation. */
 static void run_kill(struct view *view, struct app *app)
 {
     const char *target = target_of(clients_of(view));

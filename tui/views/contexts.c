@@ -1,4 +1,5 @@
-/* The clusters that the session can move to: the contexts, and the one where it has begun. */
+/* The contexts view lets the user switch clusters. It lists the saved contexts, and the cluster that etcdtop started
+ * with. */
 #include "tui/app/sheet.h"
 
 #include "shell/base/context.h"
@@ -8,8 +9,8 @@ struct contexts_view {
     struct sheet sheet;
     struct arena *arena;
     struct contexts contexts;
-    struct error *error; /* of reading them; or NULL */
-    const char *present; /* the name of the row where the session is; or NULL */
+    struct error *error; /* why the contexts could not be read, or NULL */
+    const char *present; /* the name of the context in use, or NULL */
     const char *user;
 };
 

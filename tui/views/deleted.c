@@ -1,4 +1,4 @@
-/* The keys of a prefix that are deleted, the newest first. `revert` brings one back. */
+/* The deleted view lists the deleted keys of a prefix, the newest first, and restores them with `revert`. */
 #include "tui/views/deleted.h"
 
 #include "tui/app/sheet.h"
@@ -15,9 +15,9 @@ struct deleted {
     struct sheet sheet;
     struct app *app;
     struct deleted_keys keys;
-    /* The selection stays on its key while others are deleted. */
+    /* The selected key, so that the selection stays on it when new deletions move the rows. */
     struct buf key;
-    int64_t revision; /* 0: nothing is selected */
+    int64_t revision; /* the revision of its deletion; 0: nothing is selected */
     size_t row;
 };
 
@@ -123,7 +123,7 @@ static void run_revert(struct view *view, struct app *app)
     buf_deinit(&line);
 }
 
-/* Its watches end when the user has left it. */
+/* Ends the view's watches once the user has left it. */
 static void note(struct view *view, const struct model *model)
 {
     struct deleted *deleted = (struct deleted *)view;

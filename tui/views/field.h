@@ -1,5 +1,5 @@
-/* field: turns what the user has typed into a field (tui/app/app.h) into bytes, and bytes into words of a command. Any key or
- * value can be typed: a text that begins with " is a Go literal. */
+/* field: converts the text of an input field (tui/app/app.h) to bytes, and quotes bytes for a command line. Any key or
+ * value can be typed, because a text that begins with " is read as a Go string literal. */
 #ifndef TUI_VIEWS_FIELD_H
 #define TUI_VIEWS_FIELD_H
 
@@ -8,12 +8,12 @@
 
 #define FIELD_QUOTES "In \"quotes\", \\n starts a new line."
 
-/* The `check` of a field whose answer goes to field_bytes. */
+/* Returns why field_bytes could not parse the text, or NULL. Use it as app_field.check. */
 const char *field_check_bytes(struct bytes answer);
 struct bytes field_bytes(struct arena *arena, const char *answer);
-/* One word of a command or a transaction, whatever the bytes are. */
+/* Quotes any bytes as one word of a command or a transaction. */
 const char *field_quoted(struct arena *arena, struct bytes text) __attribute__((returns_nonnull));
-/* The same for a name. */
+/* Like field_quoted, for a C string. */
 const char *field_word(struct arena *arena, const char *name) __attribute__((returns_nonnull));
 
 #endif

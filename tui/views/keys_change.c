@@ -1,5 +1,5 @@
-/* What the keys view changes. Each change is a command, so that it can be undone, and is made only if the keys are
- * still as the user has seen them. */
+/* The actions of the keys view that add, edit, revert, rename and delete keys. Each runs an etcdctl command, so that it
+ * can be undone, and takes effect only if the keys are still as the user has seen them. */
 #include "tui/views/keys_internal.h"
 
 #include "tools/triage/units.h"
@@ -19,7 +19,7 @@ static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
     buf_append_bytes(&keys->change_key, key);
 }
 
-/* The key, for a question or a message. */
+/* Formats the key that is being changed for a question or a message, and cuts it if it is long. */
 static const char *shown(struct arena *arena, const struct keys_view *keys)
 {
     struct buf out = {0};
@@ -34,11 +34,11 @@ static void run_transaction(struct app *app, const char *text, struct app_job jo
 {
     job.line = "txn";
     job.input = bytes_from_string(text);
-    job.is_for_programs = true; /* the view has asked */
+    job.is_for_programs = true; /* the view has already asked for confirmation */
     app_run(app, &job);
 }
 
-/* Also if the key has turned out to exist. */
+/* Selects the changed key after the command, even if it was not added because it already existed. */
 static void select_changed(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
@@ -54,7 +54,7 @@ static void added(struct view *view, struct app *app, const struct app_outcome *
     select_changed(view, app, outcome);
 }
 
-/* The comparison that keeps an existing key safe needs the permission to read it. */
+/* Whether a transaction can check that the new key does not exist. That needs the permission to read it. */
 static bool can_guard(const struct keys_view *keys)
 {
     return access_covers(&app_model(keys->app)->access, buf_bytes(&keys->change_key), BYTES_EMPTY);
@@ -99,6 +99,7 @@ void keys_add(struct view *view, struct app *app)
         node = node != NULL ? node->parent : keyspace_root(keys->keyspace);
     struct buf prefix = {0};
     if (node->path_size > 0) value_format_line(key_node_path(node), &prefix);
+
     const struct app_field fields[] = {{.label = "new key",
                                         .text = buf_bytes(keys->unsaved[0].size > 0 ? &keys->unsaved[0]
                                                                                     : &prefix),
@@ -118,14 +119,14 @@ void keys_add(struct view *view, struct app *app)
 
 /* ---- Editing ---- */
 
-/* The command keeps the text itself, but it may fail to start. */
+/* Forgets the typed value, unless the edit has failed: a command that could not start has not saved the text. */
 static void edited(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
     if (outcome->status == 0 || outcome->is_declined) buf_clear(&keys_of(view)->unsaved_edit);
 }
 
-/* The command shows the difference and asks. Without a value, it runs the editor. */
+/* Runs `edit`, which shows the difference and asks. If `typed` is NULL, the command opens the user's editor. */
 static void edit(struct keys_view *keys, struct app *app, const char *typed)
 {
     struct arena *arena = arena_new();
@@ -150,7 +151,7 @@ static bool contains(struct bytes text, char byte)
     return bytes_find_byte(text, byte) != NULL;
 }
 
-/* The value becomes an option of the command, which a zero byte would end. */
+/* Refuses a value with a zero byte, because the value is passed as an option of the command. */
 static const char *check_value(struct bytes answer)
 {
     struct buf value = {0};
@@ -177,6 +178,7 @@ void keys_edit(struct view *view, struct app *app)
         app_message(app, MODEL_NOTE, "editing would show the Secret: V reveals it first");
         return;
     }
+
     struct bytes value = buf_bytes(&keys->detail.now.value);
     struct buf line = {0};
     if (keys->unsaved_edit.size > 0 &&
@@ -187,7 +189,8 @@ void keys_edit(struct view *view, struct app *app)
         value_format_line(value, &line);
         prepare(keys, buf_bytes(&keys->detail.key), false);
     }
-    /* Who has named no editor may not know vi, so one line is edited here. */
+
+    /* A user without $EDITOR may not know vi, so a value of one line is edited in a prompt. */
     if (app_has_editor(app) || value.size > LINE_MOST || contains(value, '\n') || contains(value, 0))
         edit(keys, app, NULL);
     else
@@ -205,7 +208,7 @@ void keys_edit(struct view *view, struct app *app)
 
 /* ---- Reverting ---- */
 
-/* Revisions are shown with commas. Returns 0 for what is no number. */
+/* Parses a revision, which may have commas as on the screen. Returns 0 if the text is not a number. */
 static int64_t revision_of(struct bytes text)
 {
     int64_t revision = 0;
@@ -254,7 +257,7 @@ void keys_revert(struct view *view, struct app *app)
 
 /* ---- Renaming and duplicating ---- */
 
-/* The commands show what they would overwrite, and ask. */
+/* Runs `mv` or `cp`. Both show what they would overwrite, and ask. */
 static void transfer(struct keys_view *keys, struct app *app, const char *command, const char *typed)
 {
     struct arena *arena = arena_new();

@@ -1,4 +1,4 @@
-/* Draws the keys view: the tree, the pane beside it, and what clients do below them. */
+/* Draws the keys view: the tree, the value pane beside it, and the panels of client activity below them. */
 #include "tools/triage/units.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/names.h"
@@ -9,7 +9,7 @@
 
 enum { COUNT_WIDTH = 6 };
 
-/* The verdict takes the end of the line. */
+/* Draws the top line, and leaves its end free for the cluster's health. */
 static void draw_keys_header(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
 {
     const struct key_node *root = keyspace_root(keys->keyspace);
@@ -21,6 +21,7 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
     buf_printf(&text, "%s %s", root->count < 0 ? "?" : units_grouped(root->count).text,
                root->count == 1 ? "key" : "keys");
     x += 2 + canvas_text(canvas, x + 2, 0, STYLE_NORMAL, buf_string(&text));
+
     buf_clear(&text);
     int64_t revision = keyspace_revision(keys->keyspace);
     if (revision < model->revision) revision = model->revision;
@@ -42,12 +43,13 @@ static void draw_node(const struct keys_view *keys, const struct key_node *node,
                       struct canvas *canvas, int x, int y)
 {
     const struct glyphs *glyphs = canvas->glyphs;
-    /* A search lists whole paths, which need the room. */
+    /* Search results have no sizes, because their full paths need the room. */
     bool has_sizes = keyspace_filter(keys->keyspace)[0] == 0;
     const struct size_row *size =
         has_sizes ? key_sizes_find(keys_sizes(keys), key_node_path(node), node->is_directory) : NULL;
     int width = keys->tree_width, size_x = width - 2 * COUNT_WIDTH - 1;
     int room = size != NULL ? size_x - 2 : node->is_directory ? width - COUNT_WIDTH - 3 : width - 3;
+
     if (node->is_directory)
         canvas_text(canvas, x, y, STYLE_BORDER, node->is_open ? glyphs->opened : glyphs->closed);
     if (node->is_marked) canvas_text(canvas, x + 1, y, STYLE_WARNING, glyphs->mark);
@@ -55,6 +57,7 @@ static void draw_node(const struct keys_view *keys, const struct key_node *node,
                node->is_marked      ? STYLE_WARNING
                : node->is_directory ? STYLE_ACCENT
                                     : STYLE_NORMAL);
+
     if (size != NULL)
         canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
                      units_bytes((double)usage_size(&size->usage)).text);
@@ -179,17 +182,19 @@ void keys_draw(const struct view *view, const struct model *model, struct canvas
         draw_empty(keys, model, canvas);
     else if (keys->tree_width > 0)
         draw_tree(keys, canvas);
+
     /* The tree has at least half of the rows, so that opening a directory seldom moves the panels. */
     size_t rows = keyspace_row_count(keys->keyspace);
     int below = rows >= keys->rows.height ? canvas->height : KEYS_HEADER + (int)rows + 1;
     if (below < canvas->height / 2) below = canvas->height / 2;
     struct panel activity = {0, below, keys->tree_width, canvas->height - 1 - below};
-    /* They also take the rows that the pane does not need. */
+    /* The panels take the full width if the value pane ends above them. */
     size_t pane_rows =
         keys->detail.state == KEY_DETAIL_NONE ? 0 : (size_t)keys->pane_header + keys->lines.box.count;
     bool is_wide = panel_shows_activity(activity, model) && KEYS_HEADER + pane_rows < (size_t)below;
     int bottom = is_wide ? below : canvas->height - 1;
     if (is_wide) activity.width = canvas->width;
+
     if (keys->tree_width > 0 && keys->value_width > 0 && !keys_is_empty(keys))
         for (int y = KEYS_HEADER; y < bottom; y++)
             canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);

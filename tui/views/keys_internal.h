@@ -1,4 +1,4 @@
-/* Shared by the files of the keys view: keys.c (state and looking), keys_change.c and keys_draw.c. */
+/* The state that the files of the keys view share: keys.c (browsing), keys_change.c (changes) and keys_draw.c. */
 #ifndef TUI_VIEWS_KEYS_INTERNAL_H
 #define TUI_VIEWS_KEYS_INTERNAL_H
 
@@ -18,34 +18,35 @@ struct keys_view {
     struct selection rows;
     struct key_detail detail;
     struct value_lines lines;
-    struct buf facts; /* lines about the selected key */
+    struct buf facts; /* lines of metadata about the selected key */
     int pane_header;  /* rows above the value */
     bool focus_value, with_history;
-    struct value_options values; /* as the user has started the program, but for the managed fields */
+    struct value_options values; /* as on the command line, except that managed fields can be toggled */
     const struct glyphs *glyphs;
     struct buf revealed;        /* the key whose Secret is shown, as long as it stays selected */
-    size_t version;             /* the one that is selected in the history; 0: the present one */
-    uint64_t access_generation; /* with which the tree was listed */
+    size_t version;             /* the index of the selected version in the history; 0: the current one */
+    uint64_t access_generation; /* identifies the permissions with which the tree was listed */
     bool wants_sizes;
-    int64_t listed, listed_revision;      /* when the tree was last asked for */
-    bool has_moved;                       /* since the last page was loaded */
+    int64_t listed, listed_revision;      /* the time and revision at which the tree was last requested */
+    bool has_moved;                       /* the selection has moved since the last page was loaded */
     int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
     /* The key that a question or a command is about, and its revision as the user has seen it. */
     struct buf change_key;
     int64_t change_revision;
-    struct buf unsaved[2];   /* the key and the value that were typed for `a`, until they are stored */
-    struct buf unsaved_edit; /* the same for `e`; it belongs to change_key at change_revision */
+    struct buf unsaved[2]; /* the key and the value that were typed for `a`, until they are stored */
+    /* The value typed for `e`, until it is stored in change_key at change_revision. */
+    struct buf unsaved_edit;
     bool changes_prefix;
     struct deletion deletion;
     bool deletes_marked;
-    struct app *app; /* asks the user when the deletion is counted */
+    struct app *app; /* for asking the user once the keys to delete are counted */
     /* The path to select as soon as it is loaded; empty: none. */
     struct buf wanted;
     bool wants_directory;
-    bool may_narrow; /* to that path, if it comes after very many others */
-    struct buf
-        prefix; /* the one that the user has opened; searches cover all of it, even if the tree is narrower */
-    size_t wanted_rounds; /* how often more rows were loaded to find it */
+    bool may_narrow; /* the tree may shrink to `wanted` if very many keys come before it */
+    /* The prefix that the user has opened. Searches cover all of it, even if the tree is narrower. */
+    struct buf prefix;
+    size_t wanted_rounds; /* how often more rows were loaded to find `wanted` */
 };
 
 static inline struct keys_view *keys_of(struct view *view)
@@ -60,14 +61,14 @@ bool keys_is_empty(const struct keys_view *keys);
 struct completeness keys_completeness(const struct view *view, const struct model *model);
 struct key_sizes *keys_sizes(const struct keys_view *keys);
 
-/* For the bindings. */
+/* The actions of the view's key bindings, in keys_change.c. */
 void keys_add(struct view *view, struct app *app);
 void keys_edit(struct view *view, struct app *app);
 void keys_revert(struct view *view, struct app *app);
 void keys_delete(struct view *view, struct app *app);
 void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);
-/* Takes an answer for keys->deletion, and asks the user when all are there. */
+/* Takes the count of one range of keys->deletion. After the last one, asks the user to confirm. */
 void keys_take_count(struct keys_view *keys, const struct key_answer *answer);
 
 void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas);

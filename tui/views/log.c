@@ -1,4 +1,5 @@
-/* The last lines in the log of a member on this host, with repeats folded. The selected one is shown whole. */
+/* The log view shows the last lines that a member on this host has logged, with repeats folded and the selected line in
+ * full. */
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tui/app/sheet.h"
@@ -14,10 +15,10 @@ struct log_view {
     enum { LOG_UNAVAILABLE, LOG_AWAITED, LOG_THERE } state;
     size_t wanted;
     struct local_log source;
-    struct member_log shown; /* only its own `lines`: those that pass, whose texts are in the source */
+    struct member_log shown; /* the lines that pass the filter; their texts belong to `source` */
     struct selection rows;
     int detail_rows;
-    bool is_paused; /* the user has left the end, so new lines wait */
+    bool is_paused; /* the user has scrolled up, so new lines are not shown */
     bool is_unfolded, only_warnings;
 };
 
@@ -85,7 +86,7 @@ static enum model_severity severity_of(const struct member_log_line *line)
     return line->level >= LOG_ERROR ? MODEL_ALERT : line->level == LOG_WARN ? MODEL_WARNING : MODEL_NOTE;
 }
 
-/* The time of day is enough only for a day. */
+/* Formats a line's time as the time of day or, after 24 hours, as its age. */
 static struct unit_text time_of(const struct model *model, int64_t wall)
 {
     struct unit_text text = {""};
@@ -126,7 +127,7 @@ static void draw_line(struct canvas *canvas, int y, const struct model *model,
     buf_deinit(&text);
 }
 
-/* Returns the next row. The last row takes all that is left. */
+/* Draws wrapped text from row y, and returns the next row. The row before `end` gets all that is left. */
 static int draw_wrapped(struct canvas *canvas, int y, int end, enum style style, const char *text)
 {
     for (; text[0] != 0 && y < end && canvas->width > 4; y++) {
@@ -190,7 +191,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     if (own->detail_rows > 0) draw_detail(own, model, canvas);
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void move_by(struct view *view, long rows)
 {

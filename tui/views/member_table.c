@@ -28,10 +28,10 @@ struct source {
     const struct model *model;
     const struct model_member *member;
     const struct glyphs *glyphs;
-    bool is_report; /* scripts count its fields */
+    bool is_report; /* the output is for --once, whose fields scripts count */
 };
 
-/* A silent member's row shows here, once, how old its last answer is. */
+/* Writes the member's role or, if it is down, its state and the age of its last answer. */
 static void cell_role(const struct source *from, struct cell *cell)
 {
     if (!from->member->is_up) {
@@ -283,7 +283,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
 
 void member_table_layout_report(struct table_layout *layout, int x, int width)
 {
-    enum { RANKED = 9 }; /* the others are added from left to right */
+    enum { RANKED = 9 }; /* the first columns keep their ranks; the others are added from left to right */
     static const size_t order[MEMBER_TABLE_COLUMNS] = {
         COLUMN_NAME,   COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
         COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,
@@ -322,11 +322,11 @@ void member_table_draw(const struct model *model, const struct model_member *mem
         size_t column = layout->shown[place].column;
         struct cell cell = cell_of(&source, column);
         int x = layout->shown[place].x, width = layout->shown[place].width;
-        if (column == COLUMN_NAME) /* the names of hosts differ at their end */
+        if (column == COLUMN_NAME) /* cut the middle, because host names differ at their end */
             canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
         else
             table_draw_cell(canvas, layout, member_table_columns, place, y, cell.style, cell.text);
-        /* In a report, a track would be one more field for scripts. */
+        /* A report omits the empty part of the gauge, which scripts would count as another field. */
         if (column == COLUMN_USE && member->is_fresh)
             (is_report ? bar_draw : bar_draw_gauge)(canvas, x, y, BAR_WIDTH,
                                                     cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,

@@ -7,7 +7,8 @@
 
 enum { PARTS_MAX = 8 };
 
-/* What is kept of a name, in order. The first part begins with it, and the last one ends with it. */
+/* The pieces of a name that stay visible, in order. The first begins at the name's start, and the last ends at its
+ * end. */
 struct parts {
     struct part {
         size_t start, end;
@@ -83,14 +84,14 @@ static void grow(struct bytes name, struct parts *parts, const struct canvas *ca
         }
 }
 
-/* The offset of a character that tells the name from another one and is left out; SIZE_MAX if there is none. */
+/* The offset of a hidden character that would tell the name from another one, or SIZE_MAX if there is none. */
 static size_t hidden_difference(const struct names *names, struct bytes name, const struct parts *parts)
 {
     for (size_t i = 0; i < names->count; i++) {
         struct bytes other = name_at(names, i);
         size_t at = common_prefix_size(name, other);
 
-        /* Different endings are enough. */
+        /* Two names can already be told apart if their visible endings differ. */
         size_t tail = name.size - parts->items[parts->count - 1].start;
         bool is_shown = at == name.size || other.size < tail ||
                         memcmp(name.data + name.size - tail, other.data + other.size - tail, tail) != 0;

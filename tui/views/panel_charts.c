@@ -1,4 +1,4 @@
-/* The charts, and their places in the views. */
+/* Defines the charts that views can show, and fits them into the room that a view's table leaves free. */
 #include "tui/views/panels.h"
 
 #include "tui/app/view.h"
@@ -16,7 +16,7 @@ enum {
     PANE_LEAST = 120
 };
 
-/* A format, and the value below which all are alike. */
+/* The `format` and `floor` of a chart, for each unit. */
 #define SECONDS units_seconds, 0.01
 #define COUNTS  units_whole, 10
 #define BYTES   units_bytes, 16384
@@ -27,7 +27,7 @@ enum {
 
 static const struct kind {
     const char *title, *short_title, *if_empty;
-    size_t ring; /* the offset in a member; 0: the chart is of the whole cluster */
+    size_t ring; /* the offset of the history in struct model_member; 0: a chart of the whole cluster */
     struct unit_text (*format)(double);
     double floor;
 } kinds[CHARTS] = {
@@ -65,7 +65,7 @@ enum style panel_member_style(const struct model *model, const struct model_memb
     return (enum style)(STYLE_TERM_OPEN + colour_of(model, member));
 }
 
-/* The gravest come last. Returns their number. */
+/* Makes marks of the recent events, and returns their number. The most severe come last, to be drawn on top. */
 static size_t list_marks(const struct model *model, const struct glyphs *glyphs,
                          struct chart_mark marks[MARKS_MAX])
 {
@@ -86,7 +86,7 @@ static size_t list_marks(const struct model *model, const struct glyphs *glyphs,
     return count;
 }
 
-/* Adds the time axis. With `fills`, the chart is stacked. */
+/* Draws the chart with the model's time axis and events. With `fills`, the chart is stacked. */
 static void draw(struct canvas *canvas, struct panel panel, const struct model *model, struct chart chart,
                  const char *const *fills)
 {
@@ -107,7 +107,7 @@ static bool is_charted(const struct model_member *member, uint64_t only)
     return !member->is_foreign && member->has_id && (only == 0 || member->serial == only);
 }
 
-/* Of the members that have told, at each moment. */
+/* Sums one kind of wait, sample by sample, over the members that have reported it. */
 static void sum_waits(const struct model *model, uint64_t only, enum wait wait, struct ring *sum)
 {
     for (size_t age = model->wall_history.count; age-- > 0;) {
@@ -165,6 +165,7 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
                           .format = kind->format,
                           .floor = kind->floor,
                           .series = series};
+
     for (size_t i = 0; kind->ring != 0 && i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!is_charted(member, only)) continue;
@@ -173,11 +174,13 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
             (struct chart_series){labels[i].text, (const void *)((const char *)member + kind->ring),
                                   colour_of(model, member)};
     }
-    /* Without metrics, nobody knows whether there were writes. */
+
+    /* An empty chart must not claim that there were no writes if only the metrics are missing. */
     if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
         chart.if_empty = "not reported: etcd needs --metrics=extensive";
     if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
         chart.if_empty = UNREAD;
+
     if (which == CHART_PROPOSALS)
         series[chart.series_count++] = (struct chart_series){"", &model->proposal_history, 0};
     if (which == CHART_LEASES)
@@ -186,6 +189,7 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
         series[chart.series_count++] = (struct chart_series){"get", &model->range_rate_history, 0};
         series[chart.series_count++] = (struct chart_series){"put", &model->put_history, 1};
     }
+
     if (which == CHART_WAITS)
         draw_waits(canvas, panel, model, chart, only);
     else
@@ -218,7 +222,7 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
 {
     const struct sheet *sheet = (const struct sheet *)view;
     sheet_draw(view, model, canvas);
-    /* Stored data have no history. */
+    /* A snapshot or data directory (begun == 0) has no history to chart. */
     if (model->begun == 0 ||
         !panel_fits_below(
             &(struct page){.at = sheet->lines, .height = sheet->height, .width = canvas->width}))

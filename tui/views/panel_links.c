@@ -1,4 +1,4 @@
-/* Who reaches whom: a drawing for two or three members, and a table for more. */
+/* The panel of the network links between members: a diagram for two or three members, and a table for more. */
 #include "tui/views/panels.h"
 
 #include "tools/triage/collect/links.h"
@@ -16,7 +16,7 @@ struct cluster {
     int count;
 };
 
-/* What stands on a link. */
+/* The text on a link, such as its round-trip time or "cut". */
 struct label {
     char text[40];
     enum style style;
@@ -61,7 +61,7 @@ static struct label label_of(const struct link *link, const struct model_member 
     return label;
 }
 
-/* The worse of the two directions. */
+/* The label of the link between two members, taken from the worse of its two directions. */
 static struct label label_between(const struct cluster *cluster, int a, int b, const struct glyphs *glyphs)
 {
     struct link there = link_of(cluster->model, cluster->members[a], cluster->members[b]);
@@ -119,9 +119,11 @@ static void draw_drawing(struct canvas *canvas, struct panel area, const struct 
     const int sides[] = {area.x + MARGIN, area.x + area.width - 1 - MARGIN}, middle = area.x + area.width / 2;
     int top = area.y + (area.height - (cluster->count == 3 ? DRAWING_ROWS : 1)) / 2,
         bottom = top + DRAWING_ROWS - 1;
+
     struct label label = label_between(cluster, 0, 1, glyphs);
     draw_across(canvas, &label, sides[0], sides[1], top);
     draw_label(canvas, &label, middle, top);
+
     for (int side = 0; side < 2; side++) {
         int x = sides[side];
         draw_member(canvas, cluster, side, area, x, top);

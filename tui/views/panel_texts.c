@@ -14,11 +14,11 @@
 
 enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
 
-#define POLLING_WEIGHT 0.25 /* of load_weight: about 70 calls a second */
+#define POLLING_WEIGHT 0.25 /* a dashboard below this load_weight, about 70 calls a second, only polls */
 
 /* ---- Findings ---- */
 
-/* Writes a text on the next rows of the area, as far as there are any. Without a canvas, it only takes them. */
+/* Writes a label and wrapped text on the next rows of the area. With a NULL canvas, it only uses up the rows. */
 static void write_wrapped(struct canvas *canvas, struct panel *area, const char *label, enum style style,
                           const char *text)
 {
@@ -32,7 +32,7 @@ static void write_wrapped(struct canvas *canvas, struct panel *area, const char 
     }
 }
 
-/* What to do about the first finding, so that nobody has to know where that stands. */
+/* Writes the cause and the advice of the first finding, so that the user need not open the triage view. */
 static void write_advice(struct canvas *canvas, struct panel *area, const struct model *model)
 {
     const struct model_finding *finding = &model->findings[0];
@@ -53,7 +53,7 @@ static int advice_height(const struct model *model, int width)
     return area.y;
 }
 
-/* The size of what stands in the first row of a finding. Only the first finding gets a second row. */
+/* How many bytes of a finding's text fit in its first row. Only the first finding gets a second row. */
 static size_t first_row_size(const struct model_finding *finding, int width)
 {
     int room = width - 3 - CLOCK;
@@ -69,7 +69,7 @@ int panel_findings_height(const struct model *model, int width)
 {
     int inside = panel_inside((struct panel){.width = width}).width;
     if (model->finding_count == 0) return 1 + PANEL_FRAME;
-    /* The advice for a note must not take the place of the charts. */
+    /* A mere note reserves no rows for its advice, which would push out the charts. */
     int advice = model->findings[0].severity == MODEL_NOTE ? 0 : advice_height(model, inside);
     return (int)model->finding_count + has_second_row(model, inside) + advice + PANEL_FRAME;
 }
@@ -102,7 +102,7 @@ __attribute__((format(printf, 4, 5))) static void write_fact(struct canvas *canv
     write_wrapped(canvas, area, label, STYLE_NORMAL, text);
 }
 
-/* What the verdict rests on. */
+/* Writes the figures behind the cluster's health: latency, quorum, elections and space. */
 static void write_facts(struct canvas *canvas, struct panel *area, const struct model *model)
 {
     double read = NAN, write = NAN, lag = NAN, used = NAN;
@@ -114,6 +114,7 @@ static void write_facts(struct canvas *canvas, struct panel *area, const struct 
         lag = fmax(lag, member->lag);
         used = fmax(used, member->quota_used);
     }
+
     if (isnan(write))
         write_fact(canvas, area, "clients", "reads take up to %s; %s", units_seconds(read).text,
                    model->put_rate == 0 ? "no writes" : "write latency is not known");
@@ -142,13 +143,15 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
         if (model->voters_up > 0) write_facts(canvas, &area, model);
         return;
     }
+
     panel_remark(canvas, panel, x, STYLE_DIM, "t shows the evidence");
     bool wraps = has_second_row(model, area.width) && area.height > (count > 1 ? 2 : 1);
-    /* The advice gets its rows before all but the first findings. */
+    /* If rows are short, the first few findings get theirs first, then the advice, and then the other findings. */
     int rows = area.height - wraps, shown = rows - advice_height(model, area.width);
     if (shown < FINDINGS_BEFORE_ADVICE) shown = FINDINGS_BEFORE_ADVICE;
     if (shown > count) shown = count;
     if (rows - shown < 2) shown = rows < count ? rows : count;
+
     for (int i = 0; i < shown; i++) {
         const struct model_finding *finding = &model->findings[i];
         struct panel row = panel_take_rows(&area, 1);
@@ -228,6 +231,7 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
                                                : "no writes sampled yet");
         return;
     }
+
     char text[64];
     snprintf(text, sizeof(text), "%s ago", units_age(model->now - traffic->ended).text);
     panel_remark(canvas, panel, x, STYLE_DIM, text);
@@ -290,6 +294,7 @@ void panel_draw_space(struct canvas *canvas, struct panel panel, const struct mo
     struct panel area = panel_inside(panel);
     int64_t soonest = 0;
     int x = panel_draw(canvas, panel, STYLE_TITLE, "quota used"), width = area.width - NAME - NUMBERS;
+
     for (size_t i = 0; i < model->member_count && area.height > 0 && width > 0; i++) {
         const struct model_member *member = model->members[i];
         if (member->is_foreign || !member->has_id) continue;
@@ -305,6 +310,7 @@ void panel_draw_space(struct canvas *canvas, struct panel panel, const struct mo
         canvas_printf(canvas, area.x + NAME + width, y, STYLE_NORMAL, " %5s of %5s", units_bytes(size).text,
                       units_bytes(size / used).text);
     }
+
     char text[64];
     snprintf(text, sizeof(text), "full in %s", units_age(soonest).text);
     if (soonest > 0) panel_remark(canvas, panel, x, STYLE_WARNING, text);

@@ -1,5 +1,5 @@
-/* panels: what views show besides their tables. Each draws itself, with its frame, into any panel of at
- * least three rows. */
+/* panels: the framed charts, diagrams and lists that views show beside their tables. Each function draws from the model
+ * into a rectangle (tui/screen/panel.h) of at least three rows. */
 #ifndef TUI_VIEWS_PANELS_H
 #define TUI_VIEWS_PANELS_H
 
@@ -9,7 +9,7 @@
 
 /* ---- panel_charts.c ---- */
 
-/* Those of the overview come first, in the order of their importance. */
+/* All charts. Those of the overview come first, in the order of their importance. */
 enum panel_chart {
     CHART_READS,
     CHART_REQUESTS,
@@ -35,10 +35,10 @@ enum { CHARTS_OF_OVERVIEW = CHART_COMMIT + 1 };
 
 /* The member's colour, in its row and in every chart. */
 enum style panel_member_style(const struct model *model, const struct model_member *member);
-/* `only` is the serial of the member to show; 0: all. */
+/* Draws one chart. `only` is the serial of the member to show, or 0 for all members. */
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t only);
-/* Draws a number that only the view keeps, with one value for each refresh. */
+/* Draws a chart of a view's own history, which has one value for each refresh. */
 void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
                         const char *title, const struct ring *ring, struct unit_text (*format)(double));
 /* Draws as many of these charts as fit into the area. The list ends with CHARTS. */
@@ -50,7 +50,7 @@ bool panel_fits_below(const struct page *page);
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
                       const enum panel_chart *charts, uint64_t only);
 
-/* What clients do, for the rows that a short list leaves free on a large terminal. Draws nothing on a small one. */
+/* Draws the most written keys or the busiest clients, and the request rate. Draws nothing if the area is small. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys);
 bool panel_shows_activity(struct panel area, const struct model *model);
 /* Lays out a sheet with a pane for what belongs to its selected row: at the right of a wide terminal, else below it.
@@ -59,13 +59,13 @@ struct panel panel_layout_sheet(struct view *view, const struct model *model, in
 
 /* ---- panel_links.c ---- */
 
-/* The size, with the frame, that the picture of who reaches whom wants; 0 by 0 for a single member. */
+/* The size that panel_draw_links needs, with the frame; 0 by 0 if there is one member, or too many. */
 struct panel panel_links_size(const struct model *model);
 void panel_draw_links(struct canvas *canvas, struct panel panel, const struct model *model);
 
 /* ---- panel_texts.c ---- */
 
-/* The rows, with the frame, for all findings and what to do about the first. */
+/* The height, with the frame, that shows all findings and the advice for the first. */
 int panel_findings_height(const struct model *model, int width);
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
@@ -74,10 +74,10 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
 bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
-/* Each line of the text ends in a newline. `more`: how many further lines there would be. */
+/* Draws lines of text, each ending in a newline. `more` is the number of lines that the caller has left out. */
 void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
                       size_t more);
-/* One row of these panels, for use without a frame. */
+/* These two draw one finding or event on a single row, without a frame. */
 void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
                         const struct model_finding *finding);
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event);

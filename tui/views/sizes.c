@@ -1,5 +1,5 @@
-/* What fills the database, one directory at a time and the largest first, as ncdu shows a disk. The keys view
- * opens it, and shows its numbers, too. */
+/* The sizes view shows what fills the database, one directory at a time and the largest first, as ncdu shows a disk.
+ * The keys view opens it, and shows its numbers, too. */
 #include "tui/views/sizes.h"
 #include "base/memory.h"
 #include "shell/present/value_text.h"
@@ -34,11 +34,11 @@ static const struct table_column columns[COLUMNS] = {
 struct sizes_view {
     struct sheet sheet;
     struct key_sizes sizes;
-    struct buf path; /* of the directory that is shown */
+    struct buf path; /* the directory that is shown */
     struct buf left; /* the directory to select, because the user has just left it */
     enum key_sizes_listing listing;
-    /* Made by layout. */
-    const struct size_row *directory; /* NULL: the last result lacks it */
+    /* list_rows rebuilds these fields from `sizes`. */
+    const struct size_row *directory; /* the row of `path`; NULL if the last result lacks it */
     const struct size_row **rows;
     size_t count;
     struct usage rest;
@@ -196,7 +196,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     sheet_layout(view, model, width, height);
 }
 
-/* `row` is NULL for the rest. */
+/* Draws one row of the table or, if `row` is NULL, the sum of the entries that are too small to list. */
 static void draw_row(const struct sizes_view *own, struct canvas *canvas, const struct table_layout *table,
                      int y, const struct size_row *row)
 {
@@ -210,6 +210,7 @@ static void draw_row(const struct sizes_view *own, struct canvas *canvas, const 
         [COLUMN_GROWTH] = own->sizes.since != 0 ? growth_text(usage) : unknown,
         [COLUMN_KEYS] = units_count((double)usage->keys),
     };
+
     for (size_t place = 0; place < table->count; place++) {
         size_t column = table->shown[place].column;
         int x = table->shown[place].x, width = table->shown[place].width;
@@ -287,7 +288,7 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
     if (own->listing == KEY_SIZES_KEYS) buf_append_string(out, "  largest keys");
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void run_reload(struct view *view, struct app *app)
 {
@@ -295,8 +296,8 @@ static void run_reload(struct view *view, struct app *app)
     key_sizes_want(&own->sizes, buf_bytes(&own->path), true, app_model(app)->now);
 }
 
-/* The directory is summed up by itself if the result for a wider prefix lacks some of its rows, or if the result
- * is about to be replaced by that for another prefix. */
+/* Requests the sizes of the shown directory if the result for a wider prefix lacks some of its rows, or is about to be
+ * replaced by that for another prefix. */
 static void complete_rows(struct sizes_view *own, struct app *app)
 {
     const struct key_sizes *sizes = &own->sizes;
@@ -382,7 +383,7 @@ static const struct binding bindings[] = {
     SHEET_MOVES,
 };
 
-/* ---- Asking ---- */
+/* ---- Requests ---- */
 
 static void enter(struct view *view, struct app *app)
 {
@@ -390,7 +391,7 @@ static void enter(struct view *view, struct app *app)
     if (key_sizes_find(&own->sizes, buf_bytes(&own->path), true) == NULL) run_reload(view, app);
 }
 
-/* A change of the user's access drops the result. */
+/* Requests the sizes again if a change of the user's permissions has dropped them. */
 static void tick(struct view *view, struct app *app)
 {
     if (own_of(view)->sizes.failure == NULL) enter(view, app);
@@ -442,5 +443,5 @@ const struct view_type view_sizes = {
     .choose = choose,
     .next_request = next_request,
     .answer = answer,
-    .asks_while_hidden = true, /* for the keys view */
+    .asks_while_hidden = true, /* the keys view shows the sizes, too */
 };

@@ -1,4 +1,4 @@
-/* sizes: what the keys view uses of the sizes view, which asks for the sizes and keeps them for both. */
+/* sizes: the interface of the sizes view to the keys view. The sizes view fetches and stores the sizes for both. */
 #ifndef TUI_VIEWS_SIZES_H
 #define TUI_VIEWS_SIZES_H
 
@@ -8,7 +8,7 @@
 struct key_sizes *view_sizes_data(struct view *view);
 /* Sets the directory that the sizes view shows. */
 void view_sizes_show(struct view *view, struct app *app, struct bytes path);
-/* Draws what a directory takes, and the largest things in it, into a rectangle. */
+/* Draws the size of a directory and its largest entries into a rectangle. */
 void view_sizes_draw_directory(const struct key_sizes *sizes, struct bytes path, struct canvas *canvas, int x,
                                int y, int width, int height);
 

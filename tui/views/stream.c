@@ -1,5 +1,4 @@
-/* The user's streams with all events of their keys. As many streams are shown side by side as there is room
- * for. */
+/* The stream view lists the events of the user's watches. Each has a pane, and as many as fit are side by side. */
 #include "tui/data/stream.h"
 #include "accounting/summary.h"
 #include "base/moment.h"
@@ -20,9 +19,9 @@
 
 enum {
     HEADER = 2,
-    PANE_HEADER = 3,     /* the name, what it covers, and the column titles */
-    PANE_WIDTH = 78,     /* minimum */
-    AUTHORS_WIDTH = 120, /* minimum for a column of authors */
+    PANE_HEADER = 3,     /* rows for the stream's name, its revisions, and the column titles */
+    PANE_WIDTH = 78,     /* minimum width of a pane */
+    AUTHORS_WIDTH = 120, /* minimum width of a pane that shows who made each change */
     DETAIL_LEAST = 15,   /* minimum height of a pane that shows details of the selected event */
     START_SHOWN = 10,    /* columns that are always shown of the value's start */
     HEAD_SHOWN = 10,     /* columns of unchanged text shown before a change */
@@ -54,17 +53,18 @@ struct stream_view {
     int64_t wall;
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
-    int64_t revealed_revision; /* tells it from a later event in the same place */
-    size_t detail;             /* number of rows */
-    struct poll authors;       /* of the visible events */
+    int64_t revealed_revision; /* tells `revealed` from a later event at the same address */
+    size_t detail;             /* the height of the selected event's details */
+    struct poll authors;       /* asks the members who made the visible changes */
     Cetcdpb__AuthorsRequest authors_request;
     int64_t revisions[ASKED_MAX];
     /* Events that were read from the history have no time of arrival, so a member is asked. */
     Cetcdpb__RevisionTimesRequest times_request;
     int64_t timed_revisions[ASKED_MAX];
-    struct stream_event *timed[ASKED_MAX]; /* references, while the request is under way */
+    /* The events whose times are being fetched, each with a reference. */
+    struct stream_event *timed[ASKED_MAX];
     size_t timed_count;
-    size_t leases_asked; /* requests under way */
+    size_t leases_asked; /* the number of pending lease lookups */
 };
 
 static struct stream_view *view_of(struct view *view)
@@ -120,10 +120,12 @@ static void layout(struct view *view, const struct model *model, int width, int 
     if (own->pane_count > PANES_MAX) own->pane_count = PANES_MAX;
     if (own->pane_count == 0) return;
     if (streams->selected >= streams->count) streams->selected = streams->count - 1;
+
     /* Shows the group of streams that contains the selected one. */
     size_t first = streams->selected / own->pane_count * own->pane_count;
     if (first + own->pane_count > streams->count) first = streams->count - own->pane_count;
     own->focus = streams->selected - first;
+
     int rows = height - HEADER - PANE_HEADER;
     own->detail = rows >= DETAIL_LEAST ? (size_t)rows * 2 / 5 : 0;
     size_t events = rows > (int)own->detail ? (size_t)rows - own->detail : 1;
@@ -137,6 +139,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
         for (size_t row = 0; visible_event(pane, row) != NULL; row++)
             stream_event_summarize(visible_event(pane, row), &pane->stream->values, own->arrow);
     }
+
     const struct stream_event *selected = selected_event(focused(own));
     if (selected == NULL || selected != own->revealed || selected->at.revision != own->revealed_revision)
         own->revealed = NULL;
@@ -160,7 +163,7 @@ static enum style style_of(enum stream_kind kind)
     return styles[kind];
 }
 
-/* The end of a text that takes at most so much room. */
+/* The longest end of the text that fits into `room` columns. */
 static struct bytes end_of(const struct canvas *canvas, struct bytes text, int room)
 {
     size_t most = (size_t)room * CANVAS_CELL_CHARACTERS;
@@ -204,7 +207,7 @@ static int changes_width(const struct canvas *canvas, struct bytes before, struc
     return width;
 }
 
-/* Draws {"rps":500 -> 800,"on":true}. */
+/* Draws a value with its changes inline, as in {"rps":500 -> 800,"on":true}. */
 static void draw_changes(struct canvas *canvas, int x, int y, int width, const struct stream_event *event)
 {
     struct bytes before = buf_bytes(&event->before.value), after = buf_bytes(&event->after.value);
@@ -256,7 +259,7 @@ static void draw_author(const struct stream_view *own, struct canvas *canvas, in
     buf_deinit(&text);
 }
 
-/* The column has room for a clock or a date. */
+/* Formats an event's time in eight columns: the time of day, or only the date if it is of another day. */
 static struct moment_text time_of(const struct stream_event *event, int64_t now)
 {
     struct moment_text text = {"earlier"};
@@ -316,6 +319,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
     if (stream->sink != NULL) buf_printf(&state, ", saved to %s", stream->sink->name);
     if (stream->file_error != 0) buf_append_string(&state, ", SAVING FAILED");
     if (own->view.filter[0] != 0) buf_printf(&state, "  /%s", own->view.filter);
+
     int x = pane->x + 1;
     if (has_focus && own->pane_count > 1)
         x += canvas_text(canvas, x, HEADER, STYLE_KEY, canvas->glyphs->cursor);
@@ -340,6 +344,7 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
     if (event == NULL || event->kind == STREAM_GAP) return;
     canvas_left(canvas, x, y - 1, width, STYLE_DIM, " Right opens ");
     canvas_middle(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&event->key));
+
     struct buf text = {0};
     buf_printf(&text, "revision %s", units_grouped(event->after.mod_revision).text);
     if (event->after.version > 0) buf_printf(&text, "  version %" PRId64, event->after.version);
@@ -350,6 +355,7 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
     int used = canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&text));
     buf_deinit(&text);
     draw_author(own, canvas, x + used, y++, width - used, "  by ", event);
+
     const struct value_look look = {width, value_options_of(own, pane), canvas->glyphs};
     struct text_box box = {.count = 0};
     value_paint_change(&box.text, buf_bytes(&event->key), buf_bytes(&event->before.value),
@@ -419,7 +425,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     if (own->pane_count == 0) canvas_text(canvas, 2, HEADER, STYLE_DIM, "no stream is open");
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void move_by(struct view *view, long rows)
 {
@@ -634,7 +640,7 @@ static bool find(struct view *view, const struct model *model, const char *text,
     }
     filter_free(sought);
 
-    /* Only the filter looks beyond the window. */
+    /* If no loaded event matches, set the filter, which also searches the history on the server. */
     if (is_found)
         move_by(view, (long)at - (long)window->selected);
     else
@@ -642,7 +648,7 @@ static bool find(struct view *view, const struct model *model, const char *text,
     return true;
 }
 
-/* ---- Why keys went, who has changed them, and when ---- */
+/* ---- Requests for the leases, authors and times of events ---- */
 
 static void collect_untimed(struct stream_view *own, const struct event_queue *events, size_t from,
                             size_t count)
@@ -657,7 +663,7 @@ static void collect_untimed(struct stream_view *own, const struct event_queue *e
     }
 }
 
-/* For the rows on the screen, and for the events that saving would write. */
+/* Requests the missing times of the visible events, and of the recent ones that saving would write. */
 static bool ask_for_times(struct stream_view *own, struct key_request *request)
 {
     if (own->timed_count > 0) return false;
@@ -670,7 +676,7 @@ static bool ask_for_times(struct stream_view *own, struct key_request *request)
     return own->timed_count > 0;
 }
 
-/* An original etcd gives no response. */
+/* Stores the fetched times, and releases the events. `response` is NULL after a failure, as with upstream etcd. */
 static void take_times(struct stream_view *own, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i < own->timed_count; i++) {
@@ -749,5 +755,5 @@ const struct view_type view_stream = {
     .find = find,
     .next_request = next_request,
     .answer = answer,
-    .asks_while_hidden = true, /* only a prompt answer tells a deletion from the end of a lease */
+    .asks_while_hidden = true, /* a lease must be looked up at once to tell a deletion from an expiry */
 };

@@ -64,7 +64,7 @@ size_t text_box_row_of(const struct text_box *box, size_t offset)
     return low;
 }
 
-/* The offset at which the row enters the box from the left. */
+/* The offset of the row's first byte that is not scrolled out of sight to the left. */
 static size_t first_visible(const struct text_box *box, const struct glyphs *glyphs, size_t row)
 {
     size_t hidden = box->left == 0 ? 0 : canvas_fitting_size(glyphs, text_box_row(box, row), box->left);
@@ -78,7 +78,8 @@ void text_box_reveal(struct text_box *box, size_t offset, const struct glyphs *g
     if (row < box->top || row >= box->top + box->height) box->top = row > above ? row - above : 0;
     text_box_fit(box, box->height);
 
-    /* The text from that offset on gets at least a third of the width, unless the row fits as it is. */
+    /* Scroll sideways so that the text from `offset` on gets at least a third of the width, unless the whole row
+     * fits. */
     struct bytes text = text_box_row(box, row);
     int column = 0;
     for (size_t at = text_box_offset(box, row); at < offset; column += width / 3 + 1)

@@ -12,21 +12,21 @@ enum { TEXT_BOX_MATCH = 0x40, TEXT_BOX_CURRENT = 0x80 };
 struct text_box {
     struct coloured text;
     uint32_t *starts;          /* the offset of each row in the text */
-    size_t count, top, height; /* rows */
+    size_t count, top, height; /* the number of rows, the first visible one, and how many are visible */
     int left;                  /* columns that are scrolled out of sight */
 };
 
 void text_box_deinit(struct text_box *box);
-/* Call this after a change of the text. With 0 columns, each line is one row. */
+/* Breaks the text into rows; call it after each change. With 0 columns, lines are not wrapped. */
 void text_box_split(struct text_box *box, const struct glyphs *glyphs, int columns);
 /* Sets the number of visible rows, and keeps the scroll position within the text. */
 void text_box_fit(struct text_box *box, size_t height);
-/* Negative: up. */
+/* Scrolls by `rows`; negative is up. */
 void text_box_scroll(struct text_box *box, long rows);
 
-/* Without its newline. */
+/* The text of a row, without its newline. */
 struct bytes text_box_row(const struct text_box *box, size_t row);
-/* After the last row, this is the size of the text. */
+/* The offset at which a row begins in the text, or the text's size for a row past the end. */
 size_t text_box_offset(const struct text_box *box, size_t row);
 size_t text_box_row_of(const struct text_box *box, size_t offset);
 /* Scrolls so that this offset is visible, unless it is. */

@@ -1,11 +1,12 @@
-/* What has happened: one row for each episode, with the selected one in full, and the members' lanes around it. */
+/* The timeline view lists past incidents, one row for each episode. The selected one is shown in full, with a lane for
+ * each member's state around that time. */
 #include "base/duration.h"
 #include "base/moment.h"
 #include "tools/playback/flights.h"
 #include "tools/triage/report/timeline_report.h"
 #include "tui/app/sheet.h"
 
-#define REACH (24 * HOUR) /* until the user chooses another */
+#define REACH (24 * HOUR) /* how far back the timeline goes by default */
 
 enum { LANE_X = 14, LANE_WIDTH_MAX = 120, NAME_WIDTH = 20 };
 
@@ -16,7 +17,7 @@ struct timeline_view {
     const struct timeline *timeline;     /* borrowed until the next app_history; NULL: it is being read */
     size_t order[TIMELINE_EPISODES_MAX]; /* the episodes that pass the filter */
     size_t count;
-    bool is_by_time; /* otherwise the worst come first */
+    bool is_by_time; /* sort by time instead of by severity */
 };
 
 /* ---- The page ---- */
@@ -164,13 +165,13 @@ static void layout(struct view *base, const struct model *model, int width, int 
     sheet_layout(base, model, width, height);
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void tick(struct view *base, struct app *app)
 {
     struct timeline_view *view = (struct timeline_view *)base;
-    if (view->since <= 0)
-        view->since = app_present(app)->wall - view->reach; /* it was opened before the first refresh */
+    /* The view may have been opened before the first refresh, when the time was not known. */
+    if (view->since <= 0) view->since = app_present(app)->wall - view->reach;
     const struct app_history *history = app_history(app, view->since);
     view->has_source = history != NULL;
     view->is_of_files = history != NULL && history->is_of_files;
@@ -185,7 +186,7 @@ static void read_again(struct view *base, struct app *app)
     tick(base, app);
 }
 
-/* On the way back from an episode's time, the list stays as it was. */
+/* Reads the timeline again, unless the user is coming back from looking at an episode in the past. */
 static void enter(struct view *base, struct app *app)
 {
     bool keeps = ((struct timeline_view *)base)->since != 0 && app_model(app)->is_replayed;
@@ -221,7 +222,8 @@ static void run_sort(struct view *base, struct app *app)
     ((struct timeline_view *)base)->is_by_time ^= true;
 }
 
-/* In the middle of a cause, the findings have had time to appear, and the charts show its beginning. */
+/* Shows the overview in the middle of the episode's cause, but at most 30 seconds into it. By then the findings have
+ * appeared, and the charts still show its beginning. */
 static void choose(struct sheet *sheet, struct app *app)
 {
     const struct timeline_view *view = (const struct timeline_view *)sheet;
@@ -243,7 +245,7 @@ static void run_copy(struct view *base, struct app *app)
     buf_deinit(&text);
 }
 
-/* An episode can be taller than the screen, and the rows move by whole episodes. */
+/* Opens the whole timeline in the pager. The list moves by whole episodes, and one may be taller than the screen. */
 static void run_text(struct view *base, struct app *app)
 {
     const struct timeline *timeline = ((struct timeline_view *)base)->timeline;

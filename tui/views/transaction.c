@@ -1,4 +1,4 @@
-/* The editor of transactions (shell/txn/editor.h) as a form, with a button at its end. */
+/* The transaction view shows the shell's transaction editor (shell/txn/editor.h) as a form with a send button. */
 #include "api/message.h"
 #include "shell/commands/txn_text.h"
 #include "shell/txn/layout.h"
@@ -8,14 +8,15 @@
 
 enum {
     HEADER = 2,
-    FOOTER = 2, /* a rule, and the hint */
+    FOOTER = 2, /* rows for a horizontal line and the hint */
     MARGIN = 1,
     INDENT = 4,
     FILL_MAX = 100,
     VALUE_FILLED_MAX = 4096, /* larger values, and Secrets, are not filled in */
 };
 
-/* The ids of requests. Those that fill the form count up, so that answers for an earlier form are known. */
+/* The ids of requests. Each new form takes the next id from ID_FILL on, so that answers for an older form are
+ * dropped. */
 enum { ID_EDITOR, ID_FILL };
 
 struct transaction {
@@ -23,10 +24,10 @@ struct transaction {
     struct txn_editor editor;
     struct txn_layout rows;
     size_t button_row, top, height;
-    struct prompt line; /* edits the one under the cursor */
+    struct prompt line; /* the editor of the line under the cursor */
     uint64_t sent;      /* the draft's last serial when it was sent */
-    size_t
-        layouts; /* since the last Enter; more than the one before each key means that a frame has been drawn */
+    /* Calls of `layout` since the last Enter. Each key causes one, so more than one means that a frame was drawn. */
+    size_t layouts;
     bool is_ascii;
     Etcdserverpb__RangeRequest read;
     /* Keys whose values are being read to fill the form. */
@@ -46,7 +47,7 @@ static struct txn_editor *editor_of(struct view *view)
     return &transaction_of(view)->editor;
 }
 
-/* ---- Filling it ---- */
+/* ---- Filling the form ---- */
 
 void view_transaction_clear(struct view *view)
 {
@@ -69,7 +70,7 @@ static void add_line(struct transaction *transaction, enum line_part_name part, 
     buf_deinit(&text);
 }
 
-/* `option` may be NULL. A key that looks like an option stays a key. */
+/* Adds an operation, with "--" if an argument looks like an option. `option` may be NULL. */
 static void add_operation(struct transaction *transaction, enum line_part_name part, const char *name,
                           const char *option, const struct bytes *arguments, size_t count)
 {
@@ -83,7 +84,7 @@ static void add_operation(struct transaction *transaction, enum line_part_name p
     add_line(transaction, part, &words);
 }
 
-/* "If the key has not changed, put the same value, else get it", which the user then edits. */
+/* Adds a template for the user to edit: if the key has not changed, put the same value, else get it. */
 static void add_key(struct transaction *transaction, const Mvccpb__KeyValue *kv)
 {
     struct bytes pair[] = {message_bytes(kv->key), message_bytes(kv->value)};
@@ -152,7 +153,7 @@ static void reload(struct view *view, struct app *app)
     txn_editor_refresh(editor_of(view), true);
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void on_sent(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
@@ -185,7 +186,7 @@ static void run_enter(struct view *view, struct app *app)
     bool was_shown = transaction_of(view)->layouts > 1;
     transaction_of(view)->layouts = 0;
     if (txn_editor_is_at_end(editor)) {
-        /* A paste without marks may have a blank line too many. */
+        /* Send only if the user has seen the form: an unbracketed paste may end in an extra Enter. */
         if (was_shown) run_send(view, app);
         return;
     }

@@ -1,5 +1,5 @@
-/* The findings: one entry for each cause, with the selected one in full: evidence, likely cause and next
- * steps. Below them, the connections between members and the sources of load. */
+/* The triage view lists the findings, one for each cause. The selected one is shown in full, with evidence, likely
+ * cause and next steps. Below them are the connections between members and the sources of load. */
 #include "tools/triage/collect/host_account.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/report.h"
@@ -17,7 +17,7 @@ enum { TRAFFIC_SHOWN = 3, EVENTS_SHOWN = 12 };
 struct triage_view {
     struct sheet sheet;
     /* The selected finding, by id, because others may appear before it. */
-    char id[sizeof(((struct model_finding *)NULL)->id)]; /* "": none */
+    char id[sizeof(((struct model_finding *)NULL)->id)]; /* "" if nothing is selected */
     uint64_t subject;
 };
 
@@ -41,6 +41,7 @@ static void write_finding(struct page *page, const struct model *model, const st
                      view_since(model, finding->since).text);
     }
     if (!is_selected) return;
+
     struct buf next = {0};
     if (finding->command[0] != 0) report_command(finding, model->program, &next);
     /* The text was cut off above, so it is repeated in full. */
@@ -86,7 +87,7 @@ static void write_all_findings(struct page *page, const struct model *model)
 {
     page_heading(page, "what to do");
     for (size_t i = 0; i < model->finding_count; i++) {
-        page->selected = page->row_count; /* all entries are open */
+        page->selected = page->row_count; /* select each finding in turn, so that it is written in full */
         write_finding(page, model, &model->findings[i]);
     }
     write_host(page, model);
@@ -101,7 +102,7 @@ void view_triage_print(const struct model *model, struct canvas *canvas, int wid
     canvas_resize(canvas, width, (int)lines + SHEET_HEADER, glyphs);
     page = (struct page){.canvas = canvas, .glyphs = glyphs, .width = canvas->width, .height = lines};
     write_all_findings(&page, model);
-    /* removes the cursor */
+    /* Erase the selection's cursor, which a printed report does not need. */
     for (int y = 0; y < canvas->height; y++) canvas_text(canvas, 0, y, STYLE_NORMAL, " ");
 }
 
@@ -162,7 +163,7 @@ static void write_reachability(struct page *page, const struct model *model)
     }
 }
 
-/* ---- Who causes it ---- */
+/* ---- Sources of load ---- */
 
 /* Shows the rows with the most bytes, largest first. */
 static void write_rows(struct page *page, const char *label, const struct traffic *traffic,
@@ -236,7 +237,7 @@ static void remember(struct triage_view *view, const struct model *model)
     view->subject = model->findings[sheet->selected].subject;
 }
 
-/* A member that does not answer is a finding, and no gap in this list. */
+/* A member that does not answer is itself a finding, so it does not make this list incomplete. */
 static struct completeness completeness(const struct view *view, const struct model *model)
 {
     (void)view;
@@ -280,7 +281,7 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
     buf_printf(out, "%zu finding%s", model->finding_count, model->finding_count == 1 ? "" : "s");
 }
 
-/* ---- keys ---- */
+/* ---- Key bindings ---- */
 
 static void tick(struct view *view, struct app *app)
 {

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-/* A history is a list to glance over. The viewer has the rest. */
+/* A history shows only the start of each change. The full-screen viewer shows all of it. */
 enum { CHANGE_LINES = 8, CHANGE_LINE_SIZE = 400, INDENT = 2 };
 
 static void append_indented(struct coloured *out, const struct coloured *lines)
@@ -22,7 +22,8 @@ static void append_indented(struct coloured *out, const struct coloured *lines)
     if (at < lines->text.size) coloured_printf(out, COLOUR_DIM, "%*s(and more)\n", INDENT, "");
 }
 
-/* A version that does not fit on a line is shown by what it has changed in the `older` one, which may be NULL. */
+/* Appends one version of the history. A value that does not fit on a line is shown as its change from `older`, if
+ * any. */
 static void append_version(struct coloured *out, const struct key_detail *detail,
                            const struct key_version *version, const struct key_version *older,
                            const struct value_look *look)

@@ -12,7 +12,7 @@ struct value_lines {
     struct text_box box;
     /* In a history: where the heading of each version is in the text, the newest first. */
     size_t version_at[1 + KEY_DETAIL_HISTORY_MAX];
-    /* Of the present value: */
+    /* The format of the key's current value, and whether it is a masked Secret. */
     struct buf label;
     bool is_masked;
     struct {

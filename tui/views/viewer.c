@@ -29,7 +29,7 @@ struct viewer {
         bool is_diff, cuts_lines;
     } built_from;
 
-    /* What n and N go to: the matches of the search or, without one, the changes in a diff. */
+    /* The places that n and N jump to: the matches of the search or, without one, the changes in a diff. */
     struct filter_match *stops;
     size_t stop_count, stop;
     bool is_search_new;
@@ -79,7 +79,7 @@ static void add_stop(struct viewer *viewer, struct filter_match stop)
     mark(viewer, stop, TEXT_BOX_MATCH);
 }
 
-/* A change is a run of lines with - and +. In a long line, its place is where the two differ. */
+/* Adds a stop for n and N at each run of - and + lines in a diff, where its first line begins to differ. */
 static void find_changes(struct viewer *viewer)
 {
     const struct coloured *text = &viewer->box.text;
@@ -104,7 +104,7 @@ static void go_to_stop(struct viewer *viewer, size_t index, bool scrolls)
         text_box_reveal(&viewer->box, viewer->stops[index].start, viewer->look.glyphs, viewer->look.columns);
 }
 
-/* The number of stops above a row. */
+/* The number of matches or changes above a row. */
 static size_t stops_above(const struct viewer *viewer, size_t row)
 {
     size_t count = 0, offset = text_box_offset(&viewer->box, row);
@@ -133,7 +133,8 @@ static void set_search(struct view *view, const char *text)
     view_set_filter(view, text);
 }
 
-/* After scrolling away from the present stop, it goes on from what is on the screen. */
+/* Jumps to the next or previous match or change. If the user has scrolled away, it starts from what is on the
+ * screen. */
 static void step_to_stop(struct viewer *viewer, struct app *app, bool forward)
 {
     size_t count = viewer->stop_count;
@@ -152,7 +153,7 @@ static void step_to_stop(struct viewer *viewer, struct app *app, bool forward)
 
 /* ---- Layout ---- */
 
-/* A deletion has no value of its own, so it always shows what was deleted. */
+/* Whether a diff is shown. A deletion has no value of its own, so it is always shown as one. */
 static bool is_diff(const struct viewer *viewer)
 {
     const struct version_cursor *cursor = &viewer->cursor;
@@ -285,7 +286,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     draw_footer(viewer, canvas, TEXT_ROW + (int)viewer->box.height);
 }
 
-/* ---- Keys ---- */
+/* ---- Key bindings ---- */
 
 static void scroll(struct view *view, long rows)
 {
@@ -319,7 +320,7 @@ static void run_right(struct view *view, struct app *app)
     if (has_more) box->left += viewer->look.columns / 2;
 }
 
-/* Whoever leaves the present value wants to see what has changed, until ^D says otherwise. */
+/* Steps to another version. The first step away from the current value turns the diff on; ^D turns it off. */
 static void step(struct viewer *viewer, long steps)
 {
     viewer->shows_diff |= viewer->follows_own_changes;
@@ -532,7 +533,7 @@ static const struct binding bindings[] = {
     SHEET_MOVES,
 };
 
-/* ---- Life ---- */
+/* ---- Requests, creating and freeing ---- */
 
 static bool next_request(struct view *view, struct key_request *request)
 {

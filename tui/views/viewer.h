@@ -5,13 +5,13 @@
 #include "tui/app/app.h"
 #include "tui/data/key_version.h"
 
-/* All is copied. */
+/* What the viewer shows when it opens. viewer_open copies all of it. */
 struct viewer_start {
     struct bytes key;
     int64_t revision; /* 0: the present value, and later the user's own changes of it */
-    const struct key_version *shown, *before; /* NULL: they are read from the cluster */
+    const struct key_version *shown, *before; /* the version and the one before it; NULL: fetch them */
     bool shows_diff;
-    const char *search; /* or NULL */
+    const char *search; /* the text to search for, or NULL */
     struct value_options values;
 };
 
