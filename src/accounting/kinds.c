@@ -3,6 +3,7 @@
 #include "accounting/caller.h"
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/common_prefix.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 
@@ -17,10 +18,9 @@ _Static_assert(API_METHOD_COUNT <= UINT8_MAX, "a row's name has one byte for the
 /* The beginning that all keys of a range have. */
 static size_t shared_size(struct bytes key, struct bytes end)
 {
-    size_t size = 0;
     if (end.size == 0) return key.size;
     if (key_is_open_end(end)) return 0;
-    while (size < key.size && size < end.size && key.data[size] == end.data[size]) size++;
+    size_t size = common_prefix_size(key, end);
     bool ends_prefix = size < key.size && end.size == size + 1 && key.data[size] + 1 == end.data[size];
     return size + ends_prefix;
 }
@@ -68,8 +68,7 @@ struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct byt
 struct kind kind_of_both(const struct kind *first, const struct kind *second)
 {
     struct bytes a = first->prefix, b = second->prefix;
-    size_t shared = 0;
-    while (shared < a.size && shared < b.size && a.data[shared] == b.data[shared]) shared++;
+    size_t shared = common_prefix_size(a, b);
     struct kind both = kind_of_keys(first->method, bytes_of(a.data, shared), BYTES_EMPTY);
     both.has_single_keys = first->has_single_keys && second->has_single_keys;
     both.has_exact_key = first->has_exact_key && second->has_exact_key && bytes_equal(a, b);
@@ -140,7 +139,6 @@ static struct kind_row *nearest_row(struct kinds *kinds, struct kind kind, size_
     }
 }
 
-/* Free the result. */
 double kind_weight(const struct load *part, const struct load *all)
 {
     struct load done = *part;
@@ -148,6 +146,7 @@ double kind_weight(const struct load *part, const struct load *all)
     return load_weight(&done, all);
 }
 
+/* Returns all rows, the heaviest first. The caller frees the array. */
 static struct weighed *rank(const struct kinds *kinds, int64_t now)
 {
     struct weighed *ranked = mem_alloc(kinds_count(kinds) * sizeof(*ranked));

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/param.h>
 
 enum {
     LIMIT_DEFAULT = 100,
@@ -15,11 +16,6 @@ enum {
     SHORT_LIST = 4,
     ROWS_OF_SUM = 32768,
 };
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- gauges ---- */
 
@@ -38,6 +34,7 @@ static void read_gauges(struct ledger *ledger, struct ledger_client *client)
     if (client->lease_count > 0)
         ledger_row(ledger, client, &(struct kind){.method = API_METHOD_LEASE_GRANT})->meter.now =
             client->meter.now;
+
     LIST_FOREACH (stream, &client->streams, link) {
         struct watch_backlog backlog = watch_stream_backlog(stream->watches);
         const struct gauges gauges = {{
@@ -80,12 +77,14 @@ static void list_connections(const struct listing *listing, const struct ledger_
     struct ledger_connection *connection;
     int64_t now = listing->ledger->now;
     size_t count = 0;
+
     LIST_FOREACH (connection, &client->connections, link) {
         struct load load = meter_load(&connection->meter, now);
         ranked[count++] = (struct weighed){.weight = load_weight(&load, &listing->all), .item = connection};
     }
     weighed_sort(ranked, count);
-    message->n_connections = least(count, limit);
+
+    message->n_connections = MIN(count, limit);
     message->connections = arena_alloc(listing->arena, message->n_connections * sizeof(void *));
     for (size_t i = 0; i < message->n_connections; i++) {
         connection = ranked[i].item;
@@ -156,11 +155,13 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     Cetcdpb__Client *message = (void *)message_new(&cetcdpb__client__descriptor, arena);
     struct load load = meter_load(&client->meter, ledger->now);
     bool in_detail = *listing->request->id != '\0';
+
     message->id = arena_string(arena, bytes_from_string(client->id));
     message->caller = name_of(client, arena);
     message->load = load_to_message(&load, arena);
     message->connection_count = client->connection_count;
     message->idle_seconds = (uint64_t)(ledger->second - client->meter.second);
+
     list_connections(listing, client,
                      in_detail || listing->request->connections ? listing->limit : SHORT_LIST, message);
     message->requests = kinds_to_messages(&client->kinds, in_detail ? listing->limit : SHORT_LIST,
@@ -180,7 +181,7 @@ static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *r
     const char *id = listing->request->id;
     struct weighed *ranked = ledger_rank(ledger, &listing->all);
     size_t count = HASH_COUNT(ledger->clients);
-    response->clients = arena_alloc(listing->arena, least(count, listing->limit) * sizeof(void *));
+    response->clients = arena_alloc(listing->arena, MIN(count, listing->limit) * sizeof(void *));
     for (size_t i = 0; i < count; i++) {
         const struct ledger_client *client = ranked[i].item;
         if (*id != '\0' && strcasecmp(id, client->id) != 0) continue;
@@ -213,7 +214,7 @@ void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *reques
     struct listing listing = {
         .ledger = ledger,
         .request = request,
-        .limit = request->limit == 0 ? LIMIT_DEFAULT : least(request->limit, LIMIT_MAX),
+        .limit = request->limit == 0 ? LIMIT_DEFAULT : MIN(request->limit, LIMIT_MAX),
         .arena = arena,
     };
     ledger_meter_streams(ledger);
@@ -236,6 +237,7 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
     const struct target wanted = target_parse(target, arena);
     struct ledger_connection *connection;
     const struct ledger_stream *stream;
+
     ledger->searches++;
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         bool has_id = strcasecmp(client->id, wanted.text) == 0;
@@ -247,6 +249,7 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
         LIST_FOREACH (stream, &client->streams, link) /* their connections may now belong to another client */
             if (is_meant) stream->connection->matched_in = ledger->searches;
     }
+
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
         LIST_FOREACH (connection, &client->connections, link)
             if (connection->matched_in == ledger->searches) visit(context, connection->owner);

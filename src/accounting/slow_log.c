@@ -109,6 +109,7 @@ static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, stru
     message->bytes_in = request->bytes_in;
     message->bytes_out = request->bytes_out;
     if (request->error != NULL) message->error = copy(request->error, arena);
+
     message->steps = arena_alloc(arena, SLOW_STEPS_MAX * sizeof(void *));
     for (size_t i = 0; i < SLOW_STEPS_MAX; i++) {
         if (request->steps[i].took <= 0) continue;
@@ -130,6 +131,7 @@ void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *re
     size_t count = 0;
     if (request->seconds != 0 && request->seconds < (uint64_t)(oldest / SECOND))
         oldest = (int64_t)request->seconds * SECOND;
+
     for (size_t i = 0; i < ENTRIES; i++) {
         const struct slow_request *slow =
             &log->periods[i / SLOW_LOG_PER_PERIOD].entries[i % SLOW_LOG_PER_PERIOD].request;
@@ -138,6 +140,7 @@ void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *re
         ranked[count++] = (struct weighed){.weight = (double)slow->took, .item = (void *)(uintptr_t)slow};
     }
     weighed_sort(ranked, count);
+
     response->n_requests = request->limit != 0 && request->limit < count ? request->limit : count;
     response->requests = arena_alloc(arena, response->n_requests * sizeof(void *));
     for (size_t i = 0; i < response->n_requests; i++) {

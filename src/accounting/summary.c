@@ -4,6 +4,7 @@
 #include "accounting/locks.h"
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/array.h"
 #include "base/list.h"
 
 /* ---- adding up ---- */
@@ -120,7 +121,7 @@ static void add_lock(Cetcdpb__ClientListResponse *sum, Cetcdpb__Lock *lock, stru
     while (i < sum->n_locks && strcmp(sum->locks[i]->name, lock->name) != 0) i++;
     if (i == sum->n_locks) {
         Cetcdpb__Lock *copy = memcpy(arena_alloc(arena, sizeof(*lock)), lock, sizeof(*lock));
-        if (i < LOCKS_LISTED) sum->locks = joined(sum->locks, &sum->n_locks, &copy, 1, sizeof(void *), arena);
+        if (i < LOCKS_LISTED) ARRAY_ADD_IN(arena, sum->locks, sum->n_locks, copy);
         return;
     }
     Cetcdpb__Lock *known = sum->locks[i];
@@ -140,6 +141,7 @@ Cetcdpb__ClientListResponse *summary_of_clients(Cetcdpb__ClientListResponse *con
     Cetcdpb__ClientListResponse *sum = (void *)message_new(&cetcdpb__client_list_response__descriptor, arena);
     struct list clients = {.arena = arena, .weigh = load_weight};
     struct load all = {0};
+
     for (size_t i = 0; i < count; i++) {
         const Cetcdpb__ClientListResponse *answer = answers[i];
         struct load load = load_of_message(answer->load);
@@ -151,6 +153,7 @@ Cetcdpb__ClientListResponse *summary_of_clients(Cetcdpb__ClientListResponse *con
         sum->clients_forgotten += answer->clients_forgotten;
         sum->prefixes_merged = sum->prefixes_merged || answer->prefixes_merged;
     }
+
     sum->load = load_to_message(&all, arena);
     sum->clients = list_finish(&clients, offsetof(Cetcdpb__Client, load), &all, &sum->n_clients);
     sum->requests = sum_kinds(sum->requests, &sum->n_requests, &all, arena);

@@ -36,6 +36,7 @@ static void parse_network(struct target *target, const char *text, struct arena 
     char *host = arena_printf(arena, "%s", scheme_end != NULL ? scheme_end + 3 : text);
     char *slash = strchr(host, '/'), *bracket = strchr(host, ']'), *colon = strchr(host, ':');
     const char *port = "";
+
     if (slash != NULL && slash[1] == '\0') *slash = '\0'; /* but 10.0.0.0/8 is no host */
     if (*host == '[' && bracket != NULL) {
         *bracket = '\0';
@@ -46,6 +47,7 @@ static void parse_network(struct target *target, const char *text, struct arena 
         *colon = '\0';
     }
     if (*port != '\0' && *port != ':') return;
+
     bool is_local = strcasecmp(host, "localhost") == 0;
     target->addresses[0] = network_address(is_local ? "127.0.0.1" : host, port, arena);
     if (is_local) target->addresses[1] = network_address("::1", port, arena);

@@ -194,10 +194,12 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     const struct interval interval = {before->numbers, after->numbers, (double)span / (double)SECOND};
     const uint32_t seen = before->seen & after->seen;
     struct waits waits = {.source = WAITS_UNKNOWN};
+
     /* etcd computes its start anew for each page, from the host's. */
     if (span <= 0 || after->numbers[STARTED_AT] > before->numbers[STARTED_AT] + 1 ||
         after->numbers[CPU_TIME] < before->numbers[CPU_TIME])
         return waits;
+
     if (seen >> CALLS & 1) {
         waits = (struct waits){.source = WAITS_MEASURED,
                                .calls = rate(&interval, CALLS),
@@ -209,6 +211,7 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
         return waits;
     }
     waits.of[WAIT_READER] += lasting(&interval, OPEN_SNAPSHOTS);
+
     /* Two glances are a poor measure of the calls under way, so only a large surplus counts. Our members have one
      * while a single entry takes seconds, because they add up between entries. */
     double open = least(under_way(before->numbers), under_way(after->numbers));
@@ -216,15 +219,6 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
         waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : obstacle(&interval)] +=
             open - waits_service(&waits);
     return waits;
-}
-
-void waits_add(struct waits *sum, const struct waits *waits)
-{
-    if (waits->source == WAITS_UNKNOWN) return;
-    for (enum wait wait = 0; wait < WAITS; wait++) sum->of[wait] += waits->of[wait];
-    sum->calls += waits->calls;
-    sum->connections += waits->connections;
-    if (sum->source != WAITS_ESTIMATED) sum->source = waits->source;
 }
 
 double waits_service(const struct waits *waits)
@@ -277,6 +271,7 @@ struct wait_user waits_heaviest(const Cetcdpb__ClientListResponse *clients, enum
         user.amount = amount;
     }
     if (user.client == NULL) return user;
+
     double all = measure_of(clients->load, measure);
     user.share = all > user.amount ? user.amount / all : 1;
     for (size_t i = 0; i < user.client->n_requests; i++) {

@@ -38,8 +38,6 @@ struct wait_sample wait_sample_of(const struct waits *totals, double started);
  * there meanwhile, one at a time. The result is WAITS_UNKNOWN and zero if the member has restarted. */
 struct waits waits_between(const struct wait_sample *before, const struct wait_sample *after, int64_t span,
                            double own_reads);
-/* For the sum of a cluster. */
-void waits_add(struct waits *sum, const struct waits *waits);
 
 /* Whether the member makes calls wait for this. The others are up to clients, and may last for hours by design. */
 static inline bool wait_is_service(enum wait wait)

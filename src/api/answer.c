@@ -1,6 +1,7 @@
 #include "api/answer.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/wire.h"
 
 /* ---- kinds ---- */
@@ -101,9 +102,8 @@ static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *ran
         operation->request_range = arena_alloc(reads->arena, sizeof(*range));
         *operation->request_range = *range;
         operation->request_range->serializable = false;
-        reads->operations[reads->count] = operation;
+        ARRAY_ADD_IN(reads->arena, reads->operations, reads->count, operation);
     }
-    reads->count++;
 }
 
 static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
@@ -187,22 +187,10 @@ size_t answer_reserve(enum api_method_id method, const void *request)
     return (size_t)(keys < KEYS_MAX ? keys : KEYS_MAX) * BYTES_PER_KEY;
 }
 
-static struct reads with_room_for(const struct reads *counted, struct arena *arena)
-{
-    return (struct reads){
-        .arena = arena,
-        .operations = (Etcdserverpb__RequestOp **)arena_alloc(arena, (counted->count + 1) *
-                                                                         sizeof(Etcdserverpb__RequestOp *)),
-    };
-}
-
 const Etcdserverpb__TxnRequest *answer_trial(enum api_method_id method, const void *request,
                                              struct arena *arena)
 {
-    struct reads success = {0}, failure = {0};
-    add_write(&success, &failure, method, request);
-    success = with_room_for(&success, arena);
-    failure = with_room_for(&failure, arena);
+    struct reads success = {.arena = arena}, failure = {.arena = arena};
     add_write(&success, &failure, method, request);
     Etcdserverpb__TxnRequest *trial = arena_alloc(arena, sizeof(*trial));
     etcdserverpb__txn_request__init(trial);

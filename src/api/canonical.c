@@ -283,6 +283,7 @@ static struct error *check_message(struct check *check, const ProtobufCMessageDe
 {
     if (depth > check->limits->depth)
         return error_new(ERROR_LIMIT, "proto: messages nested deeper than %u", check->limits->depth);
+
     struct input input = input_of(message);
     const ProtobufCFieldDescriptor *previous = NULL;
     unsigned hint = 0;
@@ -308,6 +309,7 @@ static struct error *check_message(struct check *check, const ProtobufCMessageDe
                 TRY(check_message(check, known->descriptor, field.bytes, depth + 1));
         }
     }
+
     if (input.is_odd) check->verdict->is_odd = true;
     return NULL;
 }
@@ -340,6 +342,7 @@ static void write_value(const struct output *output, const ProtobufCFieldDescrip
         return;
     }
     if (field->bytes.size == 0 && omits_default(known)) return;
+
     size_t mark = wire_message_begin(out, known->id);
     if (known->type == PROTOBUF_C_TYPE_MESSAGE) {
         canonical_write(out, known->descriptor, field->bytes, output->zero);
@@ -389,6 +392,7 @@ static void write_field(const struct output *output, const ProtobufCMessageDescr
     struct wire_field last = {0};
     struct buf joined = {0}; /* packed numbers, or the parts of a message: to join them is to merge them */
     bool merges = known->type == PROTOBUF_C_TYPE_MESSAGE && !is_in_oneof(known), is_set = false;
+
     while (walk_next(&walk)) {
         if (walk.known != known) {
             if (walk.known != NULL && are_rivals(walk.known, known)) is_set = false;
@@ -402,6 +406,7 @@ static void write_field(const struct output *output, const ProtobufCMessageDescr
             is_set = true;
         }
     }
+
     if (merges) last.bytes = buf_bytes(&joined);
     if (is_packed(known)) wire_bytes_field_nonempty(output->out, known->id, buf_bytes(&joined));
     if (is_set) write_value(output, known, &last);

@@ -1,6 +1,7 @@
 #include "api/json.h"
 #include "api/json_internal.h"
 #include "api/message.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -90,13 +91,10 @@ static void write_enum(struct buf *out, const ProtobufCEnumDescriptor *descripto
 
 static void write_bytes(struct buf *out, struct bytes bytes, enum json_dialect dialect)
 {
-    if (dialect == JSON_READABLE && text_is_utf8(bytes)) {
-        text_json_quote(out, bytes, false);
-        return;
-    }
-    buf_append_byte(out, '"');
-    text_base64(out, bytes);
-    buf_append_byte(out, '"');
+    if (dialect == JSON_READABLE && text_is_utf8(bytes))
+        json_add_text(out, NULL, bytes);
+    else
+        json_add_base64(out, NULL, bytes);
 }
 
 static void write_string(struct buf *out, const char *string, enum json_dialect dialect)
@@ -170,10 +168,7 @@ static void write_array(struct buf *out, const ProtobufCMessage *message,
     const uint8_t *elements = LOAD(const uint8_t *, member_of(message, field->offset));
     size_t size = message_element_size(field->type);
     buf_append_byte(out, '[');
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        write_value(out, field, elements + i * size, dialect);
-    }
+    for (size_t i = 0; i < count; i++) write_value(json_key(out, NULL), field, elements + i * size, dialect);
     buf_append_byte(out, ']');
 }
 

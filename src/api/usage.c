@@ -216,6 +216,7 @@ struct usage_share *usage_shares(const Cetcdpb__UsageResponse *response, uint64_
     size_t all = 1, depth = 0;
     shares[0] = (struct usage_share){.usage = usage_of(response->total)};
     around[0] = 0;
+
     for (size_t i = 0; i < response->n_directories; i++) {
         struct usage_share share = {.path = message_bytes(response->directories[i]->path),
                                     .usage = usage_of(response->directories[i])};
@@ -226,6 +227,7 @@ struct usage_share *usage_shares(const Cetcdpb__UsageResponse *response, uint64_
         around[++depth] = all;
         shares[all++] = share;
     }
+
     *count = 0;
     for (size_t i = 0; i < all; i++)
         if (usage_size(&shares[i].usage) + shares[i].usage.bytes_before > 0) shares[(*count)++] = shares[i];

@@ -1,5 +1,6 @@
 #include "base/blob.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -36,10 +37,7 @@ void blob_unref(struct blob *blob)
 
 void blob_list_add(struct blob_list *list, struct blob *blob)
 {
-    if (list->count == list->capacity) {
-        list->capacity = list->capacity == 0 ? 16 : list->capacity * 2;
-        list->items = mem_realloc(list->items, list->capacity * sizeof(struct blob *));
-    }
+    ARRAY_RESERVE(list->items, list->capacity, list->count + 1);
     list->items[list->count++] = blob;
     list->size += blob->size;
 }

@@ -121,6 +121,7 @@ static uint64_t read_under(const char *root, const struct controller *controller
     bool is_version_2 = strcmp(mount->type, "cgroup2") == 0;
     if (!is_version_2 && (strcmp(mount->type, "cgroup") != 0 || !lists(mount->options, controller)))
         return result;
+
     char *group = own_group(root, controller, is_version_2);
     size_t top = strcmp(mount->top, "/") == 0 ? 0 : strlen(mount->top);
     if (group != NULL && strncmp(group, mount->top, top) == 0 && (group[top] == '/' || group[top] == '\0')) {

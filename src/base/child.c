@@ -1,5 +1,7 @@
 #include "base/child.h"
 
+#include "base/thread.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -101,7 +103,7 @@ static _Noreturn void run(struct child *child)
     take_name(child->name);
 
     pthread_t thread;
-    bool has_thread = pthread_create(&thread, NULL, replace_spares, child) == 0;
+    bool has_thread = thread_start(&thread, NULL, replace_spares, child) == 0;
     child->serve(child->socket, child->context);
 
     shutdown(child->socket, SHUT_RDWR); /* ends the spare */
@@ -115,6 +117,7 @@ struct error *child_start(const char *name, void (*serve)(int socket, void *cont
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
         return error_system(errno, "create a socket for %s", name);
+
     *process = fork();
     if (*process == 0) {
         close(ends[0]);
@@ -125,6 +128,7 @@ struct error *child_start(const char *name, void (*serve)(int socket, void *cont
         signal(SIGCHLD, SIG_DFL);
         run(&(struct child){name, serve, context, .socket = ends[1]});
     }
+
     struct error *error = *process < 0 ? error_system(errno, "start %s", name) : NULL;
     close(ends[1]);
     if (error != NULL) close(ends[0]);

@@ -1,5 +1,6 @@
 #include "base/flag.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -7,15 +8,7 @@
 
 void words_add(struct words *words, struct arena *arena, struct bytes word)
 {
-    /* The capacity doubles at powers of two. The old array stays in the arena. */
-    if ((words->count & (words->count - 1)) == 0) {
-        size_t room = words->count == 0 ? 1 : words->count * 2;
-        struct bytes *items = arena_alloc(arena, room * sizeof(*items));
-        if (words->count > 0) memcpy(items, words->items, words->count * sizeof(*items));
-        words->items = items;
-    }
-    const char *copy = arena_string(arena, word);
-    words->items[words->count++] = bytes_of(copy, word.size);
+    ARRAY_ADD_IN(arena, words->items, words->count, bytes_of(arena_string(arena, word), word.size));
 }
 
 struct words words_from(struct arena *arena, int count, char **arguments)

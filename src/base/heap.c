@@ -1,6 +1,6 @@
 #include "base/heap.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -64,10 +64,7 @@ void heap_put(struct heap *heap, struct heap_node *node, int64_t key)
         settle(heap, node->place - 1, node);
         return;
     }
-    if (heap->count == heap->capacity) {
-        heap->capacity = heap->capacity == 0 ? 16 : heap->capacity * 2;
-        heap->nodes = mem_realloc(heap->nodes, heap->capacity * sizeof(*heap->nodes));
-    }
+    ARRAY_RESERVE(heap->nodes, heap->capacity, heap->count + 1);
     sift_up(heap, heap->count++, node);
 }
 

@@ -17,6 +17,7 @@ void metrics_number(struct buf *out, double value)
         buf_append_string(out, isnan(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf");
         return;
     }
+
     for (; digits < 17; digits++) {
         snprintf(text, sizeof(text), "%.*e", digits, value);
         if (strtod(text, NULL) == value) break;

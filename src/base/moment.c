@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/duration.h"
+#include "base/iso_time.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -128,12 +129,14 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
         if (!take_number(&at, 2, 2, 59, &second)) return false;
         reading->fraction = take_fraction(&at);
     }
+
     skip_blanks(&at);
     bool is_afternoon = take(&at, "PM");
     if (is_afternoon || take(&at, "AM")) {
         if (hour < 1 || hour > 12) return false;
         hour = hour % 12 + (is_afternoon ? 12 : 0);
     }
+
     reading->parts.tm_hour = hour;
     reading->parts.tm_min = minute;
     reading->parts.tm_sec = second;
@@ -299,11 +302,13 @@ static bool parse_ago(const char *at, int64_t now, int64_t *time)
     int count;
     *time = now;
     if (strcasecmp(at, "now") == 0) return true;
+
     bool names_now = take(&at, "now");
     skip_blanks(&at);
     if (!take(&at, "-") && names_now) return false;
     skip_blanks(&at);
     if (!isdigit((unsigned char)*at)) return false;
+
     while (take_number(&at, 1, 9, INT32_MAX, &count)) {
         int64_t fraction = take_fraction(&at);
         skip_blanks(&at);
@@ -356,11 +361,13 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     size_t size = strlen(text);
     while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
     if (size < sizeof(bare)) snprintf(bare, sizeof(bare), "%.*s", (int)size, text);
+
     moment->is_relative = parse_ago(bare, now, &moment->time);
     if (moment->is_relative || parse_seconds(bare, now, &moment->time)) return NULL;
     if (parse_klog(bare, now, &moment->time)) return require_one(bare, now, &moment->time);
     if (parse_date(bare, now, &date, &moment->time) || parse_time_of_day(bare, now, &date, &moment->time))
         return date.has_zone || date.zone_name[0] != '\0' ? NULL : require_one(bare, now, &moment->time);
+
     struct buf quoted = {0};
     text_go_quote(&quoted, bytes_of(text, size < TEXT_MAX ? size : TEXT_MAX));
     struct error *error =
@@ -376,14 +383,7 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
 struct moment_text moment_text(int64_t time)
 {
     struct moment_text result;
-    struct tm parts = local_parts(time);
-    int minutes = abs((int)parts.tm_gmtoff) / 60, milliseconds = (int)(time % SECOND / MILLISECOND);
-    size_t size = strftime(result.text, sizeof(result.text), "%Y-%m-%dT%H:%M:%S", &parts);
-    if (minutes == 0)
-        snprintf(result.text + size, sizeof(result.text) - size, ".%03dZ", milliseconds);
-    else
-        snprintf(result.text + size, sizeof(result.text) - size, ".%03d%c%02d:%02d", milliseconds,
-                 parts.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60);
+    snprintf(result.text, sizeof(result.text), "%.47s", iso_time(time, ISO_LOCAL | ISO_MILLISECONDS).text);
     return result;
 }
 

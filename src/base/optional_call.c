@@ -1,5 +1,7 @@
 #include "base/optional_call.h"
 
+#include "base/thread.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/filter.h>
@@ -152,7 +154,7 @@ void optional_call_prepare_threads(void)
     if (!has_filter()) return;
 
     pthread_t thread;
-    int failure = pthread_create(&thread, NULL, do_nothing, NULL);
+    int failure = thread_start(&thread, NULL, do_nothing, NULL);
     if (failure == 0) pthread_join(thread, NULL);
     if (failure != EPERM && failure != EACCES) return;
 

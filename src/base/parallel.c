@@ -3,6 +3,7 @@
 #include "base/cgroup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -59,7 +60,7 @@ void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t cou
     bool has_thread[PARALLEL_MAX] = {false};
     assert(count <= PARALLEL_MAX);
     for (size_t i = 1; i < count; i++)
-        has_thread[i] = pthread_create(&threads[i], NULL, run, (char *)tasks + i * size) == 0;
+        has_thread[i] = thread_start(&threads[i], NULL, run, (char *)tasks + i * size) == 0;
     for (size_t i = 0; i < count; i++)
         if (!has_thread[i]) (void)run((char *)tasks + i * size);
     for (size_t i = 0; i < count; i++)
@@ -79,7 +80,7 @@ size_t parallel_try_threads(size_t count)
     pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
     size_t started = 0;
     pthread_mutex_lock(&gate);
-    while (started < count && pthread_create(&threads[started], NULL, pass_gate, &gate) == 0) started++;
+    while (started < count && thread_start(&threads[started], NULL, pass_gate, &gate) == 0) started++;
     pthread_mutex_unlock(&gate);
 
     for (size_t i = 0; i < started; i++) pthread_join(threads[i], NULL);

@@ -32,11 +32,13 @@ static enum kind kind_of(struct bytes name)
                                            "-discovery-key-$", "-etcdctl-key-$",
                                            "-watch-key-$",     NULL};
     static const char *const logins[] = {"-user-$", "--u-$", NULL};
+
     char words[NAME_MAX_SIZE + sizeof("--$")] =
         "-"; /* in lower case, each between dashes, and then an end mark */
     size_t size = name.size < NAME_MAX_SIZE ? name.size : NAME_MAX_SIZE;
     for (size_t i = 0; i < size; i++) words[i + 1] = name.data[i] == '_' ? '-' : (char)tolower(name.data[i]);
     memcpy(words + size + 1, "-$", sizeof("-$"));
+
     bool is_variable = size > 0 && isupper(name.data[0]) && memchr(name.data, '_', size) != NULL;
     if (has_any(words, excepted)) return KIND_PLAIN;
     if (has_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL)) return KIND_SECRET;

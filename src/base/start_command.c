@@ -44,6 +44,7 @@ int start_command_run(const struct start_command *command, int count, char **arg
     struct flag_set flags;
     struct buf reason = {0};
     int status = EXIT_SUCCESS;
+
     flag_set_init(&flags, memory, command->flags, "start", NULL);
     enum flag_outcome outcome = flag_set_parse(&flags, &words, &rest, &reason);
     bool starts = rest.count > 0 && strcmp(word_string(&rest, 0), "start") == 0;
@@ -51,6 +52,7 @@ int start_command_run(const struct start_command *command, int count, char **arg
         buf_printf(&reason, "unknown command \"%s\"", word_string(&rest, starts));
         outcome = FLAG_MISTAKE;
     }
+
     if (outcome == FLAG_MISTAKE) {
         fprintf(stderr, "Error: %s\n", buf_string(&reason));
         print_help(stderr, command, starts);
@@ -60,6 +62,7 @@ int start_command_run(const struct start_command *command, int count, char **arg
     } else {
         status = command->run(memory, &flags);
     }
+
     buf_deinit(&reason);
     arena_free(memory);
     return status;

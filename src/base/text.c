@@ -74,20 +74,6 @@ bool text_is_utf8(struct bytes text)
     return true;
 }
 
-static void append_code_point(struct buf *out, uint32_t code_point)
-{
-    assert(code_point <= LARGEST_CODE_POINT && !is_surrogate(code_point));
-    if (code_point < 0x80) {
-        buf_append_byte(out, (uint8_t)code_point);
-        return;
-    }
-    static const uint32_t leads[] = {0, 0xc0, 0xe0, 0xf0}; /* indexed by the number of continuation bytes */
-    int continuation = code_point < 0x800 ? 1 : code_point < 0x10000 ? 2 : 3;
-    buf_append_byte(out, (uint8_t)(leads[continuation] | code_point >> (6 * continuation)));
-    while (continuation-- > 0)
-        buf_append_byte(out, (uint8_t)(0x80 | (code_point >> (6 * continuation) & 0x3f)));
-}
-
 /* --- Go's %q --- */
 
 /* Go's strconv.IsPrint uses a table of all assigned letters, marks, numbers, punctuation marks and symbols.
@@ -263,7 +249,7 @@ static bool unescape(struct bytes text, size_t *at, struct buf *out)
     if (letter == 'u' || letter == 'U') {
         if (!read_digits(text, at, letter == 'u' ? 4 : 8, 16, &value)) return false;
         if (value > LARGEST_CODE_POINT || is_surrogate(value)) return false;
-        append_code_point(out, value);
+        text_utf8_encode(out, value);
         return true;
     }
     if (letter == 'x') {
@@ -289,7 +275,7 @@ static size_t unquote_interpreted(struct bytes text, struct buf *out)
         }
         uint32_t code_point = REPLACEMENT_CHARACTER; /* what Go uses for invalid UTF-8 */
         size_t length = text_utf8_decode(bytes_from(text, at), &code_point);
-        append_code_point(out, code_point);
+        text_utf8_encode(out, code_point);
         at += length > 0 ? length : 1;
     }
     return 0;

@@ -23,6 +23,8 @@ static void *begin(void *argument)
 
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *context), void *context)
 {
+    if (name == NULL) return pthread_create(thread, NULL, run, context);
+
     struct beginning *beginning = mem_alloc(sizeof(*beginning));
     *beginning = (struct beginning){.run = run, .context = context};
     snprintf(beginning->name, sizeof(beginning->name), "%s", name);

@@ -5,7 +5,8 @@
 
 #include <pthread.h>
 
-/* Like pthread_create: returns 0 or an errno. The name is copied, and cut to 15 bytes. */
+/* Like pthread_create: returns 0 or an errno. The name is copied, and cut to 15 bytes. With a NULL name, the thread
+ * inherits that of its creator. */
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *context), void *context);
 
 #endif

@@ -1,6 +1,6 @@
 #include "base/yaml_document.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -101,6 +101,7 @@ static const char *float_text(struct arena *arena, const char *text)
         snprintf(shortest, sizeof(shortest), "%.*e", digits, value);
         if (strtod(shortest, NULL) == value) break;
     }
+
     /* "-1.25e+05": copy the digits, then append zeros as the exponent requires. */
     const char *exponent_at = strchr(shortest, 'e');
     int exponent = atoi(exponent_at + 1), digits = 0;
@@ -111,6 +112,7 @@ static const char *float_text(struct arena *arena, const char *text)
         if (isdigit((unsigned char)*at)) digits++;
         *out++ = *at;
     }
+
     if (digits > exponent + 1) return text;
     for (; digits < exponent + 1; digits++) *out++ = '0';
     *out = '\0';
@@ -177,18 +179,16 @@ static struct error *read_scalar(struct reader *reader, struct document_value *v
 
 static struct error *read_value(struct reader *reader, int depth, struct document_value **value);
 
-static struct error *set_entry(struct document_value *block, struct document_entry entry)
+static struct error *set_entry(struct reader *reader, struct document_value *block,
+                               struct document_entry entry)
 {
     size_t i = 0;
     while (i < block->count && strcmp(block->entries[i].key, entry.key) != 0) i++;
     if (i == ENTRIES_MAX) return malformed(entry.line, "a block has too many keys");
-    if (i == block->count) {
-        if ((block->count & (block->count - 1)) == 0)
-            block->entries =
-                mem_realloc(block->entries, (block->count == 0 ? 1 : 2 * block->count) * sizeof(entry));
-        block->count++;
-    }
-    block->entries[i] = entry;
+    if (i == block->count)
+        ARRAY_ADD_IN(reader->arena, block->entries, block->count, entry);
+    else
+        block->entries[i] = entry;
     return NULL;
 }
 
@@ -197,7 +197,7 @@ static struct error *merge_block(struct reader *reader, struct document_value *i
 {
     reader->merged += from->count;
     if (reader->merged > MERGED_MAX) return malformed(into->line, "document contains excessive aliasing");
-    for (size_t i = 0; i < from->count; i++) TRY(set_entry(into, from->entries[i]));
+    for (size_t i = 0; i < from->count; i++) TRY(set_entry(reader, into, from->entries[i]));
     return NULL;
 }
 
@@ -229,17 +229,6 @@ static int compare_entries(const void *a, const void *b)
     return strcmp(((const struct document_entry *)a)->key, ((const struct document_entry *)b)->key);
 }
 
-/* Sorts the entries of a complete block and moves them into the arena. */
-static void seal_entries(struct reader *reader, struct document_value *block)
-{
-    if (block->count == 0) return;
-    struct document_entry *entries = arena_alloc(reader->arena, block->count * sizeof(*entries));
-    qsort(block->entries, block->count, sizeof(*entries), compare_entries);
-    memcpy(entries, block->entries, block->count * sizeof(*entries));
-    free(block->entries);
-    block->entries = entries;
-}
-
 static struct error *read_entries(struct reader *reader, int depth, struct document_value *block)
 {
     while (reader->event.type != YAML_MAPPING_END_EVENT) {
@@ -254,8 +243,9 @@ static struct error *read_entries(struct reader *reader, int depth, struct docum
             continue;
         }
         if (key->text == NULL) return malformed(line, "a key must be a string");
-        TRY(set_entry(block, (struct document_entry){
-                                 .key = key->text, .value = value, .line = line, .is_alias = is_alias}));
+        TRY(set_entry(
+            reader, block,
+            (struct document_entry){.key = key->text, .value = value, .line = line, .is_alias = is_alias}));
     }
     return NULL;
 }
@@ -264,31 +254,23 @@ static struct error *read_block(struct reader *reader, int depth, struct documen
 {
     block->kind = DOCUMENT_BLOCK;
     TRY(advance(reader));
-    struct error *error = read_entries(reader, depth, block);
-    if (error == NULL)
-        seal_entries(reader, block);
-    else
-        free(block->entries);
-    return error;
+    TRY(read_entries(reader, depth, block));
+    if (block->count > 0) qsort(block->entries, block->count, sizeof(*block->entries), compare_entries);
+    return NULL;
 }
 
 /* ---- lists ---- */
 
 static struct error *read_list(struct reader *reader, int depth, struct document_value *list)
 {
-    struct buf items = {0};
-    struct error *error = advance(reader);
     list->kind = DOCUMENT_LIST;
-    while (error == NULL && reader->event.type != YAML_SEQUENCE_END_EVENT) {
+    TRY(advance(reader));
+    while (reader->event.type != YAML_SEQUENCE_END_EVENT) {
         struct document_value *item;
-        error = read_value(reader, depth, &item);
-        if (error == NULL) buf_append(&items, &item, sizeof(item));
+        TRY(read_value(reader, depth, &item));
+        ARRAY_ADD_IN(reader->arena, list->items, list->count, item);
     }
-    list->count = items.size / sizeof(*list->items);
-    list->items = (const struct document_value **)arena_alloc(reader->arena, items.size + 1);
-    bytes_copy(list->items, buf_bytes(&items));
-    buf_deinit(&items);
-    return error;
+    return NULL;
 }
 
 /* ---- anchors ---- */
@@ -345,6 +327,7 @@ static struct error *read_value(struct reader *reader, int depth, struct documen
         TRY(find_anchor(reader, out));
         return advance(reader);
     }
+
     struct document_value *value = *out = arena_zalloc(reader->arena, sizeof(*value));
     value->line = line_of(reader);
     TRY(open_anchor(reader, value, &anchor));

@@ -1,7 +1,7 @@
 #include "client/access.h"
 
 #include "api/keys.h"
-#include "base/memory.h"
+#include "base/array.h"
 #include "base/visible.h"
 
 #include <assert.h>
@@ -57,7 +57,7 @@ void access_allow(struct access *access, struct bytes key, struct bytes end)
     if (compare_with_end(added.key, added.end) >= 0) return;
 
     size_t count = access->range_count, first = 0;
-    struct access_range *ranges = mem_realloc(access->ranges, (count + 1) * sizeof(*ranges));
+    struct access_range *ranges = array_grow(NULL, access->ranges, count, sizeof(*ranges));
     while (first < count && compare_with_end(added.key, ranges[first].end) > 0) first++;
     size_t after = first;
     for (; after < count && compare_with_end(ranges[after].key, added.end) <= 0; after++) {

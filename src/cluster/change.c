@@ -1,6 +1,6 @@
 /* Configuration changes, which add, promote, remove and update members. */
+#include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "cluster/cluster_internal.h"
 
 #include <assert.h>
@@ -105,7 +105,11 @@ void cluster_change_write(const struct cluster_change *change, struct buf *out,
 {
     buf_clear(out);
     if (change->kind == CLUSTER_PROMOTE) {
-        buf_printf(out, "{\"id\":%" PRIu64 ",\"peerURLs\":null,\"isPromote\":true}", change->member.id);
+        json_open(out, NULL, '{');
+        json_add_uint(out, "id", change->member.id);
+        json_add_null(out, "peerURLs");
+        json_add_bool(out, "isPromote", true);
+        json_close(out, '}');
     } else if (change->kind != CLUSTER_REMOVE) {
         cluster_member_write(out, &change->member);
     }

@@ -1,6 +1,7 @@
 #include "cluster/cluster.h"
 
 #include "backend/backend.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "cluster/cluster_internal.h"
@@ -96,10 +97,7 @@ struct cluster_member *cluster_find_or_add(struct cluster *cluster, uint64_t id)
 {
     struct cluster_member *found = cluster_find(cluster, id);
     if (found != NULL || cluster->count == CLUSTER_MEMBERS_MAX) return found;
-    if (cluster->count == cluster->capacity) {
-        cluster->capacity = cluster->capacity == 0 ? 8 : cluster->capacity * 2;
-        cluster->members = mem_realloc(cluster->members, cluster->capacity * sizeof(cluster->members[0]));
-    }
+    ARRAY_RESERVE(cluster->members, cluster->capacity, cluster->count + 1);
     size_t position = position_of(cluster, id);
     memmove(cluster->members + position + 1, cluster->members + position,
             (cluster->count - position) * sizeof(cluster->members[0]));

@@ -1,37 +1,20 @@
 #include "cluster/cluster_internal.h"
 
+#include "base/json_writer.h"
 #include "base/memory.h"
-#include "base/text.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
 
-static void write_text(struct buf *out, const char *text)
-{
-    text_json_quote(out, bytes_from_string(text), true);
-}
-
 /* ---- members ---- */
-
-static void write_urls(struct buf *out, const struct cluster_urls *urls)
-{
-    buf_append_byte(out, '[');
-    for (size_t i = 0; i < urls->count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        write_text(out, urls->items[i]);
-    }
-    buf_append_byte(out, ']');
-}
 
 static void write_raft_fields(struct buf *out, const struct cluster_member *member)
 {
-    buf_append_string(out, "\"peerURLs\":");
     if (member->peer_urls.count == 0)
-        buf_append_string(out, "null");
+        json_add_null(out, "peerURLs");
     else
-        write_urls(out, &member->peer_urls);
-    if (member->is_learner) buf_append_string(out, ",\"isLearner\":true");
+        json_add_go_strings(out, "peerURLs", member->peer_urls.items, member->peer_urls.count);
+    if (member->is_learner) json_add_bool(out, "isLearner", true);
 }
 
 static bool has_name(const struct cluster_member *member)
@@ -39,40 +22,34 @@ static bool has_name(const struct cluster_member *member)
     return member->name != NULL && member->name[0] != '\0';
 }
 
-/* `comma` says that another field comes before. */
-static void write_attribute_fields(struct buf *out, const struct cluster_member *member, bool comma)
+static void write_attribute_fields(struct buf *out, const struct cluster_member *member)
 {
-    if (has_name(member)) {
-        buf_append_string(out, comma ? ",\"name\":" : "\"name\":");
-        write_text(out, member->name);
-        comma = true;
-    }
-    if (member->client_urls.count > 0) {
-        buf_append_string(out, comma ? ",\"clientURLs\":" : "\"clientURLs\":");
-        write_urls(out, &member->client_urls);
-    }
+    if (has_name(member)) json_add_go_string(out, "name", member->name);
+    if (member->client_urls.count > 0)
+        json_add_go_strings(out, "clientURLs", member->client_urls.items, member->client_urls.count);
 }
 
 void cluster_member_write(struct buf *out, const struct cluster_member *member)
 {
-    buf_printf(out, "{\"id\":%" PRIu64 ",", member->id);
+    json_open(out, NULL, '{');
+    json_add_uint(out, "id", member->id);
     write_raft_fields(out, member);
-    write_attribute_fields(out, member, true);
-    buf_append_byte(out, '}');
+    write_attribute_fields(out, member);
+    json_close(out, '}');
 }
 
 void cluster_write_raft_attributes(struct buf *out, const struct cluster_member *member)
 {
-    buf_append_byte(out, '{');
+    json_open(out, NULL, '{');
     write_raft_fields(out, member);
-    buf_append_byte(out, '}');
+    json_close(out, '}');
 }
 
 void cluster_write_attributes(struct buf *out, const struct cluster_member *member)
 {
-    buf_append_byte(out, '{');
-    write_attribute_fields(out, member, false);
-    buf_append_byte(out, '}');
+    json_open(out, NULL, '{');
+    write_attribute_fields(out, member);
+    json_close(out, '}');
 }
 
 static void read_urls(struct json_reader *reader, struct cluster_urls *urls)
@@ -163,12 +140,9 @@ struct error *cluster_member_parse(struct bytes json, struct cluster_member *mem
 
 void cluster_members_write(struct buf *out, const struct cluster *cluster)
 {
-    buf_append_byte(out, '[');
-    for (size_t i = 0; i < cluster->count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        cluster_member_write(out, &cluster->members[i]);
-    }
-    buf_append_byte(out, ']');
+    json_open(out, NULL, '[');
+    for (size_t i = 0; i < cluster->count; i++) cluster_member_write(out, &cluster->members[i]);
+    json_close(out, ']');
 }
 
 struct error *cluster_members_parse(struct bytes json, struct cluster_member **members, size_t *count)
@@ -198,9 +172,13 @@ struct error *cluster_members_parse(struct bytes json, struct cluster_member **m
 
 void cluster_write_downgrade(struct buf *out, struct cluster_downgrade downgrade)
 {
-    buf_append_string(out, "{\"target-version\":\"");
-    if (downgrade.enabled) version_format(out, downgrade.target);
-    buf_printf(out, "\",\"enabled\":%s}", downgrade.enabled ? "true" : "false");
+    struct buf target = {0};
+    if (downgrade.enabled) version_format(&target, downgrade.target);
+    json_open(out, NULL, '{');
+    json_add_text(out, "target-version", buf_bytes(&target));
+    json_add_bool(out, "enabled", downgrade.enabled);
+    json_close(out, '}');
+    buf_deinit(&target);
 }
 
 struct error *cluster_parse_downgrade(struct bytes json, struct cluster_downgrade *downgrade)
@@ -241,17 +219,17 @@ enum { CONF_STATE_LISTS = sizeof(conf_state_lists) / sizeof(conf_state_lists[0])
 
 void cluster_conf_state_write(struct buf *out, const struct raft_conf_state *state)
 {
-    buf_append_byte(out, '{');
+    json_open(out, NULL, '{');
     for (size_t i = 0; i < CONF_STATE_LISTS; i++) {
         const struct raft_ids *ids =
             (const struct raft_ids *)(const void *)((const char *)state + conf_state_lists[i].offset);
         if (ids->count == 0) continue;
-        buf_printf(out, "\"%s\":[", conf_state_lists[i].name);
-        for (size_t j = 0; j < ids->count; j++)
-            buf_printf(out, "%s%" PRIu64, j == 0 ? "" : ",", ids->items[j]);
-        buf_append_string(out, "],");
+        json_open(out, conf_state_lists[i].name, '[');
+        for (size_t j = 0; j < ids->count; j++) json_add_uint(out, NULL, ids->items[j]);
+        json_close(out, ']');
     }
-    buf_printf(out, "\"auto_leave\":%s}", state->auto_leave ? "true" : "false");
+    json_add_bool(out, "auto_leave", state->auto_leave);
+    json_close(out, '}');
 }
 
 static void read_ids(struct json_reader *reader, struct raft_ids *ids)

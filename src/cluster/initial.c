@@ -1,4 +1,5 @@
 /* The first start: ids, and parsing and checking of --initial-cluster. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "cluster/cluster_internal.h"
@@ -93,9 +94,9 @@ static struct error *add_pair(struct cluster_initial *initial, struct bytes pair
     if (member == NULL) {
         if (initial->count == CLUSTER_MEMBERS_MAX)
             return error_new(ERROR_LIMIT, "more than %d members", (int)CLUSTER_MEMBERS_MAX);
-        initial->items = mem_realloc(initial->items, (initial->count + 1) * sizeof(initial->items[0]));
-        member = &initial->items[initial->count++];
-        *member = (struct cluster_initial_member){.name = mem_printf("%.*s", (int)name.size, name.data)};
+        ARRAY_ADD(initial->items, initial->count,
+                  (struct cluster_initial_member){.name = mem_printf("%.*s", (int)name.size, name.data)});
+        member = &initial->items[initial->count - 1];
     }
     if (member->peer_urls.count == CLUSTER_URLS_MAX)
         return error_new(ERROR_LIMIT, "more than %d URLs of %s", (int)CLUSTER_URLS_MAX, member->name);

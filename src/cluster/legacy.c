@@ -9,8 +9,7 @@
  *
  * In a .snap file, each node is an object with "Path" and either "Children" (a directory) or "Value".
  */
-#include "base/memory.h"
-#include "base/text.h"
+#include "base/json_writer.h"
 #include "base/wire.h"
 #include "cluster/cluster_internal.h"
 
@@ -169,13 +168,25 @@ struct error *cluster_refuse_v2_keys(const char *what)
 
 /* ---- writing the v2 store ---- */
 
-static void write_file(struct buf *out, struct bytes path, struct bytes value)
+static void write_file(struct buf *out, const char *directory, const char *name, const char *value)
 {
-    buf_append_string(out, "{\"Path\":");
-    text_json_quote(out, path, true);
-    buf_append_string(out, ",\"Value\":");
-    text_json_quote(out, value, true);
-    buf_append_byte(out, '}');
+    json_open(out, name, '{');
+    json_add_format(out, "Path", "%s/%s", directory, name);
+    json_add_go_string(out, "Value", value);
+    json_close(out, '}');
+}
+
+static void open_directory(struct buf *out, const char *name, const char *path)
+{
+    json_open(out, name, '{');
+    json_add_string(out, "Path", path);
+    json_open(out, "Children", '{');
+}
+
+static void close_directory(struct buf *out)
+{
+    json_close(out, '}');
+    json_close(out, '}');
 }
 
 static void write_member(struct buf *out, const struct cluster_member *member)
@@ -183,19 +194,17 @@ static void write_member(struct buf *out, const struct cluster_member *member)
     char hex[CLUSTER_HEX_ID_SIZE];
     struct buf path = {0}, value = {0};
     cluster_hex_id(hex, member->id);
-    buf_printf(out, "\"%s\":{\"Path\":\"/0/members/%s\",\"Children\":{\"raftAttributes\":", hex, hex);
-    buf_printf(&path, "/0/members/%s/raftAttributes", hex);
+    buf_printf(&path, "/0/members/%s", hex);
+
+    open_directory(out, hex, buf_string(&path));
     cluster_write_raft_attributes(&value, member);
-    write_file(out, buf_bytes(&path), buf_bytes(&value));
+    write_file(out, buf_string(&path), "raftAttributes", buf_string(&value));
     if (cluster_member_has_started(member) || member->client_urls.count > 0) {
-        buf_clear(&path);
         buf_clear(&value);
-        buf_append_string(out, ",\"attributes\":");
-        buf_printf(&path, "/0/members/%s/attributes", hex);
         cluster_write_attributes(&value, member);
-        write_file(out, buf_bytes(&path), buf_bytes(&value));
+        write_file(out, buf_string(&path), "attributes", buf_string(&value));
     }
-    buf_append_string(out, "}}");
+    close_directory(out);
     buf_deinit(&path);
     buf_deinit(&value);
 }
@@ -204,35 +213,37 @@ static void write_removed(struct buf *out, uint64_t id)
 {
     char hex[CLUSTER_HEX_ID_SIZE];
     cluster_hex_id(hex, id);
-    buf_printf(out, "\"%s\":{\"Path\":\"/0/removed_members/%s\",\"Value\":\"\"}", hex, hex);
+    write_file(out, "/0/removed_members", hex, "");
 }
 
 void cluster_v2_snapshot_write(struct buf *out, const struct cluster *cluster)
 {
-    buf_append_string(out, "{\"Root\":{\"Path\":\"/\",\"Children\":{\"0\":{\"Path\":\"/0\",\"Children\":{"
-                           "\"members\":{\"Path\":\"/0/members\",\"Children\":{");
-    for (size_t i = 0; i < cluster->count; i++) {
-        if (i > 0) buf_append_byte(out, ',');
-        write_member(out, &cluster->members[i]);
-    }
-    buf_append_string(out, "}}");
+    json_open(out, NULL, '{');
+    open_directory(out, "Root", "/");
+    open_directory(out, "0", "/0");
+    open_directory(out, "members", "/0/members");
+    for (size_t i = 0; i < cluster->count; i++) write_member(out, &cluster->members[i]);
+    close_directory(out);
+
     if (cluster->removed.count > 0) {
-        buf_append_string(out, ",\"removed_members\":{\"Path\":\"/0/removed_members\",\"Children\":{");
-        for (size_t i = 0; i < cluster->removed.count; i++) {
-            if (i > 0) buf_append_byte(out, ',');
-            write_removed(out, cluster->removed.items[i]);
-        }
-        buf_append_string(out, "}}");
+        open_directory(out, "removed_members", "/0/removed_members");
+        for (size_t i = 0; i < cluster->removed.count; i++) write_removed(out, cluster->removed.items[i]);
+        close_directory(out);
     }
     if (cluster->has_version) {
         struct buf text = {0};
         version_format(&text, cluster->version);
-        buf_append_string(out, ",\"version\":");
-        write_file(out, VERSION, buf_bytes(&text));
+        write_file(out, "/0", "version", buf_string(&text));
         buf_deinit(&text);
     }
-    buf_append_string(out, "}},\"1\":{\"Path\":\"/1\",\"Children\":{}}}},"
-                           "\"CurrentIndex\":3,\"CurrentVersion\":2}");
+    close_directory(out); /* /0 */
+
+    open_directory(out, "1", "/1");
+    close_directory(out);
+    close_directory(out); /* the root */
+    json_add_int(out, "CurrentIndex", 3);
+    json_add_int(out, "CurrentVersion", 2);
+    json_close(out, '}');
 }
 
 /* ---- reading the v2 store ---- */

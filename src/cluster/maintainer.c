@@ -130,6 +130,7 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
     if (!maintainer->is_backing_up || view->clock < maintainer->backs_up_until)
         maintainer->backs_up_until = view->clock + patience;
     maintainer->heard_at = view->clock;
+
     *answer = (struct schedule_answer){
         .member_id = maintainer->member_id,
         .reply = SCHEDULE_ANSWERED,

@@ -1,5 +1,6 @@
 #include "cluster/url.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/url_host.h"
@@ -22,8 +23,7 @@ void cluster_urls_append(struct cluster_urls *urls, struct bytes url)
     char *copy = mem_alloc(url.size + 1);
     bytes_copy(copy, url);
     copy[url.size] = '\0';
-    urls->items = mem_realloc(urls->items, (urls->count + 1) * sizeof(urls->items[0]));
-    urls->items[urls->count++] = copy;
+    ARRAY_ADD(urls->items, urls->count, copy);
 }
 
 void cluster_urls_copy(struct cluster_urls *to, const struct cluster_urls *from)

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 
 #include <stdbool.h>
+#include <sys/param.h>
 
 /* Each is a little below what triage takes for a fault. Times are milliseconds, and amounts are per second. */
 enum {
@@ -30,20 +31,15 @@ void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain)
         flip(report->conditions[i]->recent, report->conditions[i]->n_recent, report->uptime, grain);
 }
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t details)
 {
-    list->clients_left_out += list->n_clients - least(list->n_clients, count);
-    list->n_clients = least(list->n_clients, count);
-    list->n_requests = least(list->n_requests, count);
-    list->n_locks = least(list->n_locks, details);
+    list->clients_left_out += list->n_clients - MIN(list->n_clients, count);
+    list->n_clients = MIN(list->n_clients, count);
+    list->n_requests = MIN(list->n_requests, count);
+    list->n_locks = MIN(list->n_locks, details);
     for (size_t i = 0; i < list->n_clients; i++) {
-        list->clients[i]->n_requests = least(list->clients[i]->n_requests, details);
-        list->clients[i]->n_connections = least(list->clients[i]->n_connections, details - 1);
+        list->clients[i]->n_requests = MIN(list->clients[i]->n_requests, details);
+        list->clients[i]->n_connections = MIN(list->clients[i]->n_connections, details - 1);
     }
 }
 
@@ -53,7 +49,7 @@ void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t
 static uint32_t slowest(const Cetcdpb__FlightHistogram *before, const Cetcdpb__FlightHistogram *now)
 {
     if (before == NULL || now == NULL) return 0;
-    for (size_t i = least(before->n_counts, now->n_counts); i-- > 1;)
+    for (size_t i = MIN(before->n_counts, now->n_counts); i-- > 1;)
         if (now->counts[i] != before->counts[i]) return (uint32_t)((now->first << (i - 1)) / MILLISECOND);
     return 0;
 }

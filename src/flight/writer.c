@@ -1,6 +1,7 @@
 #include "flight/writer.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -58,8 +59,8 @@ struct flight_writer {
     struct buf body, records;
     struct backlog {
         struct arena *arena; /* NULL: it is empty */
-        struct buf entries;
-        size_t size;
+        struct flight_entry *entries;
+        size_t count, size;
     } backlog;
 
     struct allowance minutes;
@@ -256,14 +257,13 @@ static void hold_back(struct backlog *backlog, struct flight_entry entry)
         entry.sample = copy;
     else
         entry.event = copy;
-    buf_append(&backlog->entries, &entry, sizeof(entry));
+    ARRAY_ADD_IN(backlog->arena, backlog->entries, backlog->count, entry);
     backlog->size += sizeof(entry) + protobuf_c_message_get_packed_size(message);
 }
 
 static void clear_backlog(struct backlog *backlog)
 {
     arena_free(backlog->arena);
-    buf_deinit(&backlog->entries);
     *backlog = (struct backlog){0};
 }
 
@@ -275,9 +275,7 @@ static void add_entry(struct flight_writer *writer, const struct flight_entry *e
 
 static void write_backlog(struct flight_writer *writer)
 {
-    const struct flight_entry *entries = (const void *)writer->backlog.entries.data;
-    for (size_t i = 0; i < writer->backlog.entries.size / sizeof(*entries); i++)
-        add_entry(writer, &entries[i]);
+    for (size_t i = 0; i < writer->backlog.count; i++) add_entry(writer, &writer->backlog.entries[i]);
     clear_backlog(&writer->backlog);
 }
 

@@ -104,11 +104,13 @@ static int arrive(struct walk *walk, struct destination *destination, size_t don
     size_t stem = slash == NULL ? 0 : (size_t)(slash + 1 - path);
     int failure = enter(walk, path + done, stem - done);
     if (failure != 0) return failure;
+
     destination->name = path[stem] == 0 ? "." : path + stem;
     failure = look(walk, destination->name, &destination->status, &target);
     destination->occupant = failure != 0                             ? OCCUPANT_NONE
                             : is_planted(walk, &destination->status) ? OCCUPANT_PLANTED
                                                                      : OCCUPANT_TRUSTED;
+
     bool is_link = target != NULL && destination->occupant == OCCUPANT_TRUSTED;
     destination->is_descriptor = is_link && is_in_proc(walk);
     if (is_link && follows && !destination->is_descriptor) {

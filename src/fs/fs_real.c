@@ -1,6 +1,7 @@
 /* Implements fs.h on Linux. */
 #include "fs/fs.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
@@ -394,17 +395,11 @@ static struct error *real_list(struct fs *fs, const char *path, char ***names, s
     DIR *directory = opendir(path);
     if (directory == NULL)
         return permission_explain(error_system(errno, "list %s", path), path, PERMISSION_READ);
-    size_t capacity = 0;
     const struct dirent *entry;
     errno = 0;
     while ((entry = readdir(directory)) != NULL) {
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
-            if (*count == capacity) {
-                capacity = capacity == 0 ? 16 : capacity * 2;
-                *names = mem_realloc(*names, capacity * sizeof(**names));
-            }
-            (*names)[(*count)++] = mem_strdup(entry->d_name);
-        }
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            ARRAY_ADD(*names, *count, mem_strdup(entry->d_name));
         errno = 0;
     }
     int system = errno;

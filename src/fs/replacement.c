@@ -154,6 +154,7 @@ static struct error *open_file(struct replacement *file, const char *path)
     TRY(destination_find(place, path, false));
     if ((file->flags & REPLACEMENT_FIRST) != 0 && place->occupant != OCCUPANT_NONE)
         return error_system(EEXIST, "open %s", path);
+
     named = *place;
     struct error *error = destination_find(place, path, true);
     bool is_of_name = (file->flags & REPLACEMENT_OF_NAME) != 0 && !is_direct(place);

@@ -10,6 +10,7 @@ struct error *space_require(struct fs *fs, const char *directory, uint64_t size,
     bool may_fit = error != NULL || (available >= size && available - size >= reserve);
     error_free(error);
     if (may_fit) return NULL;
+
     struct buf text = {0};
     text_humanize_bytes(&text, available);
     buf_append_string(&text, " are free, but it needs ");

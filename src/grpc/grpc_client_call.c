@@ -1,5 +1,6 @@
 /* A call on the client. The object lives until its stream is closed, but the user's pointer is invalid after
  * on_close. */
+#include "base/array.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -401,10 +402,7 @@ void client_call_data_sent(struct grpc_client_call *call, size_t length)
 
 static void received_add(struct grpc_client_call *call, struct bytes name, struct bytes value)
 {
-    if (call->received_count == call->received_capacity) {
-        call->received_capacity = call->received_capacity == 0 ? 8 : call->received_capacity * 2;
-        call->received = mem_realloc(call->received, call->received_capacity * sizeof(*call->received));
-    }
+    ARRAY_RESERVE(call->received, call->received_capacity, call->received_count + 1);
     struct bytes kept = arena_copy(call->arena, value);
     if (name.size > 4 && memcmp(name.data + name.size - 4, "-bin", 4) == 0) {
         struct buf decoded = {0};

@@ -1,4 +1,5 @@
 /* Calls to the server's own methods without HTTP/2, used by the JSON gateway. */
+#include "base/array.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "grpc/grpc_internal.h"
@@ -83,10 +84,7 @@ static struct grpc_call *make_call(struct grpc_server *server, const struct grpc
     grpc_call_ref(call);
     struct arena *arena = grpc_call_arena(call);
     call->metadata_count = 0;
-    if (metadata_count > call->metadata_capacity) {
-        call->metadata = mem_realloc(call->metadata, metadata_count * sizeof(*call->metadata));
-        call->metadata_capacity = metadata_count;
-    }
+    ARRAY_RESERVE(call->metadata, call->metadata_capacity, metadata_count);
     for (size_t i = 0; i < metadata_count; i++) {
         call->metadata[call->metadata_count++] = (struct grpc_metadata){
             .key = arena_copy(arena, metadata[i].key),

@@ -1,5 +1,5 @@
 /* Stores the request headers and checks them before a call starts, in grpc-go's order and with its texts. */
-#include "base/memory.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "grpc/grpc_internal.h"
 
@@ -9,10 +9,7 @@ static const struct bytes grpc_type = BYTES_LITERAL("application/grpc");
 
 static void metadata_add(struct grpc_call *call, struct bytes key, struct bytes value)
 {
-    if (call->metadata_count == call->metadata_capacity) {
-        call->metadata_capacity = call->metadata_capacity == 0 ? 8 : call->metadata_capacity * 2;
-        call->metadata = mem_realloc(call->metadata, call->metadata_capacity * sizeof(*call->metadata));
-    }
+    ARRAY_RESERVE(call->metadata, call->metadata_capacity, call->metadata_count + 1);
     call->metadata[call->metadata_count++] = (struct grpc_metadata){.key = key, .value = value};
 }
 

@@ -1,5 +1,6 @@
 /* A small HTTP/1.1 client: one connection and one request at a time. Handlers may call any function. If a
  * handler calls http1_client_free, the memory is freed in the next turn of the loop. */
+#include "base/array.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
@@ -131,10 +132,7 @@ static int on_header_field(llhttp_t *parser, const char *at, size_t size)
     if (!client->in_headers) return 0;
     if (client->in_value || client->span_count == 0) {
         if (client->span_count == HTTP1_HEADERS_MAX) return HPE_USER;
-        if (client->span_count == client->span_capacity) {
-            client->span_capacity = client->span_capacity == 0 ? 16 : client->span_capacity * 2;
-            client->spans = mem_realloc(client->spans, client->span_capacity * sizeof(*client->spans));
-        }
+        ARRAY_RESERVE(client->spans, client->span_capacity, client->span_count + 1);
         client->spans[client->span_count++] = (struct http1_span){.name = client->text.size};
         client->in_value = false;
     }

@@ -1,6 +1,7 @@
 /* HTTP/1 connections of the server. A connection handles one request at a time; while the response is
  * incomplete, further input waits in `held`. The parser pauses after the headers and after the message, so
  * that handlers never run inside it. */
+#include "base/array.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
@@ -128,11 +129,7 @@ static int on_header_field(llhttp_t *parser, const char *at, size_t size)
             connection->too_large = true;
             return HPE_USER;
         }
-        if (connection->span_count == connection->span_capacity) {
-            connection->span_capacity = connection->span_capacity == 0 ? 16 : connection->span_capacity * 2;
-            connection->spans =
-                mem_realloc(connection->spans, connection->span_capacity * sizeof(*connection->spans));
-        }
+        ARRAY_RESERVE(connection->spans, connection->span_capacity, connection->span_count + 1);
         connection->spans[connection->span_count++] = (struct span){.name = connection->text.size};
         connection->in_value = false;
     }

@@ -46,6 +46,7 @@ static struct bytes next_held(struct http2_input *state, struct bytes *input)
 struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
 {
     if (state->held_size > 0) return next_held(state, input);
+
     const uint8_t *data = input->data;
     size_t size = input->size, at = 0;
     while (at < size) {
@@ -66,6 +67,7 @@ struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
         }
         at += head;
     }
+
     *input = BYTES_EMPTY;
     return bytes_of(data, size);
 }

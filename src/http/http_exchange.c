@@ -1,11 +1,10 @@
+#include "base/array.h"
 #include "base/memory.h"
 #include "http/http_internal.h"
 #include "net/transport.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-enum { HEADERS_INITIAL = 8 };
 
 /* ---- status and escapes ---- */
 
@@ -369,20 +368,11 @@ void exchange_writable(struct http_exchange *exchange)
 void http_add_header(struct http_exchange *exchange, const char *name, const char *value)
 {
     if (!http_exchange_is_live(exchange) || exchange->begun) return;
-    if (exchange->response_header_count == exchange->response_header_capacity) {
-        size_t capacity = exchange->response_header_capacity == 0 ? HEADERS_INITIAL
-                                                                  : exchange->response_header_capacity * 2;
-        struct http_header *headers = arena_alloc(exchange->arena, capacity * sizeof(*headers));
-        if (exchange->response_header_count > 0) {
-            memcpy(headers, exchange->response_headers, exchange->response_header_count * sizeof(*headers));
-        }
-        exchange->response_headers = headers;
-        exchange->response_header_capacity = capacity;
-    }
-    exchange->response_headers[exchange->response_header_count++] = (struct http_header){
+    const struct http_header header = {
         .name = arena_copy(exchange->arena, bytes_from_string(name)),
         .value = arena_copy(exchange->arena, bytes_from_string(value)),
     };
+    ARRAY_ADD_IN(exchange->arena, exchange->response_headers, exchange->response_header_count, header);
 }
 
 static void begin(struct http_exchange *exchange, int status, const char *content_type, int64_t size)

@@ -29,7 +29,7 @@ struct http_exchange {
     void *context;
     struct buf body;
     struct http_header *response_headers; /* in the arena */
-    size_t response_header_count, response_header_capacity;
+    size_t response_header_count;
     bool begun, ended; /* state of the response */
     bool body_over;    /* on_end has been called or must not be called */
     bool handler_told, closed;

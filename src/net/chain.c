@@ -1,6 +1,6 @@
 #include "net/chain.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -25,8 +25,7 @@ static struct chain_segment *segment_add(struct chain *chain)
             memcpy(chain->segments, chain->segments + chain->first, chain->count * sizeof(*chain->segments));
             chain->first = 0;
         } else {
-            chain->capacity = chain->capacity == 0 ? 4 : chain->capacity * 2;
-            chain->segments = mem_realloc(chain->segments, chain->capacity * sizeof(*chain->segments));
+            ARRAY_RESERVE(chain->segments, chain->capacity, chain->capacity + 1);
         }
     }
     return &chain->segments[chain->first + chain->count++];

@@ -153,6 +153,7 @@ void dns_find_local_names(struct arena *arena, const struct sockaddr_storage *ad
     *names = (struct dns_names){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*names->items))};
     FILE *file = fopen(_PATH_HOSTS, "re");
     if (file == NULL) return;
+
     while (getline(&line, &capacity, file) > 0) {
         line[strcspn(line, "#")] = '\0';
         if (!is_address(strtok_r(line, spaces, &rest), address)) continue;

@@ -2,6 +2,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -78,7 +79,7 @@ static void *thread_main(void *argument);
 static void start_thread(struct question *question)
 {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, thread_main, question) != 0) {
+    if (thread_start(&thread, "lookup", thread_main, question) != 0) {
         question->answer.status = EAI_AGAIN;
         announce_answer(question);
         return;
@@ -114,7 +115,6 @@ int lookup_host(const char *host, const char *port, const struct addrinfo *hints
 
 static void *thread_main(void *argument)
 {
-    pthread_setname_np(pthread_self(), "lookup");
     for (struct question *question = argument, *next; question != NULL; question = next) {
         question->function(question->subject, &question->answer);
         pthread_mutex_lock(&mutex);

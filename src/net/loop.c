@@ -1,5 +1,6 @@
 #include "net/loop.h"
 
+#include "base/array.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -150,10 +151,7 @@ void loop_timer_set(struct loop *loop, struct loop_timer *timer, int64_t at)
         else
             heap_down(loop, timer->position);
     } else {
-        if (loop->heap_count + 1 >= loop->heap_capacity) {
-            loop->heap_capacity = loop->heap_capacity == 0 ? 64 : loop->heap_capacity * 2;
-            loop->heap = mem_realloc(loop->heap, loop->heap_capacity * sizeof(struct loop_timer *));
-        }
+        ARRAY_RESERVE(loop->heap, loop->heap_capacity, loop->heap_count + 2); /* position 0 is unused */
         timer->at = at;
         heap_place(loop, ++loop->heap_count, timer);
         heap_up(loop, loop->heap_count);

@@ -76,16 +76,19 @@ static void consider(struct search *search, char *line, bool is_v4)
         fields[i] = strtok_r(i == 0 ? line : NULL, " ", &rest);
         if (fields[i] == NULL) return;
     }
+
     struct end local = parse_end(fields[LOCAL]), remote = parse_end(fields[REMOTE]);
     search->lists_our_end |= is_same(&local, &search->ours) && is_same(&remote, &search->theirs);
     search->lists_their_end |= is_same(&local, &search->theirs) && is_same(&remote, &search->ours);
     if (local.port != search->theirs.port || strcmp(fields[INODE], "0") == 0) return;
+
     bool listens = strtoul(fields[STATE], NULL, HEXADECIMAL) == TCP_LISTEN;
     enum fit fit = FIT_NOT;
     if (is_same(&local, &search->theirs))
         fit = listens ? FIT_LISTENER : is_same(&remote, &search->ours) ? FIT_CONNECTION : FIT_NOT;
     else if (listens && IN6_IS_ADDR_UNSPECIFIED(&local.address))
         fit = is_v4 ? FIT_WILDCARD_V4 : FIT_WILDCARD_V6;
+
     if (fit <= search->best) return;
     search->best = fit;
     search->user = (uid_t)strtoul(fields[USER], NULL, DECIMAL);

@@ -213,6 +213,7 @@ static void ask_to_connect(struct tunnel *tunnel)
     char *host = NULL, *port = NULL;
     struct error *error = address_split(tunnel->target, &host, &port);
     unsigned long number = error == NULL ? strtoul(port, NULL, 10) : 0;
+
     if (number == 0 || number > UINT16_MAX || strlen(host) > TEXT_MAX) {
         refuse_for(tunnel, "this is not an address");
     } else {
@@ -223,6 +224,7 @@ static void ask_to_connect(struct tunnel *tunnel)
         tunnel->stage = CONNECTING;
         send_bytes(tunnel, &request);
     }
+
     error_free(error);
     free(host);
     free(port);
@@ -266,6 +268,7 @@ static void read_result(struct tunnel *tunnel)
         "command not supported",
         "address type not supported",
     };
+
     uint8_t result = tunnel->answer.data[1];
     size_t size = result_size(&tunnel->answer);
     if (result != 0)

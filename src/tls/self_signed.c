@@ -1,6 +1,7 @@
 #include "tls/self_signed.h"
 
 #include "base/buf.h"
+#include "base/iso_time.h"
 #include "base/memory.h"
 #include "base/permission.h"
 #include "tls/tls_names.h"
@@ -163,12 +164,10 @@ static struct error *make_pair(const struct self_signed *files, const char *cons
 
 static void log_created(const struct self_signed *files, unsigned years, const struct logger *logger)
 {
-    char text[32];
     time_t end = time(NULL) + (time_t)years * DAYS_PER_YEAR * SECONDS_PER_DAY;
-    struct tm parts;
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&end, &parts));
+    const struct iso_time limit = iso_time_of_seconds(end, 0, ISO_UTC);
     log_warn(logger, "automatically generate certificates",
-             LOG_STRING("certificate-validity-bound-not-after", text));
+             LOG_STRING("certificate-validity-bound-not-after", limit.text));
     log_info(logger, "created cert file", LOG_STRING("path", files->certificate_file));
     log_info(logger, "created key file", LOG_STRING("path", files->key_file));
 }

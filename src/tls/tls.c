@@ -1,6 +1,7 @@
 /* Settings shared by all connections of one kind, and the checks of the other side's certificate. */
 #include "tls/tls_internal.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -268,10 +269,7 @@ static void split(const char *list, char ***items, size_t *count)
 {
     while (list != NULL && *list != '\0') {
         size_t size = strcspn(list, ",");
-        if (size > 0) {
-            *items = mem_realloc(*items, (*count + 1) * sizeof(**items));
-            (*items)[(*count)++] = mem_printf("%.*s", (int)size, list);
-        }
+        if (size > 0) ARRAY_ADD(*items, *count, mem_printf("%.*s", (int)size, list));
         list += size + (list[size] == ',');
     }
 }

@@ -193,6 +193,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, struct er
         .chain = {certificate},
         .length = 1,
     };
+
     int status;
     if (!is_current(certificate))
         status = X509_cmp_time(X509_get0_notAfter(certificate), NULL) > 0 ? X509_V_ERR_CERT_NOT_YET_VALID
@@ -201,6 +202,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, struct er
         status = X509_V_OK;
     else
         status = search.refusal != X509_V_OK ? search.refusal : X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
+
     if (status != X509_V_OK) *error = tls_error_verify(status, certificate);
     if (status == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY && search.hint != NULL) {
         struct error *plain = *error;

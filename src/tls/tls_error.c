@@ -1,7 +1,7 @@
 /* Translates OpenSSL's errors to the texts of Go's crypto/tls, which appear in etcd's logs and clients. */
 #include "tls/tls_internal.h"
 
-#include "base/memory.h"
+#include "base/iso_time.h"
 
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -98,24 +98,16 @@ struct error *tls_error_take(struct tls_handshake *handshake)
     return error;
 }
 
-/* Formats a time as "2026-11-29T20:29:21Z". */
-static void time_text(char text[32], const struct tm *when)
-{
-    strftime(text, 32, "%Y-%m-%dT%H:%M:%SZ", when);
-}
-
 static struct error *out_of_date(const X509 *certificate, bool is_over)
 {
-    char now_text[32], limit_text[32] = "?";
-    struct tm now, limit;
-    time_t seconds = time(NULL);
-    time_text(now_text, gmtime_r(&seconds, &now));
+    struct iso_time now = iso_time_of_seconds(time(NULL), 0, ISO_UTC), limit = {"?"};
+    struct tm parts;
     const ASN1_TIME *bound = is_over ? X509_get0_notAfter(certificate) : X509_get0_notBefore(certificate);
-    if (ASN1_TIME_to_tm(bound, &limit) == 1) time_text(limit_text, &limit);
+    if (ASN1_TIME_to_tm(bound, &parts) == 1) limit = iso_time_of_seconds(timegm(&parts), 0, ISO_UTC);
     return error_new(ERROR_EXPIRED,
                      "tls: failed to verify certificate: x509: certificate has expired or is not yet valid: "
                      "current time %s is %s %s",
-                     now_text, is_over ? "after" : "before", limit_text);
+                     now.text, is_over ? "after" : "before", limit.text);
 }
 
 struct error *tls_error_verify(int status, const X509 *certificate)

@@ -1,5 +1,6 @@
 #include "tls/tls_files.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -531,11 +532,9 @@ static void gather_serials(struct tls_crl_file *crl)
     for (int i = 0; i < sk_X509_CRL_num(crl->lists); i++) {
         STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(sk_X509_CRL_value(crl->lists, i));
         int count = sk_X509_REVOKED_num(entries);
-        if (count <= 0) continue;
-        crl->serials = mem_realloc(crl->serials, (crl->serial_count + (size_t)count) * sizeof(*crl->serials));
         for (int j = 0; j < count; j++)
-            crl->serials[crl->serial_count++] =
-                X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, j));
+            ARRAY_ADD(crl->serials, crl->serial_count,
+                      X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, j)));
     }
     if (crl->serial_count > 0) qsort(crl->serials, crl->serial_count, sizeof(*crl->serials), compare_serials);
 }

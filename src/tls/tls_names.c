@@ -1,5 +1,6 @@
 #include "tls/tls_names.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <arpa/inet.h>
@@ -80,18 +81,12 @@ bool tls_names_match(struct bytes pattern, struct bytes host)
 
 /* ---- reading certificates ---- */
 
-static void add(char ***list, size_t *count, char *name)
-{
-    *list = mem_realloc(*list, (*count + 1) * sizeof(**list));
-    (*list)[(*count)++] = name;
-}
-
 static void add_dns(struct tls_names *names, const ASN1_STRING *name)
 {
     const uint8_t *data = ASN1_STRING_get0_data(name);
     int size = ASN1_STRING_length(name);
     if (size < 0 || (size > 0 && memchr(data, 0, (size_t)size) != NULL)) return;
-    add(&names->dns, &names->dns_count, mem_printf("%.*s", size, size == 0 ? "" : (const char *)data));
+    ARRAY_ADD(names->dns, names->dns_count, mem_printf("%.*s", size, size == 0 ? "" : (const char *)data));
 }
 
 static void add_ip(struct tls_names *names, const ASN1_STRING *address)
@@ -104,7 +99,7 @@ static void add_ip(struct tls_names *names, const ASN1_STRING *address)
         inet_ntop(AF_INET, data + 12, text, sizeof(text));
     else
         inet_ntop(size == 4 ? AF_INET : AF_INET6, data, text, sizeof(text));
-    add(&names->ip, &names->ip_count, mem_strdup(text));
+    ARRAY_ADD(names->ip, names->ip_count, mem_strdup(text));
 }
 
 void tls_names_read(const struct x509_st *certificate, struct tls_names *names)
