@@ -195,10 +195,10 @@ static void handle_other_origin(struct node *node, const struct raft_message *me
 static void release(struct node *node, const struct raft_message *message, const struct node_peer_view *view)
 {
     if (view == NULL || node->fence.reason != NULL) return;
+    /* A lone voter has elected itself, so its log proves nothing against a peer with another origin. */
     if (!has_other_origin(node, view))
         error_free(node_message(node, message));
-    else if (is_from_foreign_cluster(
-                 node, message)) /* a lone voter has elected itself, so its log proves nothing */
+    else if (is_from_foreign_cluster(node, message))
         fence_if_foreign_leader(node, message);
     else
         handle_other_origin(node, message, view->origin);

@@ -4,12 +4,12 @@
  *     the node       ─ node_lend_raft ─▶ one entry, one read, watchers that catch up ─▶ node_reclaim_raft ─
  *     the stand-in                         ticks, messages, log writes
  *
- * The stand-in has raft, the fence, the in-memory log, the progress of log writes, the queue of entries to apply,
- * what is known about snapshots, and the outboxes for the log and for peers. The work has everything else. Both may
+ * The stand-in owns raft, the fence, the in-memory log, the progress of log writes, the queue of entries to apply,
+ * what is known about snapshots, and the outboxes for the log and for peers. The node owns everything else. Both may
  * read what only changes while raft is not lent: the cluster, the time, the applied index, the size of the backend,
  * and node_pipeline.
  *
- * What raft reports for the rest of the node (a new leader, term or commit index, confirmed reads) is kept
+ * What raft reports for the rest of the node (a new leader, term or commit index, confirmed reads) is deferred
  * until the next node_tick. Until then no further entry is applied.
  *
  * While raft is lent, node->raft is NULL outside the steps of the stand-in. So work that uses it by mistake
