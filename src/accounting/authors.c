@@ -14,8 +14,8 @@ struct run {
 };
 
 struct authors {
-    uint64_t count;              /* of all runs so far */
-    struct caller *users[USERS]; /* recent ones, by the hash of their name */
+    uint64_t count;              /* the number of runs ever added */
+    struct caller *users[USERS]; /* a cache of recent users, indexed by the hash of the name */
     struct run runs[AUTHORS_MAX];
 };
 

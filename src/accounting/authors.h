@@ -1,5 +1,7 @@
-/* authors: who has made the latest revisions. Consecutive revisions of one caller share a place, and there are
- * AUTHORS_MAX places. Nothing of it is stored. Only the node's thread may use it. */
+/* authors: remembers which client wrote each of the latest revisions, so that the tools can show who changed a key.
+ *
+ * It is a ring of AUTHORS_MAX runs, in memory only. A run is a series of consecutive revisions by one caller. Only the
+ * node's thread may use it. */
 #ifndef ACCOUNTING_AUTHORS_H
 #define ACCOUNTING_AUTHORS_H
 
@@ -13,12 +15,13 @@ struct authors *authors_new(void) __attribute__((returns_nonnull, warn_unused_re
 /* Accepts NULL. */
 void authors_free(struct authors *authors);
 
-/* Revisions must increase, and may have gaps. Takes a reference to the caller. NULL: a lease has expired. */
+/* Records the author of a revision, and takes a reference to it. A NULL caller means that a lease expired. Revisions
+ * must increase, and may have gaps. */
 void authors_add(struct authors *authors, int64_t revision, struct caller *caller);
-/* For a change that another member has received, of which the log tells only the user. */
+/* Records a write that came through another member. The raft log tells only its user. */
 void authors_add_user(struct authors *authors, int64_t revision, struct bytes user);
 
-/* Fills in all but the header. */
+/* Answers an Authors request. The response header is left to the caller. */
 void authors_list(const struct authors *authors, const Cetcdpb__AuthorsRequest *request, struct arena *arena,
                   Cetcdpb__AuthorsResponse *response);
 

@@ -1,5 +1,7 @@
-/* caller: who has made a request. A caller never changes, and everything that names it shares it by reference. Its
- * texts come from clients, so they may be any bytes. Only one thread at a time may use callers. */
+/* caller: the identity behind a request: user, certificate, user agent and network address.
+ *
+ * A caller is immutable and reference-counted. Its texts come from clients, so they may be any bytes. Only one thread
+ * at a time may use callers. */
 #ifndef ACCOUNTING_CALLER_H
 #define ACCOUNTING_CALLER_H
 
@@ -9,8 +11,8 @@
 #include "clients.pb-c.h"
 
 enum {
-    CALLER_TEXT_MAX = 128, /* bytes that are kept of each text */
-    CALLER_ID_SIZE = 13,   /* of the id of a client, with its zero */
+    CALLER_TEXT_MAX = 128, /* longer names are truncated to this many bytes */
+    CALLER_ID_SIZE = 13,   /* the size of a client id, including the terminating zero */
 };
 
 struct caller_names {
@@ -31,31 +33,31 @@ static inline struct bytes caller_cut(struct bytes text)
     return bytes_of(text.data, text.size < CALLER_TEXT_MAX ? text.size : CALLER_TEXT_MAX);
 }
 
-/* Whether it calls itself etcdtop, which polls all the time. Anybody can. */
+/* Whether the user agent is one of our monitoring tools, which poll all the time. Any client can claim to be one. */
 static inline bool caller_is_dashboard(struct bytes agent)
 {
     return bytes_starts_with(agent, BYTES_LITERAL("etcdtop/")) ||
            bytes_starts_with(agent, BYTES_LITERAL("etcdctl-diagnose/"));
 }
 
-/* Whether both belong to one client. `other` may be NULL. */
+/* Whether two callers differ at most in their connection's address. `other` may be NULL. */
 static inline bool caller_is_client_of(const struct caller *caller, const struct caller *other)
 {
     return other != NULL && bytes_equal(caller->client, other->client);
 }
 
-/* Copies the names, and cuts them off. */
+/* Copies the names, truncated to CALLER_TEXT_MAX. */
 struct caller *caller_new(const struct caller_names *names)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Both accept NULL. */
 struct caller *caller_ref(struct caller *caller);
 void caller_unref(struct caller *caller);
 
-/* The id of its client. */
+/* Writes the client id: a hash that all connections of a client share. */
 void caller_id(const struct caller *caller, char id[CALLER_ID_SIZE]);
 Cetcdpb__Caller *caller_to_message(const struct caller *caller, struct arena *arena)
     __attribute__((returns_nonnull));
-/* Any bytes as the printable text that clients.proto promises. */
+/* Escapes arbitrary bytes like Go's %q, without the quotes. proto/clients.proto promises printable strings. */
 char *caller_printable(struct bytes text, struct arena *arena) __attribute__((returns_nonnull));
 
 #endif

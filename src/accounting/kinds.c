@@ -15,7 +15,7 @@ _Static_assert(API_METHOD_COUNT <= UINT8_MAX, "a row's name has one byte for the
 
 /* ---- prefixes ---- */
 
-/* The beginning that all keys of a range have. */
+/* Returns the size of the prefix that all keys of a range share. */
 static size_t shared_size(struct bytes key, struct bytes end)
 {
     if (end.size == 0) return key.size;
@@ -25,7 +25,8 @@ static size_t shared_size(struct bytes key, struct bytes end)
     return size + ends_prefix;
 }
 
-/* The size of the first `most` levels; 0 if there is none. A slash at the start ends no level. */
+/* Returns the size of the key's first `most` slash-terminated levels; 0 if it has none. A leading slash ends no
+ * level. */
 static size_t size_of_levels(struct bytes key, size_t most, size_t *levels)
 {
     size_t size = 0;

@@ -1,10 +1,9 @@
-/* kinds: a meter for each kind of request, which is a method with a prefix of keys, in bounded memory.
+/* kinds: a table of request costs by kind, in bounded memory. A kind is a method with a key prefix.
  *
- * A prefix has up to three levels: /registry/pods/default/. As a table fills up, it first refuses new prefixes of
- * three levels, then those of two and one. Their requests count under the next shorter prefix. A table that has
- * refused one merges its lighter rows into shorter prefixes, once a second at most, which makes room for a new heavy
- * one. So the sum for each method is always exact, and /jobs/ gets a row even if each job has a prefix of its own.
- */
+ * A prefix has up to three levels: /registry/pods/default/. As the table fills up, it first refuses new prefixes of
+ * three levels, then those of two and one. Their requests count under the next shorter prefix. After a refusal, at most
+ * once a second, the table merges its lighter rows into shorter prefixes, to make room for a new heavy row. So the sum
+ * for each method is always exact, and /jobs/ gets a row even if each job has a prefix of its own. */
 #ifndef ACCOUNTING_KINDS_H
 #define ACCOUNTING_KINDS_H
 
@@ -18,18 +17,18 @@ struct kind {
     enum api_method_id method;
     bool has_keys;
     struct bytes prefix;
-    /* These do not tell rows apart. A row has them as long as all its requests have had them. */
-    bool has_single_keys; /* no range */
+    /* These flags are not part of a row's identity. A row keeps a flag as long as all its requests had it. */
+    bool has_single_keys; /* the request names a key, not a range */
     bool has_exact_key;   /* the only key is the prefix itself */
 };
 
 /* The kind of a request for these keys (api/keys.h). The prefix points into `key`. A key without levels is cut
  * off before its first digit. */
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
-/* The kind that has the keys of both. The prefix points into that of `first`. */
+/* Returns the narrowest kind that covers the keys of both. Its prefix points into that of `first`. */
 struct kind kind_of_both(const struct kind *first, const struct kind *second);
 
-/* Like load_weight, but by what is being done: the leases that were granted earlier do not count. */
+/* Like load_weight, but ignores the leases that are held, so that kinds are ranked by their current activity. */
 double kind_weight(const struct load *part, const struct load *all);
 
 struct kind_row {
@@ -43,9 +42,9 @@ struct kind_row {
 struct kinds {
     struct kind_row *rows;
     uint64_t generation; /* changes when rows are freed */
-    int64_t merged_at;   /* second */
-    bool has_refused;    /* since then */
-    bool is_approximate; /* it has ever refused a prefix */
+    int64_t merged_at;   /* the second in which light rows were last merged */
+    bool has_refused;    /* a prefix was refused since that merge */
+    bool is_approximate; /* a prefix was refused at some time */
 };
 
 void kinds_deinit(struct kinds *kinds);
@@ -53,7 +52,7 @@ static inline size_t kinds_count(const struct kinds *kinds)
 {
     return HASH_COUNT(kinds->rows);
 }
-/* Whether the row is that of this kind, and stays as it is if the kind counts in it. */
+/* Whether a request of this kind can be counted in the row without changing the row's flags. */
 static inline bool kind_row_fits(const struct kind_row *row, const struct kind *kind)
 {
     const struct kind *own = &row->kind;
@@ -68,7 +67,7 @@ struct kind_row *kinds_row(struct kinds *kinds, const struct kind *kind, size_t 
     __attribute__((returns_nonnull));
 /* Adds all rows of `kinds` to `sum`. */
 void kinds_merge(struct kinds *sum, const struct kinds *kinds, size_t limit, int64_t now);
-/* The `limit` heaviest rows. */
+/* Returns the `limit` heaviest rows as protobuf messages. */
 Cetcdpb__RequestKind **kinds_to_messages(const struct kinds *kinds, size_t limit, int64_t now,
                                          struct arena *arena, size_t *count);
 

@@ -151,7 +151,7 @@ static void join(struct ledger *ledger, struct ledger_connection *connection,
     connection->row = NULL;
 }
 
-/* Returns the reference to its caller. */
+/* Detaches a connection from its client. Returns its reference to the caller, which must be released. */
 static struct caller *leave(struct ledger *ledger, struct ledger_connection *connection)
 {
     LIST_REMOVE(connection, link);

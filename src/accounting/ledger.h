@@ -19,7 +19,7 @@
 
 enum {
     LEDGER_ABSENT_MAX = 1024,
-    LEDGER_LEASES_MAX = 200000, /* whose client is known */
+    LEDGER_LEASES_MAX = 200000, /* the owners of further leases are not tracked */
 };
 
 struct ledger;
@@ -35,27 +35,27 @@ void ledger_advance(struct ledger *ledger, int64_t now);
 
 /* ---- connections ---- */
 
-/* The names are copied. `owner` is for ledger_match. */
+/* Registers a new connection. The names are copied, and ledger_match reports `owner`. */
 struct ledger_connection *ledger_connect(struct ledger *ledger, const struct caller_names *names, void *owner)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Close its streams first. */
+/* Removes a connection, whose streams must be closed already. */
 void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connection);
-/* Somebody else makes its next requests. */
+/* Moves a connection to another client, for example after a login as another user. */
 void ledger_rename(struct ledger *ledger, struct ledger_connection *connection,
                    const struct caller_names *names);
-/* Borrowed until the next ledger_rename. */
+/* Returns the connection's identity, which is borrowed until the next ledger_rename. */
 struct caller *ledger_caller(const struct ledger_connection *connection);
 void ledger_count(struct ledger *ledger, struct ledger_connection *connection, const struct kind *kind,
                   const struct common_cost *cost);
-/* Adds to any measure, under the kind that was counted last. Call it right after ledger_count. */
+/* Adds a further cost to the request that ledger_count has just counted. */
 void ledger_charge(struct ledger_connection *connection, enum cost_measure measure, uint64_t amount);
 
 /* ---- leases ---- */
 
 void ledger_lease_granted(struct ledger *ledger, const struct ledger_connection *connection, int64_t id);
-/* The lease need not be known. */
+/* Forgets a lease. An unknown id is ignored. */
 void ledger_lease_ended(struct ledger *ledger, int64_t id);
-/* For the case that some ends were missed. */
+/* Forgets the leases that no longer exist, in case ledger_lease_ended was not called for some. */
 void ledger_check_leases(struct ledger *ledger, bool (*exists)(void *context, int64_t id), void *context);
 
 /* ---- watch streams ---- */
@@ -65,18 +65,19 @@ struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_co
                                          const struct watch_stream *watches)
     __attribute__((returns_nonnull, warn_unused_result));
 void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream);
-/* A watcher was asked for. What a stream sends counts under the prefix that all its watchers have had. */
+/* Records a new watcher. The bytes that a stream sends count under the common prefix of all its watchers so far. */
 void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind);
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes);
-/* A watcher that was accepted has ended with an error. */
+/* Counts an error for a watcher that failed after it was created. */
 void ledger_stream_failed(struct ledger *ledger, struct ledger_stream *stream);
 
-/* How many streams wait for their clients to read. It looks at each. */
+/* Counts the watch streams whose clients do not read fast enough. It visits every stream. */
 size_t ledger_slow_streams(const struct ledger *ledger);
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
-/* Fills in all but the header. The client of `left_out`, which may be NULL, is not in the sum of the kinds. */
+/* Answers a ClientList request, except for the header. The totals by kind omit the client of `left_out`, which may be
+ * NULL. */
 void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request,
                  const struct caller *left_out, struct arena *arena, Cetcdpb__ClientListResponse *response);
 /* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. Returns the client

@@ -14,33 +14,32 @@ struct ledger_lease {
 struct ledger_client {
     struct meter meter;
     struct kinds kinds;
-    struct caller *caller; /* of its first connection */
+    struct caller *caller; /* the identity of the client's first connection */
     char id[CALLER_ID_SIZE];
     LIST_HEAD(, ledger_connection) connections;
     LIST_HEAD(, ledger_stream) streams;
     LIST_HEAD(, ledger_lease) leases;
     size_t connection_count, lease_count;
-    size_t holders;    /* its connections and streams; 0: it is absent */
-    UT_hash_handle hh; /* by caller->client */
+    size_t holders;    /* open connections and streams; 0: the client has left */
+    UT_hash_handle hh; /* keyed by caller->client */
 };
 
 struct ledger_connection {
     struct ledger_client *client;
     struct caller *caller;
-    struct kind_row
-        *row; /* of its latest request, if the client's kinds are still of this generation; or NULL */
+    struct kind_row *row; /* caches the last request's row, while `generation` is current; may be NULL */
     uint64_t generation;
     struct meter meter;
     int64_t opened_at;
     void *owner;
-    uint64_t matched_in; /* the last search that has found it */
+    uint64_t matched_in; /* ledger.searches when ledger_match last matched this connection */
     LIST_ENTRY(ledger_connection) link;
 };
 
 /* An event may go to ten thousand streams, so their bytes reach the meters only once a second. */
 struct ledger_stream {
-    uint64_t unmetered;                       /* bytes */
-    LIST_ENTRY(ledger_stream) unmetered_link; /* while there are any */
+    uint64_t unmetered;                       /* bytes sent, but not yet added to the meters */
+    LIST_ENTRY(ledger_stream) unmetered_link; /* in ledger.unmetered while there are such bytes */
     struct ledger_client *client;
     struct ledger_connection *connection;
     const struct watch_stream *watches;

@@ -1,4 +1,5 @@
-/* The ledger's answers. Watchers are not counted as they come and go: their streams are looked at here. */
+/* Answers queries from the ledger of client costs. Watchers are counted here, by visiting their streams, and not each
+ * time one is created or cancelled. */
 #include "accounting/ledger_internal.h"
 
 #include "accounting/target.h"

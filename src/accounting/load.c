@@ -5,7 +5,8 @@
 
 #include <stdlib.h>
 
-/* A load of this size is worth half of its share. Costs are for a minute. */
+/* load_weight adds these amounts to the member's totals, so that a large share of a tiny load weighs little. Costs are
+ * per minute. */
 static const struct cost notable_cost = {{
     [COST_CALLS] = 200 * UINT64_C(60),
     [COST_BYTES_IN] = 60 << 20,
@@ -30,7 +31,7 @@ static const struct gauges notable_gauges = {{
 
 #define WEIGHT_OF_THE_PAST 1e-3
 
-/* Where cetcdpb.Cost has each measure. */
+/* The offset of each counter in the message cetcdpb.Cost. */
 static const size_t cost_fields[COST_MEASURES] = {
 #define FIELD(name) offsetof(Cetcdpb__Cost, name)
     [COST_CALLS] = FIELD(calls),

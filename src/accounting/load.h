@@ -7,7 +7,7 @@
 
 #include "clients.pb-c.h"
 
-/* What is counted. */
+/* The counters that a request adds to. */
 enum cost_measure {
     COST_CALLS,
     COST_BYTES_IN,
@@ -15,7 +15,7 @@ enum cost_measure {
     COST_NODE_TIME, /* nanoseconds */
     COST_ERRORS,
     COST_WRITES,
-    COST_COMMON, /* few calls have any of the following */
+    COST_COMMON, /* the number of common counters; few calls add to those below */
     COST_LEASE_GRANTS = COST_COMMON,
     COST_COMPACTIONS,
     COST_CONNECTIONS,
@@ -32,14 +32,14 @@ struct common_cost {
     uint64_t of[COST_COMMON];
 };
 
-/* What exists at a moment. */
+/* The gauges: amounts that are held at the moment. */
 enum load_gauge {
     LOAD_WATCHERS,
     LOAD_SLOW_WATCHERS,
     LOAD_BACKLOG_BYTES,
-    LOAD_BACKLOG_REVISIONS, /* of the slowest watcher: it is not added up */
+    LOAD_BACKLOG_REVISIONS, /* how far the slowest watcher lags; a maximum, not a sum */
     LOAD_LEASES,
-    LOAD_AWAITED_REVISION, /* the highest */
+    LOAD_AWAITED_REVISION, /* the highest revision that a watcher waits for */
     LOAD_GAUGES,
 };
 
@@ -61,13 +61,13 @@ void load_add(struct load *sum, const struct load *load);
  * between parts that are idle. */
 double load_weight(const struct load *part, const struct load *all);
 
-/* An item of a list that is put in order. */
+/* An item with its sort key, for weighed_sort. */
 struct weighed {
     double weight;
     void *item;
     size_t position; /* set by weighed_sort */
 };
-/* The heaviest first. Equal ones keep their order. */
+/* Sorts by descending weight. The sort is stable. */
 void weighed_sort(struct weighed *items, size_t count);
 
 /* A message that is NULL, or lacks parts, counts as zero. */

@@ -12,7 +12,7 @@
 struct lock_key {
     struct lock *lock;
     struct caller *caller;
-    int64_t lease, since; /* when it began to wait, or to hold */
+    int64_t lease, since; /* `since`: when the contender began to wait for the lock, or to hold it */
     TAILQ_ENTRY(lock_key) link;
     UT_hash_handle hh;
     uint8_t key[];
@@ -21,7 +21,7 @@ struct lock_key {
 struct lock {
     TAILQ_HEAD(, lock_key) queue; /* the holder is first */
     size_t waiters;
-    LIST_ENTRY(lock) link; /* while it has waiters */
+    LIST_ENTRY(lock) link; /* in locks.contended while the lock has waiters */
     UT_hash_handle hh;
     uint8_t name[];
 };
@@ -73,7 +73,7 @@ static void remove_key(struct locks *locks, struct lock_key *removed, int64_t no
     if (waiter == NULL) {
         HASH_DEL(locks->locks, lock); /* NOLINT(clang-analyzer-core.NullDereference): it is in the table */
         free(lock);
-    } else { /* it waits no longer */
+    } else { /* the waiter has got the lock, or has given up */
         waiter->since = now;
         locks->own_waiters -= waiter->caller != NULL;
         if (--lock->waiters == 0) LIST_REMOVE(lock, link);

@@ -23,17 +23,17 @@ struct locks {
     struct lock *locks;
     struct lock_key *keys;
     LIST_HEAD(, lock) contended;
-    size_t own_waiters; /* those with a caller */
+    size_t own_waiters; /* waiters that are clients of this member */
 };
 
-/* Makes it empty. */
+/* Forgets all locks and frees their memory. */
 void locks_clear(struct locks *locks);
-/* Whether this is the name of a contender with this lease. */
+/* Whether the key has the form NAME/LEASE for this lease. */
 bool locks_key_is_of(struct bytes key, int64_t lease);
-/* Such a key was created without a value, after all that were added before. `caller` is NULL unless it is this member's
- * client; a reference is taken. */
+/* Puts a newly created lock key at the end of its lock's queue. `caller` is NULL if the key came through another
+ * member; otherwise a reference is taken. */
 void locks_add(struct locks *locks, struct bytes key, int64_t lease, struct caller *caller, int64_t now);
-/* Any key was deleted. */
+/* Reports a deleted key. Keys that belong to no lock are ignored. */
 void locks_remove(struct locks *locks, struct bytes key, int64_t now);
 /* Fills in response->locks. */
 void locks_list(const struct locks *locks, int64_t now, struct arena *arena,

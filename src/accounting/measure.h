@@ -1,4 +1,5 @@
-/* measure: the measures of a load that the tools show and sort by. */
+/* measure: the columns in which etcdctl and etcdtop show a client's load, such as calls or bytes per second. One table
+ * gives each its name for sorting, its title, its unit and its place in a struct load. */
 #ifndef ACCOUNTING_MEASURE_H
 #define ACCOUNTING_MEASURE_H
 
@@ -25,8 +26,8 @@ enum measure_id {
 };
 
 struct measure {
-    const char *name;  /* "out" */
-    const char *title; /* of a column: "OUT/s" */
+    const char *name;  /* for choosing the sort order, such as "out" */
+    const char *title; /* the column heading, such as "OUT/s" */
     enum measure_unit { MEASURE_COUNT, MEASURE_BYTES, MEASURE_FRACTION } unit;
     bool is_rate;
     size_t index; /* an enum cost_measure if it is a rate, else an enum load_gauge */
@@ -34,7 +35,7 @@ struct measure {
 
 extern const struct measure measures[MEASURES];
 
-/* Rates are for a second; times are fractions of that second. NULL counts as zero. */
+/* Reads one measure from a load, which may be NULL. Rates are per second, and times are fractions of a second. */
 double measure_of(const Cetcdpb__Load *load, enum measure_id id);
 
 #endif

@@ -8,10 +8,10 @@
 enum { METER_SECONDS = 4 };
 
 struct meter {
-    int64_t second; /* of its last use */
+    int64_t second; /* when the meter was last used */
     struct cost total;
-    struct cost at_start[METER_SECONDS]; /* of second s, at s % METER_SECONDS */
-    struct gauges now;                   /* set by the owner */
+    struct cost at_start[METER_SECONDS]; /* the total when second s began, at s % METER_SECONDS */
+    struct gauges now;                   /* current gauges, set by the meter's owner */
 };
 
 void meter_advance(struct meter *meter, int64_t second);
@@ -23,9 +23,9 @@ static inline void meter_add(struct meter *meter, int64_t second, const struct c
     for (size_t i = 0; i < COST_COMMON; i++) meter->total.of[i] += cost->of[i];
 }
 
-/* Adds all that `meter` knows to `sum`. */
+/* Adds the totals, the recent history and the gauges of `meter` to `sum`. */
 void meter_merge(struct meter *sum, const struct meter *meter);
-/* `now` is in nanoseconds. */
+/* Returns the totals, gauges and recent rates. `now` is in nanoseconds. */
 struct load meter_load(const struct meter *meter, int64_t now);
 
 #endif

@@ -13,7 +13,7 @@ struct entry {
 
 struct period {
     int64_t number;
-    int64_t least; /* the rank of its least entry */
+    int64_t least; /* the lowest rank among the entries, which a new request must exceed */
     struct entry entries[SLOW_LOG_PER_PERIOD];
 };
 

@@ -24,10 +24,10 @@ struct slow_request {
     struct caller *caller;
     int64_t ended, took, node_time;
     uint64_t bytes_in, bytes_out;
-    const char *error; /* static; NULL: none */
+    const char *error; /* a static string; NULL if the request succeeded */
     struct slow_step {
-        const char *name; /* static */
-        int64_t took;     /* 0: it is left out */
+        const char *name; /* a static string */
+        int64_t took;     /* 0: the step is not reported */
     } steps[SLOW_STEPS_MAX];
 };
 
@@ -42,8 +42,8 @@ bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int
 /* Copies the keys and takes a reference to the caller, if it keeps the request. */
 void slow_log_add(struct slow_log *log, const struct slow_request *request);
 
-/* Fills in all but the header. `wall` is `now` in nanoseconds since 1970. The client of `left_out`, which may
- * be NULL, is not listed. */
+/* Answers a SlowLog request, except for the header. `wall` is `now` in nanoseconds since 1970. The client of
+ * `left_out`, which may be NULL, is not listed. */
 void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request,
                    const struct caller *left_out, int64_t now, int64_t wall, struct arena *arena,
                    Cetcdpb__SlowLogResponse *response);

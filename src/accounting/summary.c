@@ -9,7 +9,7 @@
 
 /* ---- adding up ---- */
 
-/* A list of messages, in which those with the same name are one. */
+/* An entry of a list that merges messages with the same name and adds up their loads. */
 struct item {
     void *message;
     struct load load;
@@ -22,7 +22,7 @@ struct list {
     double (*weigh)(const struct load *part, const struct load *all);
 };
 
-/* A new item has a shallow copy of the message. */
+/* Adds the load to the item of this name. If there is none, creates it with a shallow copy of the message. */
 static struct item *list_add(struct list *list, const char *name, const ProtobufCMessage *message,
                              const Cetcdpb__Load *load, bool *is_new)
 {
@@ -188,7 +188,7 @@ bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Cl
     return client->connection_count > 1 && weight >= 0.1 && weight >= 1.5 * even;
 }
 
-/* ---- words ---- */
+/* ---- formatting ---- */
 
 const char *summary_user(const Cetcdpb__Caller *caller)
 {

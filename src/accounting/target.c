@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-/* The tools print a path with the escapes of Go. */
+/* Normalises the path of a unix socket. It may have Go's escapes, if it was copied from the tools' output. */
 static struct bytes socket_address(const char *path, struct arena *arena)
 {
     struct buf plain = {0};
@@ -37,7 +37,7 @@ static void parse_network(struct target *target, const char *text, struct arena 
     char *slash = strchr(host, '/'), *bracket = strchr(host, ']'), *colon = strchr(host, ':');
     const char *port = "";
 
-    if (slash != NULL && slash[1] == '\0') *slash = '\0'; /* but 10.0.0.0/8 is no host */
+    if (slash != NULL && slash[1] == '\0') *slash = '\0'; /* drop only a final slash: 10.0.0.0/8 is no host */
     if (*host == '[' && bracket != NULL) {
         *bracket = '\0';
         host++;

@@ -1,4 +1,4 @@
-/* target: whom `client kill` means, however people write it.
+/* target: parses the argument of `client kill` into addresses that connections are matched against. It accepts:
  *
  *     10.0.0.7  10.0.0.7:51234  ::ffff:10.0.0.7  http://10.0.0.7:51234/  localhost
  *     ::1  [::1]  [0:0:0:0:0:0:0:1]:51234  fe80::1%eth0
@@ -12,13 +12,13 @@
 #include "base/arena.h"
 
 struct target {
-    const char *text;          /* without the blanks around it */
-    struct bytes addresses[2]; /* as a caller has them; the second one is mostly empty */
+    const char *text;          /* the argument without surrounding blanks */
+    struct bytes addresses[2]; /* normalised like caller_names; only localhost has a second one */
 };
 
-/* The result lies in `arena`. */
+/* Parses what the user typed. The result is allocated in `arena`. */
 struct target target_parse(const char *typed, struct arena *arena);
-/* For the host or the address of a caller. */
+/* Whether the target matches a caller's host or address. */
 bool target_means(const struct target *target, struct bytes address);
 
 #endif

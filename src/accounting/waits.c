@@ -7,7 +7,7 @@
 
 /* ---- samples ---- */
 
-/* The first numbers are those of WAIT_METRIC. */
+/* Indexes into wait_sample.numbers. Those below CALLS are the values of enum wait, read from WAIT_METRIC. */
 enum number {
     CALLS = WAIT_OTHER,
     CONNECTIONS,
@@ -37,7 +37,7 @@ enum number {
 };
 static_assert((int)NUMBERS <= (int)WAIT_SAMPLE_NUMBERS, "a sample has room for all numbers");
 
-/* A number is the sum of the samples that fit its rows. */
+/* The metrics that feed each number. If several lines of /metrics match, their values are added with `sign`. */
 static const struct source {
     const char *name, *label;
     int number, sign;
@@ -141,13 +141,13 @@ static double mean(const struct interval *interval, int time, int count)
     return rate(interval, count) > 0 ? rate(interval, time) / rate(interval, count) : 0;
 }
 
-/* What a gauge was at least, at both ends. A call that one page happens to catch proves nothing. */
+/* Returns the lower of a gauge's two readings, to ignore a call that only one scrape happened to catch. */
 static double lasting(const struct interval *interval, int gauge)
 {
     return positive(least(interval->before[gauge], interval->after[gauge]));
 }
 
-/* One read may be the tool's own. */
+/* Returns the calls in flight, less one read that may be the tool's own. */
 static double under_way(const double *numbers)
 {
     return positive(numbers[READS_BEGUN] - numbers[READS_ENDED] - 1) +
@@ -175,7 +175,7 @@ static void estimate(struct waits *waits, const struct interval *interval, doubl
     waits->of[WAIT_READER] = lasting(interval, SLOW_WATCHERS);
 }
 
-/* What holds up the calls of an etcd that its finished work does not account for. */
+/* Guesses what blocks the calls of an original etcd, when its completed work does not explain their number. */
 static enum wait obstacle(const struct interval *interval)
 {
     const double *now = interval->after, busy = 0.85;
@@ -195,7 +195,7 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     const uint32_t seen = before->seen & after->seen;
     struct waits waits = {.source = WAITS_UNKNOWN};
 
-    /* etcd computes its start anew for each page, from the host's. */
+    /* Detect a restart. etcd derives its start time from the host's at each scrape, so allow a second of jitter. */
     if (span <= 0 || after->numbers[STARTED_AT] > before->numbers[STARTED_AT] + 1 ||
         after->numbers[CPU_TIME] < before->numbers[CPU_TIME])
         return waits;
@@ -212,8 +212,8 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     }
     waits.of[WAIT_READER] += lasting(&interval, OPEN_SNAPSHOTS);
 
-    /* Two glances are a poor measure of the calls under way, so only a large surplus counts. Our members have one
-     * while a single entry takes seconds, because they add up between entries. */
+    /* Two scrapes measure the calls in flight poorly, so only a large surplus counts. Our members show a surplus while
+     * one log entry takes seconds to apply, because they update their wait counters between entries. */
     double open = least(under_way(before->numbers), under_way(after->numbers));
     if (open > 2 * waits_service(&waits))
         waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : obstacle(&interval)] +=
@@ -237,11 +237,11 @@ enum wait waits_largest(const struct waits *waits)
     return largest;
 }
 
-/* ---- who ---- */
+/* ---- the clients that cause the waits ---- */
 
 static const struct {
     const char *title;
-    enum measure_id used_by; /* MEASURES: nothing that the accounts have */
+    enum measure_id used_by; /* the client measure that uses up the resource; MEASURES: none */
 } resources[WAITS] = {
     [WAIT_ADMISSION] = {"admission", MEASURE_ADMISSION},
     [WAIT_PROCESSOR] = {"processor", MEASURE_TIME},

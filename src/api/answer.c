@@ -59,7 +59,7 @@ uint64_t answer_list_length(enum api_method_id method, struct bytes answer)
 struct reads {
     size_t count;
     uint64_t most_keys;
-    struct arena *arena; /* NULL: they are only counted */
+    struct arena *arena; /* NULL: compute only the bounds, and collect no operations */
     Etcdserverpb__RequestOp **operations;
     /* The puts so far, and what later ranges may read of them. */
     struct bytes first_put, last_put; /* the lowest and the highest key */

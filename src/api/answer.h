@@ -22,7 +22,7 @@ enum answer_kind {
 
 /* Whether the functions below look at the request of this method; otherwise it may be NULL. */
 bool answer_depends_on_request(enum api_method_id method);
-/* For a unary method. */
+/* Classifies the response that a unary request will get. */
 enum answer_kind answer_kind_of(enum api_method_id method, const void *request);
 static inline bool answer_is_repeatable(enum answer_kind kind)
 {
@@ -38,7 +38,7 @@ uint64_t answer_list_length(enum api_method_id method, struct bytes answer);
 uint64_t answer_most_keys(enum api_method_id method, const void *request);
 /* An upper bound of the bytes that the ranges of a transaction return of its own puts. */
 uint64_t answer_read_back(enum api_method_id method, const void *request);
-/* The bytes to set aside for the answer before the write is made. A guess; 0 if it has no keys. */
+/* Estimates the memory to reserve for a write's response before applying it; 0 if the response has no keys. */
 size_t answer_reserve(enum api_method_id method, const void *request);
 /* A transaction that only reads the keys that the write would return, from the data before the write. It has
  * the ranges of both branches of nested transactions, and borrows from the request. */

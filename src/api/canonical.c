@@ -9,7 +9,7 @@ enum { START_GROUP = 3, END_GROUP = 4 }; /* wire types of protobuf 2 */
 
 struct input {
     struct bytes rest;
-    const uint8_t *start; /* of the message */
+    const uint8_t *start; /* the first byte of the message */
     bool is_odd;
 };
 
@@ -178,7 +178,7 @@ static bool is_in_oneof(const ProtobufCFieldDescriptor *known)
     return (known->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
 }
 
-/* The members of a oneof share the word that says which of them is set. */
+/* Whether two fields belong to the same oneof. Such fields share the variable that says which one is set. */
 static bool are_rivals(const ProtobufCFieldDescriptor *one, const ProtobufCFieldDescriptor *other)
 {
     return is_in_oneof(one) && is_in_oneof(other) && one->quantifier_offset == other->quantifier_offset;
@@ -206,10 +206,10 @@ static uint64_t narrow(const ProtobufCFieldDescriptor *known, uint64_t value)
 struct check {
     const struct canonical_limits *limits;
     struct canonical_verdict *verdict;
-    uint64_t fields; /* so far */
+    uint64_t fields; /* the number of fields read so far */
 };
 
-/* In Go's structs, range_end is RangeEnd. */
+/* Returns etcd's error, which spells the field as in Go: range_end is RangeEnd. */
 static struct error *wrong_wire_type(const ProtobufCFieldDescriptor *known, unsigned type)
 {
     char name[64];
@@ -269,7 +269,8 @@ static struct error *check_tag(struct check *check, const ProtobufCMessageDescri
                      descriptor->short_name, (int32_t)field->number, tag);
 }
 
-/* The members of each oneof have consecutive numbers, so in order a second one follows the first. */
+/* Whether two adjacent fields are in canonical order. The fields of a oneof have consecutive numbers, so comparing
+ * neighbours finds a oneof that is set twice. */
 static bool may_follow(const ProtobufCFieldDescriptor *previous, const ProtobufCFieldDescriptor *known)
 {
     if (previous == NULL) return true;
@@ -364,7 +365,7 @@ struct walk {
     const ProtobufCMessageDescriptor *descriptor;
     struct input input;
     unsigned hint;
-    const ProtobufCFieldDescriptor *known; /* of `field`; NULL if it is unknown */
+    const ProtobufCFieldDescriptor *known; /* describes `field`; NULL for an unknown field */
     struct wire_field field;
     const uint8_t *packed_end;
 };

@@ -26,14 +26,14 @@
 #include <protobuf-c/protobuf-c.h>
 
 struct canonical_limits {
-    unsigned depth;          /* of nested messages */
-    uint64_t fields;         /* in all messages together */
-    bool refuses_zero_bytes; /* in strings */
+    unsigned depth;          /* how deeply messages may be nested */
+    uint64_t fields;         /* the most fields, counting nested messages */
+    bool refuses_zero_bytes; /* a zero byte in a string is an error */
 };
 
 struct canonical_verdict {
     bool is_odd;        /* the encoding is not the canonical one */
-    bool has_zero_byte; /* in a string */
+    bool has_zero_byte; /* some string contains a zero byte */
 };
 
 /* Checks a message in one pass, without allocating. Errors have etcd's texts, such as "proto: wrong wireType

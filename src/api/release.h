@@ -8,14 +8,14 @@
 struct release {
     const char *version;   /* such as "3.6.14" */
     const char *api_level; /* such as "3.6" */
-    bool is_later;         /* than the usual one */
+    bool is_later;         /* newer than the default release */
 };
 
 /* The release that belongs to a cluster version: the usual one, unless the cluster is beyond it. */
 const struct release *release_for_cluster(struct version cluster);
-/* The same for a value of --max-cluster-version. NULL, an empty or an invalid value gives the usual one. */
+/* Returns the release for a value of --max-cluster-version. NULL, an empty or an invalid value gives the default. */
 const struct release *release_for_setting(const char *max_cluster_version);
-/* The same for ETCD_MAX_CLUSTER_VERSION. This is for the programs that do not have the option. */
+/* Returns the release for ETCD_MAX_CLUSTER_VERSION, in the programs that lack --max-cluster-version. */
 const struct release *release_from_environment(void);
 
 /* Go's name for a machine type of uname(2). Scripts look for it in the server's version and log. */

@@ -44,10 +44,10 @@ static Cetcdpb__Usage *message_of(struct bytes path, const struct usage *usage, 
     return message;
 }
 
-/* ---- the largest ---- */
+/* ---- keeping the N largest rows ---- */
 
 struct row {
-    struct heap_node node; /* first */
+    struct heap_node node; /* must be first: nodes are cast to rows */
     struct usage usage;
     size_t path_size;
     uint8_t path[];
@@ -56,7 +56,7 @@ struct row {
 struct largest {
     struct heap rows;
     size_t limit;
-    bool prefers_later; /* of equal rows */
+    bool prefers_later; /* on a tie, a new row replaces an old one */
 };
 
 static struct row *take_smallest(struct largest *largest)
@@ -80,7 +80,7 @@ static void offer(struct largest *largest, struct bytes path, const struct usage
     heap_put(&largest->rows, &row->node, size);
 }
 
-/* Empties it, and returns the largest first. */
+/* Empties the heap into an array of messages, the largest first. */
 static Cetcdpb__Usage **take_all(struct largest *largest, struct arena *arena, size_t *count)
 {
     *count = largest->rows.count;
@@ -106,13 +106,13 @@ struct usage_tally {
     uint8_t separator;
     bool own_keys;
     struct largest directories, keys;
-    /* The directories around the last key. The first is the prefix itself. */
+    /* The stack of directories that contain the last key. The first is the request's prefix. */
     struct {
         size_t path_size;
         struct usage usage;
     } open[USAGE_DEPTH_MAX + 1];
     size_t depth;
-    uint8_t path[USAGE_PATH_MAX]; /* of the innermost one */
+    uint8_t path[USAGE_PATH_MAX]; /* the path of the innermost open directory */
 };
 
 static size_t at_most(size_t number, size_t limit)
@@ -128,7 +128,7 @@ struct usage_tally *usage_tally_new(const Cetcdpb__UsageRequest *request)
     tally->separator = request->separator == 0 ? '/' : (uint8_t)request->separator;
     tally->own_keys = request->own_keys;
     tally->directories.limit = at_most(request->directories, USAGE_ROWS_MAX);
-    /* So a directory outlasts those in it, which are complete before it. */
+    /* A directory is completed after its subdirectories, and must win a tie against them. */
     tally->directories.prefers_later = true;
     tally->keys.limit = at_most(request->keys, USAGE_ROWS_MAX);
     return tally;

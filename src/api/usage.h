@@ -14,7 +14,7 @@
 
 enum {
     USAGE_DEPTH_MAX = 32,
-    USAGE_ROWS_MAX = 10000, /* of directories, and of keys */
+    USAGE_ROWS_MAX = 10000, /* the most directories, and the most keys, in a response */
     USAGE_PATH_MAX = 4096,  /* a longer key is cut, and a longer prefix is no directory */
 };
 
@@ -28,7 +28,7 @@ struct usage {
 struct usage usage_of(const Cetcdpb__Usage *message);
 void usage_add(struct usage *sum, const struct usage *part);
 void usage_subtract(struct usage *sum, const struct usage *part);
-/* What it takes in the database. */
+/* Returns the bytes in the database, including history. */
 static inline uint64_t usage_size(const struct usage *usage)
 {
     return usage->bytes + usage->history_bytes;
@@ -50,11 +50,11 @@ void usage_tally_add(struct usage_tally *tally, struct bytes key, const struct u
 /* Frees the tally. The response lies in `arena`, and lacks `header` and `since`. */
 Cetcdpb__UsageResponse *usage_tally_finish(struct usage_tally *tally, struct arena *arena);
 
-/* ---- a response as a list of which each key is in one row ---- */
+/* ---- dividing a response into rows that do not overlap ---- */
 
 struct usage_share {
-    struct bytes path; /* of a directory, after the request's prefix; borrowed from the response */
-    bool is_rest;      /* without the directories in it that have rows of their own */
+    struct bytes path; /* the directory, relative to the request's prefix; borrowed from the response */
+    bool is_rest;      /* the row excludes subdirectories that have rows of their own */
     struct usage usage;
 };
 

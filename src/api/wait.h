@@ -1,14 +1,15 @@
-/* wait: what a call can wait for. A member accounts all the time of its clients' calls under these. */
+/* wait: the reasons for which a client's call can wait. A member attributes all the time of its calls to these, and
+ * exports the sums as metrics. */
 #ifndef API_WAIT_H
 #define API_WAIT_H
 
-/* In the order in which a call meets them. */
+/* What a call waits for, in the order of its way through the member. */
 enum wait {
     WAIT_ADMISSION, /* a TLS handshake, the check of a password, or the client's rate limit */
-    WAIT_PROCESSOR, /* its turn in the member, and the work of reading */
+    WAIT_PROCESSOR, /* a free thread, and the work of serving a read */
     WAIT_LOG,       /* the sync of this member's log */
     WAIT_QUORUM,    /* the other members: the network, their logs, or an election */
-    WAIT_APPLY,     /* committed entries, its own included, to be applied */
+    WAIT_APPLY,     /* the applying of committed entries, including the call's own */
     WAIT_PAGES,     /* pages of the database that are not in memory */
     WAIT_LOCK,      /* the holder of a lock */
     WAIT_READER,    /* its own client, which does not read what a stream sends */

@@ -23,11 +23,11 @@ static FILE *open_in(const char *folder, const char *name)
     return file;
 }
 
-/* One kind of number. `read` returns that of a group; of a limit, UINT64_MAX if there is none. */
+/* How to read one value from the cgroup files. `read` returns it for one group; for an absent limit, UINT64_MAX. */
 struct controller {
     const char *name;
     uint64_t (*read)(const char *folder, bool is_version_2);
-    bool is_summed; /* over the groups; otherwise the least counts */
+    bool is_summed; /* add the values of all groups, instead of taking the minimum */
 };
 
 static uint64_t combine(const struct controller *controller, uint64_t a, uint64_t b)
@@ -55,7 +55,7 @@ static void read_numbers(const char *folder, const char *name, long long *number
     (void)fclose(file);
 }
 
-/* The time that is allowed, and the period in which it is. Returns whether there is a quota. */
+/* Reads the CPU quota into time[0] and its period into time[1]. Returns whether there is a quota. */
 static bool read_quota(const char *folder, bool is_version_2, long long time[2])
 {
     time[0] = time[1] = 0;
@@ -95,7 +95,8 @@ static uint64_t memory_in(const char *folder, bool is_version_2)
     return bytes <= 0 ? UINT64_MAX : (uint64_t)bytes;
 }
 
-/* The lines are "ID:CONTROLLERS:PATH", without controllers for version 2. New string; NULL: there is none. */
+/* Returns the process's cgroup as a new string, or NULL. Lines of /proc/self/cgroup are "ID:CONTROLLERS:PATH", without
+ * controllers in version 2. */
 static char *own_group(const char *root, const struct controller *controller, bool is_version_2)
 {
     char *line = NULL, *group = NULL;
@@ -154,7 +155,7 @@ static char *unescape(char *path)
     return path;
 }
 
-/* "ID PARENT DEVICE TOP POINT FLAGS... - TYPE SOURCE OPTIONS" */
+/* Parses a line of mountinfo: "ID PARENT DEVICE TOP POINT FLAGS... - TYPE SOURCE OPTIONS". */
 static bool parse_mount(char *line, struct mount *mount)
 {
     char *second = strstr(line, " - "), *top = NULL;

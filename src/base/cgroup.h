@@ -11,9 +11,10 @@
  * busy, rounded up. UINT64_MAX: there is no quota, or it cannot be read. `root` is put before every path: ""
  * except in tests. */
 uint64_t cgroup_processors(const char *root);
-/* The smallest limit of memory among those groups, in bytes, or UINT64_MAX. */
+/* Returns the smallest memory limit of the process's group and its ancestors, in bytes; UINT64_MAX if there is none. */
 uint64_t cgroup_memory(const char *root);
-/* The length of all periods so far in which one of those groups has used up its quota, in microseconds. */
+/* Returns the total length of the periods in which the process's group or an ancestor was throttled, in
+ * microseconds. */
 uint64_t cgroup_throttled(const char *root);
 
 #endif

@@ -25,13 +25,14 @@ static void close_all_but(int socket, int pipe)
         if (descriptor != socket && descriptor != pipe && descriptor != dirfd(descriptors)) close(descriptor);
     }
     if (descriptors != NULL) closedir(descriptors);
-    /* Without /proc. The parent has only just started, so its own descriptors are low. */
+    /* If /proc is missing, close all low descriptors. The parent has only just started, so it has no high ones. */
     for (int descriptor = 0; descriptors == NULL && descriptor < socket + FD_SETSIZE; descriptor++)
         if (descriptor != socket && descriptor != pipe) close(descriptor);
     for (int i = 0, null = open("/dev/null", O_RDWR); i <= STDERR_FILENO; i++) dup2(null, i);
 }
 
-/* Scripts find a member by its arguments, and must not find two. The arguments lie in one row, from argv[0] on. */
+/* Overwrites the command line, so that scripts that find a member by its arguments do not find this process too. The
+ * arguments are contiguous in memory, from argv[0] on. */
 static void take_name(const char *name)
 {
     size_t size = 0;
@@ -45,7 +46,7 @@ static void take_name(const char *name)
 
 /* ---- the spare ---- */
 
-/* Before a process is replaced, so that one which keeps dying does not take a whole processor. */
+/* The pause before a process is replaced, so that a crash loop does not take a whole processor. */
 enum { PAUSE_MILLISECONDS = 100 };
 
 struct child {
@@ -53,7 +54,7 @@ struct child {
     void (*serve)(int socket, void *context);
     void *context;
     int socket;
-    pid_t spare;  /* -1: there is none */
+    pid_t spare;  /* the standby process; -1 if fork failed */
     int lifeline; /* the writing end of a pipe, whose closing wakes the spare */
 };
 

@@ -36,7 +36,7 @@ void metrics_sample(struct metrics_writer *writer, const char *labels, double va
  * divided by `unit`: 1e9 for seconds, 1e6 for milliseconds. */
 void metrics_histogram(struct metrics_writer *writer, const char *labels, struct metric_histogram *histogram,
                        double unit);
-/* The same for buckets with arbitrary bounds: counts[i] samples are at most bounds[i] (not cumulative), and
+/* Adds a histogram with arbitrary bounds: counts[i] samples are at most bounds[i] (not cumulative), and
  * counts[bound_count] are larger. */
 void metrics_buckets(struct metrics_writer *writer, const char *labels, const double *bounds,
                      const uint64_t *counts, size_t bound_count, double sum);

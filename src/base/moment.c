@@ -11,7 +11,7 @@
 #include <strings.h>
 #include <time.h>
 
-/* Bare seconds since 1970 are told from revisions by their size: etcd is from 2013. */
+/* A bare number counts as Unix time, and not as a revision, only if it lies after 2013, when etcd appeared. */
 enum { YEAR_MAX = 2200, TEXT_MAX = 100, SECONDS_DIGITS = 10, BARE_SECONDS_MIN = 1356998400 };
 
 /* ---- reading: each function moves *at only if it returns true ---- */
@@ -47,7 +47,7 @@ static int64_t take_fraction(const char **at)
     return nanoseconds;
 }
 
-/* What a clock and a calendar show. */
+/* A date and time of day as parsed, before conversion to Unix time. */
 struct reading {
     struct tm parts;
     int64_t fraction;
@@ -56,7 +56,7 @@ struct reading {
     char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
 };
 
-/* An English name, or its first three letters. Returns its place in the list, or -1. */
+/* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
 static int take_name(const char **at, const char *const *names)
 {
     size_t size = 0;
@@ -82,7 +82,7 @@ static bool take_year(const char **text, struct tm *parts)
     return true;
 }
 
-/* "Jan 2" or "2 Jan". */
+/* Parses "Jan 2" or "2 Jan". */
 static bool take_month_and_day(const char **text, struct tm *parts)
 {
     static const char *const months[] = {"January",  "February", "March",  "April",     "May",
@@ -117,7 +117,7 @@ static bool take_date(const char **text, struct tm *parts)
     return true;
 }
 
-/* Colons may be left out only after a date. */
+/* Parses a time of day. Its colons may be left out only after a date. */
 static bool take_clock(const char **text, bool needs_colons, struct reading *reading)
 {
     const char *at = *text;
@@ -144,7 +144,7 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
     return true;
 }
 
-/* Go prints a name after the offset. */
+/* Parses an optional time zone. A name after an offset, as Go prints it, is skipped. */
 static void take_zone(const char **text, struct reading *reading)
 {
     skip_blanks(text);
@@ -176,7 +176,8 @@ static bool time_in_season(const struct reading *reading, int is_summer, int64_t
            (reading->zone_name[0] == '\0' || strcmp(parts.tm_zone, reading->zone_name) == 0);
 }
 
-/* Several zones have the same name, so only the local one is known. Its name tells summer from winter. */
+/* Converts to Unix time. Zone names are ambiguous, so only the local zone's are accepted; they select daylight saving
+ * or standard time. */
 static bool time_of(const struct reading *reading, int64_t *time)
 {
     if (reading->zone_name[0] == '\0') return time_in_season(reading, -1, time);
@@ -204,7 +205,8 @@ static struct tm local_parts(int64_t time)
     return parts;
 }
 
-/* The last year that had this day. Tomorrow is a mistake, or the calendar of another zone: not last year. */
+/* Chooses the latest year in which this date has passed. Tomorrow's date stays tomorrow: it is more likely a mistake,
+ * or from another time zone, than a year old. */
 static int last_year_with(const struct tm *day, int64_t now)
 {
     struct tm tomorrow = local_parts(now + DAY);
@@ -219,7 +221,8 @@ static int weekday_of(struct tm day)
     return day.tm_wday;
 }
 
-/* With the name of a month, the year stands after the day, the clock or the zone, or nowhere. */
+/* Parses a date with an optional time. If the month is a name, the year may follow the day, the time or the zone, or be
+ * missing. */
 static bool parse_date(const char *at, int64_t now, struct reading *reading, int64_t *time)
 {
     static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday",  "Wednesday",
@@ -238,7 +241,7 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     return *at == '\0' && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
 }
 
-/* The level, the month and the day, and the clock. */
+/* Parses the timestamp of Kubernetes' klog: "I0102 15:32:05", with a level, month and day. */
 static bool parse_klog(const char *at, int64_t now, int64_t *time)
 {
     struct reading reading = {0};
@@ -252,7 +255,8 @@ static bool parse_klog(const char *at, int64_t now, int64_t *time)
     return *at == '\0' && time_of(&reading, time);
 }
 
-/* A time of day that is only a little ahead is a mistake, or the clock of another machine: not yesterday. */
+/* Parses a time without a date. A time that is still to come means yesterday, unless it is within an hour: that is more
+ * likely a mistake or clock skew. */
 static bool parse_time_of_day(const char *at, int64_t now, struct reading *result, int64_t *time)
 {
     struct reading reading = {0};
@@ -265,7 +269,7 @@ static bool parse_time_of_day(const char *at, int64_t now, struct reading *resul
     return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
 }
 
-/* Without "@" it may be a revision, unless it has a fraction, as in the journal, or is a likely time. */
+/* Parses Unix time. To tell it from a revision, it needs an "@", a fraction as in the journal, or a plausible value. */
 static bool parse_seconds(const char *at, int64_t now, int64_t *time)
 {
     char *end;
@@ -337,7 +341,8 @@ static bool shows_same(int64_t a, int64_t b)
            first.tm_min == second.tm_min;
 }
 
-/* Clocks go back by half an hour, one or two. A second occurrence that is still to come cannot be meant. */
+/* Rejects a local time that occurred twice because clocks went back, by up to two hours. If the second occurrence is
+ * still in the future, chooses the first. */
 static struct error *require_one(const char *text, int64_t now, int64_t *time)
 {
     for (int64_t step = -2 * HOUR; step <= 2 * HOUR; step += HOUR / 2) {

@@ -21,8 +21,8 @@ struct moment {
     bool is_relative; /* it was given as a time before now, so another machine should use its own clock */
 };
 
-/* Returns ERROR_INVALID, with the forms that are understood, or with both choices for a local time that has occurred
- * twice. The moment may lie in the future. */
+/* Parses any of the forms above; the result may lie in the future. The error is ERROR_INVALID, and lists the accepted
+ * forms, or both choices for an ambiguous local time. */
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     __attribute__((warn_unused_result));
 
@@ -30,13 +30,13 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
 struct moment_text {
     char text[48];
 };
-/* In local time, to the millisecond, in a form that moment_parse reads: "2026-01-02T14:32:05.250+01:00". */
+/* Formats local time to the millisecond, in a form that moment_parse reads: "2026-01-02T14:32:05.250+01:00". */
 struct moment_text moment_text(int64_t time);
 /* For lists: "14:32:05" on the local day of `now`, otherwise "2026-01-02 14:32:05". */
 struct moment_text moment_brief(int64_t time, int64_t now);
 
-/* Whether something that happened between these two times is known well enough to say on which side of a
- * moment it lies: to two seconds, or to a thousandth of its age. */
+/* Whether an interval is short enough to count as one point in time: at most two seconds, or a thousandth of its
+ * age. */
 bool moment_is_precise(int64_t earliest, int64_t latest, int64_t now);
 
 #endif

@@ -53,7 +53,8 @@ static bool arrives_by_number(long number)
     return arrives(syscall(number, -1L, -1L, -1L, -1L));
 }
 
-/* In the child. The arguments are invalid or have no effect. The C library picks this processor's variant of a call. */
+/* Tries a system call, in the child process, with arguments that are invalid or harmless. The C library picks the
+ * variant for this architecture. */
 static bool make(enum optional_call call)
 {
     switch (call) {

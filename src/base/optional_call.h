@@ -19,15 +19,15 @@ enum optional_call {
     OPTIONAL_MEMFD_CREATE,
     OPTIONAL_PREADV2,
     OPTIONAL_RENAMEAT2,
-    OPTIONAL_SETPRIORITY, /* with getpriority */
-    OPTIONAL_STATFS,      /* with fstatfs */
+    OPTIONAL_SETPRIORITY, /* also covers getpriority */
+    OPTIONAL_STATFS,      /* also covers fstatfs */
     OPTIONAL_SYNCFS,
     OPTIONAL_TIMERFD,
-    /* A member makes the others only during its start, or not at all. */
+    /* A member makes the calls below only while it starts, or not at all. */
     OPTIONAL_IO_URING,
     OPTIONAL_LANDLOCK,
     OPTIONAL_LCHOWN,
-    OPTIONAL_MLOCKALL, /* with mlock2 */
+    OPTIONAL_MLOCKALL, /* also covers mlock2 */
     OPTIONAL_SECCOMP,
     OPTIONAL_CALLS,
     OPTIONAL_CALLS_WHILE_SERVING = OPTIONAL_IO_URING,
@@ -47,8 +47,8 @@ bool optional_call_is_allowed(enum optional_call call);
 /* The result of `expression`, which makes that call; or -1, as if the kernel did not have it. */
 #define OPTIONAL_CALL(call, expression) (optional_call_is_allowed(call) ? (expression) : -1)
 
-/* Tries all that a serving member may make, and names the refused ones in one warning. Call it while the process is
- * small, and has no filter of its own. */
+/* Probes all optional calls that a serving member may make, and logs the refused ones in one warning. Call it while the
+ * process is still cheap to fork, and before it installs its own seccomp filter. */
 void optional_call_try_all(const struct logger *logger);
 
 /* Old container runtimes refuse clone3 with EPERM, and glibc then starts no thread. This makes it fall back on clone.

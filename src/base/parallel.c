@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 static atomic_bool leaves_half;
-static uint64_t quota; /* read once */
+static uint64_t quota; /* the cgroup's CPU quota in processors, read once */
 
 void parallel_leave_half(void)
 {
@@ -23,7 +23,7 @@ void parallel_leave_half(void)
 
 size_t parallel_processors_allowed(void)
 {
-    cpu_set_t allowed; /* too small for a machine with more than 1024 */
+    cpu_set_t allowed; /* sched_getaffinity fails with more than 1024 processors */
     long count = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed)
                                                                       : sysconf(_SC_NPROCESSORS_ONLN);
     return count < 1 ? 1 : (size_t)count;

@@ -15,8 +15,8 @@ size_t parallel_processors_allowed(void);
 /* The processors that threads are planned for: as many as the variable GOMAXPROCS says, or else the allowed
  * ones, as far as the cgroup's quota of processor time can keep them busy. At least 1. */
 size_t parallel_processors(void);
-/* The number of threads for `work` if a thread is worth its cost for `least` of it: from 1 to PARALLEL_MAX,
- * and not more than there are processors. */
+/* Chooses how many threads share `work`, so that each gets at least `least` of it: from 1 to PARALLEL_MAX, and no more
+ * than there are processors. */
 size_t parallel_threads(uint64_t work, uint64_t least);
 /* From now on, half of the processors are left to other work, such as requests. */
 void parallel_leave_half(void);

@@ -1,5 +1,7 @@
-/* path_call: the system calls that take a path and that a confined process may be refused. They return and set errno as
- * the originals do. They go through the program's router, if it has one, which may have a call made elsewhere. */
+/* path_call: wrappers for open, mkdir, rename, unlink and rmdir, which a sandboxed process may be refused.
+ *
+ * A program can install a router that passes such calls to a helper process. Results and errno are those of the system
+ * calls. */
 #ifndef BASE_PATH_CALL_H
 #define BASE_PATH_CALL_H
 
@@ -7,14 +9,14 @@
 
 struct path_call {
     enum path_operation { PATH_OPEN, PATH_MKDIR, PATH_RENAME, PATH_UNLINK, PATH_RMDIR } operation;
-    const char *path, *to; /* `to` is "" unless it renames */
+    const char *path, *to; /* `to` is the new name for PATH_RENAME, otherwise "" */
     int flags;
     mode_t mode;
 };
 
-/* Call it before other threads run. The router is called on any thread, also under the log's lock. */
+/* Installs the router, before other threads run. It is called on any thread, even under the logger's lock. */
 void path_call_set_router(int (*router)(const struct path_call *call));
-/* Without the router. */
+/* Makes the system call directly, bypassing the router. */
 int path_call_make(const struct path_call *call);
 
 int path_open(const char *path, int flags, mode_t mode);

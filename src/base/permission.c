@@ -25,12 +25,12 @@ void permission_add_own_folder(const char *folder)
     if (folder[0] != 0) own_folders[own_folder_count++] = folder;
 }
 
-/* ---- what is in the way ---- */
+/* ---- finding the file or folder that denies access ---- */
 
 struct obstacle {
     char path[PATH_MAX];
     struct stat status;
-    int rights; /* that are needed there, as for access() */
+    int rights; /* the rights needed on `path`, as for access() */
 };
 
 /* Replaces the path by its folder or, if it is a link and `follows`, by the link's target. */
@@ -73,14 +73,14 @@ static bool is_within(const char *path, const char *folder)
 static bool find_own_folder(const struct obstacle *obstacle, char folder[PATH_MAX])
 {
     if ((obstacle->status.st_mode & S_ISVTX) != 0 || strcmp(obstacle->path, "/") == 0)
-        return false; /* shared */
+        return false; /* a folder that others use too */
     for (size_t i = 0; i < own_folder_count; i++)
         if (realpath(own_folders[i], folder) != NULL && is_within(obstacle->path, folder)) return true;
     return false;
 }
 
-/* The program's own folder that is missing and for which `path` was needed, or NULL. A member checks the folder above
- * it with a file .touch. */
+/* Returns the program's own folder that `path` was needed to create, or NULL. A member tests the parent folder by
+ * writing a file .touch there. */
 static const char *find_missing_folder(const char *path)
 {
     char needed[PATH_MAX];
@@ -96,7 +96,7 @@ static const char *find_missing_folder(const char *path)
     return NULL;
 }
 
-/* ---- the text ---- */
+/* ---- the explanation ---- */
 
 /* Reads only /etc/passwd, because getpwuid may wait for a directory server. */
 static void append_user(struct buf *text, uid_t user)

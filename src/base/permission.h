@@ -14,8 +14,9 @@ enum permission_need {
     PERMISSION_RENAME, /* to add or remove its name, which is up to its folder */
 };
 
-/* Names a folder that is only this program's, such as the data directory. Only for such a folder does the advice cover all
- * that is in it. The path is borrowed for good, and "" is ignored. Call it before other threads run, at most four times. */
+/* Registers a folder that only this program uses, such as the data directory. A recursive chown or chmod is advised
+ * only for such folders. The path must stay valid, and "" is ignored. Call it at most four times, before other threads
+ * run. */
 void permission_add_own_folder(const char *folder);
 
 /* Returns `error`. If its errno is EACCES, EPERM or EROFS, the explanation is appended to its text. Any thread. */

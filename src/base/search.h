@@ -1,4 +1,4 @@
-/* search: finding a place in a sorted array, also for a key that is not in it. */
+/* search: binary search that also finds the insertion point of a missing key, unlike bsearch. */
 #ifndef BASE_SEARCH_H
 #define BASE_SEARCH_H
 

@@ -33,8 +33,7 @@ static enum kind kind_of(struct bytes name)
                                            "-watch-key-$",     NULL};
     static const char *const logins[] = {"-user-$", "--u-$", NULL};
 
-    char words[NAME_MAX_SIZE + sizeof("--$")] =
-        "-"; /* in lower case, each between dashes, and then an end mark */
+    char words[NAME_MAX_SIZE + sizeof("--$")] = "-"; /* the name, normalised: API_KEY becomes "-api-key-$" */
     size_t size = name.size < NAME_MAX_SIZE ? name.size : NAME_MAX_SIZE;
     for (size_t i = 0; i < size; i++) words[i + 1] = name.data[i] == '_' ? '-' : (char)tolower(name.data[i]);
     memcpy(words + size + 1, "-$", sizeof("-$"));

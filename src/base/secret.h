@@ -12,11 +12,12 @@
 
 #define SECRET_MASK "***"
 
-/* For free text such as a log, in JSON or not. A value that is not quoted counts up to the next quote or the line's end. */
+/* Appends free text or JSON with its secrets masked. An unquoted value extends to the next quote or the end of the
+ * line. */
 void secret_mask_text(struct buf *out, struct bytes text);
 bool secret_is_in(struct bytes text);
-/* For a word of a command line or an environment, or for a value. `before` is the flag or name that comes before it, or
- * "". Returns a string in the arena. */
+/* Masks one argument, environment entry or value. `before` is the flag or name that precedes it, or "". Returns a
+ * string in the arena. */
 const char *secret_mask_word(struct arena *arena, const char *before, const char *word);
 
 #endif

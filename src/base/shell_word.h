@@ -1,4 +1,4 @@
-/* shell_word: text in a command that is printed for somebody to paste into a POSIX shell. */
+/* shell_word: quotes text for the commands that we print for users to paste into a shell. */
 #ifndef BASE_SHELL_WORD_H
 #define BASE_SHELL_WORD_H
 

@@ -6,9 +6,9 @@
 #include "base/flag.h"
 
 struct start_command {
-    const char *name;         /* "grpc-proxy" */
-    const char *title;        /* "grpc proxy", for sentences */
-    const struct flag *flags; /* of `start` */
+    const char *name;         /* the subcommand, such as "grpc-proxy" */
+    const char *title;        /* its name in sentences, such as "grpc proxy" */
+    const struct flag *flags; /* the flags of `start` */
     /* Runs the command. The flags are in `memory`. Returns the exit status. */
     int (*run)(struct arena *memory, const struct flag_set *flags);
 };

@@ -1,4 +1,4 @@
-/* temporary: where temporary files go. */
+/* temporary: chooses the folder for temporary files, even on hosts without a writable /tmp. */
 #ifndef BASE_TEMPORARY_H
 #define BASE_TEMPORARY_H
 

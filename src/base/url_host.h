@@ -1,4 +1,4 @@
-/* url_host: the host of a URL, as the network's functions take it. */
+/* url_host: converts the host part of a URL to the form that getaddrinfo accepts. */
 #ifndef BASE_URL_HOST_H
 #define BASE_URL_HOST_H
 

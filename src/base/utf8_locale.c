@@ -66,7 +66,7 @@ void utf8_locale_start(void)
 {
     bool has_own = try_locale("");
     is_announced = has_own || environment_names_utf8();
-    /* Preferred to the user's own, so that the case of letters is the same for everybody. */
+    /* Prefer C.UTF-8 to the user's locale, so that case folding is the same for everybody. */
     if (try_locale(UTF8_LOCALE_NAME) || has_own) return;
 
     (void)setlocale(LC_CTYPE, "C");

@@ -17,7 +17,7 @@ void utf8_locale_start(void);
 bool utf8_locale_is_announced(void);
 /* Names the locale in the environment. readline sets LC_CTYPE from there, and so do pagers and editors. */
 void utf8_locale_export(void);
-/* glibc's file LC_CTYPE of that locale. Empty if the machine that built the program had none. */
+/* Returns the built-in copy of glibc's LC_CTYPE file for C.UTF-8. It is empty if the build machine had none. */
 struct bytes utf8_locale_tables(void);
 
 #endif

@@ -22,7 +22,7 @@ struct anchor {
 struct reader {
     struct arena *arena;
     yaml_parser_t parser;
-    yaml_event_t event; /* the current one */
+    yaml_event_t event; /* the parser's current event */
     struct anchor *anchors;
     size_t anchor_count;
     size_t merged; /* entries copied by merge keys, in total */
@@ -316,7 +316,7 @@ static struct error *open_anchor(struct reader *reader, struct document_value *v
     return NULL;
 }
 
-/* ---- all together ---- */
+/* ---- values and documents ---- */
 
 /* Reads the value at the current event and advances past it. */
 static struct error *read_value(struct reader *reader, int depth, struct document_value **out)

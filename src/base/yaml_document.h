@@ -24,18 +24,18 @@ enum document_kind {
 struct document_value {
     enum document_kind kind;
     bool is_shared;    /* also reachable through an alias or a merge key */
-    size_t line;       /* from 1 */
+    size_t line;       /* the line number, from 1 */
     const char *text;  /* scalars: as written, without quotes */
     const char *plain; /* scalars: as resolved: "true", "false", "8589934592"; else `text` */
-    const struct document_value **items; /* of a list */
-    struct document_entry *entries;      /* of a block; unique keys, sorted by byte value */
-    size_t count;                        /* of items or entries */
+    const struct document_value **items; /* for DOCUMENT_LIST */
+    struct document_entry *entries;      /* for DOCUMENT_BLOCK; unique keys, sorted by byte value */
+    size_t count;                        /* the number of items or entries */
 };
 
 struct document_entry {
     const char *key;
     const struct document_value *value;
-    size_t line;   /* of the key */
+    size_t line;   /* the line number of the key */
     bool is_alias; /* the value is written elsewhere */
 };
 

@@ -9,7 +9,7 @@
 
 enum { RANGES_DESCRIBED_MAX = 4 };
 
-/* No key is empty, and a Range refuses one. */
+/* Replaces the empty key, which Range refuses, by the smallest valid key. */
 static struct bytes at_least_smallest(struct bytes key)
 {
     return key.size == 0 ? KEY_OPEN_END : key;
@@ -151,7 +151,7 @@ bool access_needs_login(const struct access *access)
     return access->kind == ACCESS_NO_LOGIN || access->kind == ACCESS_LOGIN_REFUSED;
 }
 
-/* ---- Words ---- */
+/* ---- Describing ---- */
 
 static void describe_range(struct access_range range, struct buf *out)
 {

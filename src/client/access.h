@@ -1,6 +1,6 @@
 /* access: which keys the present user may read, so that a tool asks only for those.
  *
- * This is plain data; client/access_query.h learns it from a cluster. It is a guide and no guard: the server
+ * This is plain data; client/access_query.h learns it from a cluster. It enforces nothing: the server
  * still decides, and may have changed its mind. Zero-initialised, it is not known yet and clips nothing.
  *
  * To build one by hand:
@@ -22,30 +22,31 @@ struct access_range {
 };
 
 enum access_kind {
-    ACCESS_UNTOLD,        /* the cluster has not told, so the only way to find out is to try */
+    ACCESS_UNTOLD,        /* the permissions could not be read, so a tool must simply try */
     ACCESS_ALL,           /* authentication is off, or the user may read every key */
-    ACCESS_BY_ROLES,      /* only `ranges` */
-    ACCESS_NO_LOGIN,      /* nothing: the cluster wants a login */
-    ACCESS_LOGIN_REFUSED, /* nothing: the name, password or token is wrong */
+    ACCESS_BY_ROLES,      /* the user may read only `ranges` */
+    ACCESS_NO_LOGIN,      /* no key is readable: the cluster requires a login */
+    ACCESS_LOGIN_REFUSED, /* no key is readable: the name, password or token is wrong */
 };
 
 struct access {
-    bool is_known;       /* the first attempt to learn it has ended, if only with ACCESS_UNTOLD */
+    bool is_known;       /* a query has finished, even if with ACCESS_UNTOLD */
     bool is_limited;     /* only `ranges` may be read. Such a user is not root either */
-    uint64_t generation; /* changes whenever the rest does */
+    uint64_t generation; /* increases whenever another field changes */
     enum access_kind kind;
-    const char *user;            /* NULL: not known */
-    struct access_range *ranges; /* ascending; no two touch */
+    const char *user;            /* the user's name; NULL if it is unknown */
+    struct access_range *ranges; /* sorted; they neither overlap nor adjoin */
     size_t range_count;
     struct arena *arena;
 };
 
 void access_deinit(struct access *access);
-/* Makes it known, without any range. `user` is copied, and may be NULL. */
+/* Sets the kind, removes all ranges, and marks the access as known. `user` is copied, and may be NULL. */
 void access_reset(struct access *access, enum access_kind kind, const char *user);
 /* Adds a permission to ACCESS_BY_ROLES, with `end` as in a RangeRequest. */
 void access_allow(struct access *access, struct bytes key, struct bytes end);
-/* Copies what was learnt, and returns whether that is a change. ACCESS_UNTOLD does not replace what is known. */
+/* Copies the result of a query, and returns whether anything changed. ACCESS_UNTOLD never replaces an earlier
+ * result. */
 bool access_update(struct access *access, const struct access *learnt);
 
 /* The first readable part of [key, end), with `end` as in a RangeRequest. False: there is none. The part is borrowed
@@ -53,7 +54,7 @@ bool access_update(struct access *access, const struct access *learnt);
  * if `end` is, that is, if one key was asked for. */
 bool access_first_readable(const struct access *access, struct bytes key, struct bytes end,
                            struct access_range *part);
-/* Replaces `part` by the next one before `end`. False: it was the last. */
+/* Advances `part` to the next readable range before `end`. Returns false if there is none. */
 bool access_next_readable(const struct access *access, struct bytes end, struct access_range *part);
 /* Whether all of [key, end) is readable. */
 bool access_covers(const struct access *access, struct bytes key, struct bytes end);
@@ -66,7 +67,7 @@ bool access_needs_login(const struct access *access);
 
 /* Appends one line that is safe to show, such as "alice may read /app/ and /shared/config". */
 void access_describe(const struct access *access, struct buf *out);
-/* The same, in an arena. */
+/* Returns the line of access_describe as a string in the arena. */
 const char *access_text(const struct access *access, struct arena *arena);
 
 #endif

@@ -27,7 +27,7 @@ struct query {
 
 /* ---- Who the user is ---- */
 
-/* A JWT is HEADER.CLAIMS.SIGNATURE. NULL: the token is none. */
+/* Returns the user name in a JWT (HEADER.CLAIMS.SIGNATURE); NULL for any other token. */
 static char *user_of_token(const char *token)
 {
     const char *first = strchr(token, '.'), *last = strrchr(token, '.');
@@ -71,7 +71,8 @@ static void finish_as(struct query *query, enum access_kind kind)
 static enum access_kind kind_after(const struct client_error *error)
 {
     if (client_error_is(error, API_ERROR_USER_EMPTY)) return ACCESS_NO_LOGIN;
-    if (client_error_is(error, API_ERROR_USER_NOT_FOUND)) return ACCESS_BY_ROLES; /* a certificate's name */
+    if (client_error_is(error, API_ERROR_USER_NOT_FOUND))
+        return ACCESS_BY_ROLES; /* the certificate names no existing user */
     return client_error_is_of_login(error) ? ACCESS_LOGIN_REFUSED : ACCESS_UNTOLD;
 }
 
@@ -143,7 +144,8 @@ static void on_watch_message(struct operation *operation, ProtobufCMessage *mess
     arena_free(arena);
 }
 
-/* The range has an end, because some releases check only the first key of an open one. */
+/* Requests a watch on all keys. The range has an upper bound, because some etcd releases check only the first key of an
+ * open range. */
 static void on_watch_open(struct operation *operation)
 {
     Etcdserverpb__WatchCreateRequest__FilterType no_events[] = {
@@ -175,7 +177,7 @@ void access_query(struct client *client, const char *endpoint, int64_t deadline,
     operation_start(&query->watch, client, &handler, CLIENT_WATCH, NULL, &query->options);
 }
 
-/* ---- Waiting ---- */
+/* ---- The blocking form ---- */
 
 #define WAIT_MAX (2 * SECOND)
 
@@ -211,7 +213,7 @@ const struct access *access_query_wait(struct blocking_client *client, int64_t a
     struct waiter waiter = {.age_max = age_max};
     sem_init(&waiter.answered, 0, 0);
     blocking_run(client, ask_for_waiter, &waiter);
-    while (sem_wait(&waiter.answered) != 0) continue; /* a signal */
+    while (sem_wait(&waiter.answered) != 0) continue; /* interrupted by a signal */
     sem_destroy(&waiter.answered);
     return &waiter.client->access;
 }

@@ -22,9 +22,9 @@ typedef void access_query_fn(void *context, const struct access *learnt);
 void access_query(struct client *client, const char *endpoint, int64_t deadline, access_query_fn *done,
                   void *context);
 
-/* For a program that waits, which it does for two seconds at most. The client keeps the result, and asks again if it
- * is older than `age_max`; if it has changed, the client forgets its refusals. Without a user, nothing is asked
- * and nothing is clipped. The result changes only in this call, and lives as long as the client. */
+/* The blocking form of access_query, which waits at most two seconds. The client caches the result for `age_max`, and
+ * forgets its refused calls when the result changes. Without a user, it asks nothing and allows all keys. The result
+ * changes only in this call, and lives as long as the client. */
 const struct access *access_query_wait(struct blocking_client *client, int64_t age_max);
 
 #endif

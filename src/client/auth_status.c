@@ -78,7 +78,7 @@ void auth_status_ask(struct client *client, int64_t deadline, client_reply_fn *d
                 &(struct client_call_options){.deadline = deadline, .is_automatic = true}, on_status, query);
 }
 
-/* ---- waiting ---- */
+/* ---- the blocking form ---- */
 
 struct waiter {
     int64_t deadline;
@@ -110,7 +110,7 @@ bool auth_status_wait(struct blocking_client *client, int64_t deadline, bool *is
     struct waiter waiter = {.deadline = deadline};
     sem_init(&waiter.answered, 0, 0);
     blocking_run(client, ask_for_waiter, &waiter);
-    while (sem_wait(&waiter.answered) != 0) continue; /* a signal */
+    while (sem_wait(&waiter.answered) != 0) continue; /* interrupted by a signal */
     sem_destroy(&waiter.answered);
 
     *is_enabled = waiter.is_enabled;

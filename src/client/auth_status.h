@@ -19,7 +19,7 @@
  * 3.4, the error has the code GRPC_UNIMPLEMENTED. */
 void auth_status_ask(struct client *client, int64_t deadline, client_reply_fn *done, void *context);
 
-/* The same for a program that waits. Returns false if the status is not known. */
+/* The blocking form of auth_status_ask. Returns false if the status could not be read. */
 bool auth_status_wait(struct blocking_client *client, int64_t deadline, bool *is_enabled, uint64_t *revision);
 
 #endif

@@ -1,16 +1,17 @@
-/* The client's memory of refused calls: see client_call_options.is_automatic. */
+/* Caches the permission errors of calls that a tool makes by itself (client_call_options.is_automatic), so that polling
+ * does not repeat a denied call. */
 #include "client/internal.h"
 
 #include "base/memory.h"
 
 #include <stdlib.h>
 
-enum { REFUSALS_MAX = 4096 }; /* then the oldest is forgotten */
+enum { REFUSALS_MAX = 4096 }; /* beyond this, the oldest refusal is forgotten */
 
 struct refusal {
     const struct api_method *method;
     char *endpoint;     /* "": the call was for any member */
-    bool is_of_request; /* otherwise it holds for every call of the method */
+    bool is_of_request; /* only this request is refused, and not the whole method */
     struct buf request;
     struct client_error *error;
     TAILQ_ENTRY(refusal) all;

@@ -3,7 +3,7 @@
 #include "client/internal.h"
 
 struct client_relay {
-    struct operation operation; /* first: the handler casts */
+    struct operation operation; /* must be first: the callbacks cast it to the relay */
     const struct client_relay_handler *handler;
     void *context;
 };

@@ -10,7 +10,7 @@
 
 /* Another member is asked only as a second opinion, and may be down. */
 #define OTHER_TIMEOUT (2 * SECOND)
-/* A moment may lie so far ahead of a member's clock. */
+/* How far a time may be ahead of a member's clock before it is rejected as in the future. */
 #define CLOCK_TOLERANCE (2 * SECOND)
 
 struct inquiry {

@@ -10,7 +10,7 @@
 
 #include "times.pb-c.h"
 
-enum { TIMES_REVISIONS_MAX = 10000 }; /* in one request */
+enum { TIMES_REVISIONS_MAX = 10000 }; /* the most revisions in one request */
 
 /* The revision that the cluster had at the moment `text` (base/moment.h). It may be compacted. `timeout` limits
  * each call, in nanoseconds. The error is written for users: ERROR_INVALID if the text is no time or lies in
@@ -18,14 +18,14 @@ enum { TIMES_REVISIONS_MAX = 10000 }; /* in one request */
 struct error *times_revision_at(struct blocking_client *client, const char *text, int64_t timeout,
                                 int64_t *revision) __attribute__((warn_unused_result));
 
-/* For those who make the call themselves: the revision at the moment; 0 if this member does not know it. */
+/* Reads the revision from a RevisionTimes response; 0 if the member does not know it precisely. */
 int64_t times_revision_in_response(const Cetcdpb__RevisionTimesResponse *response);
 
 /* Sets times[i] to the time of revisions[i], in nanoseconds since 1970; 0: it is not known precisely, or the
  * call has failed. Asks one member only. */
 void times_of_revisions(struct blocking_client *client, const int64_t *revisions, size_t count,
                         int64_t timeout, int64_t *times);
-/* The same value, for those who make the call themselves. */
+/* Reads the time of the revision at `index` from a RevisionTimes response; 0 if it is not known precisely. */
 int64_t times_in_response(const Cetcdpb__RevisionTimesResponse *response, size_t index);
 
 #endif

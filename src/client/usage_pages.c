@@ -19,8 +19,8 @@ struct size {
 /* The keys at one revision. */
 struct side {
     struct key_pager pager;
-    struct access_range part; /* that is being read */
-    struct arena *arena;      /* of the current page */
+    struct access_range part; /* the readable range that is being paged through */
+    struct arena *arena;      /* holds the current page */
     struct size *sizes;
     size_t count, at;
 };
@@ -82,7 +82,7 @@ const Etcdserverpb__RangeRequest *usage_pages_next(struct usage_pages *pages)
     return pages->asked == NULL ? NULL : &pages->asked->pager.request;
 }
 
-/* Adds keys to the tally as long as it is known for both revisions whether they have them. */
+/* Merges the sorted pages of both revisions into the tally, until one of them needs its next page. */
 static void merge(struct usage_pages *pages)
 {
     while (!needs_page(&pages->now) && !needs_page(&pages->before)) {

@@ -5,7 +5,7 @@
 #define BACKUP_RETRY (60 * SECOND)
 #define BACKUP_STALL (10 * SECOND) /* the least time without progress after which a backup is given up */
 
-/* Limits a member to one tenth of the time, in case defragmentation does not help. */
+/* After a defragmentation, a member pauses this many times as long as it took, in case it did not help. */
 enum { RESTS_PER_RUN = 10 };
 
 void maintainer_init(struct maintainer *maintainer, uint64_t member_id,
@@ -72,7 +72,7 @@ static int64_t backup_interval(const struct maintainer *maintainer, const struct
 static int64_t backup_age(const struct maintainer *maintainer, const struct maintainer_view *view)
 {
     int64_t age = view->time - maintainer->last_backup;
-    /* One from the distant future was made while the clock was wrong. It must not prevent new ones. */
+    /* A backup dated far in the future was made while the clock was wrong. It must not prevent new ones. */
     if (maintainer->last_backup == 0 || age < -maintainer->policy.backup_interval) return -1;
     return age > 0 ? age : 0;
 }

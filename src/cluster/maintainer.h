@@ -24,9 +24,9 @@
 
 struct maintainer_policy {
     int64_t step; /* nanoseconds between two calls of maintainer_step */
-    /* A database is defragmented if this percentage of it is free, and as many bytes; percentage 0: never. */
+    /* A database is defragmented when its free space reaches both thresholds. A percentage of 0 turns this off. */
     uint64_t free_percent, free_bytes;
-    int from, until;         /* only between these minutes of the day; equal: at any time */
+    int from, until;         /* the window for defragmenting, in minutes of the day; equal: any time */
     int64_t backup_interval; /* seconds; 0: the member makes no backups */
 };
 
@@ -34,14 +34,14 @@ struct maintainer_policy {
 struct maintainer_view {
     int64_t clock;           /* monotonic, in nanoseconds */
     int64_t time;            /* seconds since 1970 */
-    int minute;              /* of the local day */
-    uint64_t leads;          /* the term in which it is the leader; 0: it is not */
-    uint64_t size;           /* of the database, in bytes */
-    uint64_t in_use;         /* the part of it that a defragmentation would not free */
-    bool is_full;            /* it has raised the alarm NOSPACE, or a former member has */
-    bool is_occupied;        /* somebody defragments it by hand */
-    bool is_behind;          /* it is still joining the cluster, or installing a snapshot */
-    bool is_corrupt;         /* there is a CORRUPT alarm for it, or one that names no member */
+    int minute;              /* minutes since local midnight */
+    uint64_t leads;          /* the term, if this member is the leader; otherwise 0 */
+    uint64_t size;           /* the database's size in bytes */
+    uint64_t in_use;         /* the bytes that a defragmentation would not free */
+    bool is_full;            /* this member, or a former one, has raised the NOSPACE alarm */
+    bool is_occupied;        /* a manual defragmentation is running */
+    bool is_behind;          /* the member is still joining, or installing a snapshot */
+    bool is_corrupt;         /* a CORRUPT alarm names this member, or no member */
     int64_t backup_moved_at; /* the clock when a backup last made progress */
 };
 
@@ -87,7 +87,7 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
                      const struct schedule_question *question, struct schedule_answer *answer,
                      struct maintainer_work *work);
 void maintainer_defragmented(struct maintainer *maintainer, int64_t clock);
-/* For a directory that does not answer at the start. The member makes no backups until it does. */
+/* Reports that the backup directory hangs at startup. The member makes no backups until it responds. */
 void maintainer_directory_hangs(struct maintainer *maintainer);
 void maintainer_directory_answers(struct maintainer *maintainer, int64_t last_backup);
 /* Call this when the work has ended, even if it was given up. `time` is that of the new backup; 0: it

@@ -1,4 +1,4 @@
-/* Finds the members from the .snap file and the log after it. */
+/* Rebuilds the cluster's membership from the .snap file and the log entries after it. */
 #include "api/message.h"
 #include "base/arena.h"
 #include "base/wire.h"

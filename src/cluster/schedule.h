@@ -26,7 +26,7 @@
 
 #include "cluster/cluster.h"
 
-/* In steps: the time from one "who wants to?" to the next. */
+/* Timeouts, counted in steps. A step is the interval at which the leader polls the members. */
 enum { SCHEDULE_ABANDONED = 3, SCHEDULE_PATIENCE = 5 };
 
 /* The leader sends this to all members. */
@@ -38,7 +38,7 @@ struct schedule_question {
 enum schedule_reply {
     SCHEDULE_SILENT,      /* no answer, or the member has heard a newer question */
     SCHEDULE_ANSWERED,    /* the following fields are valid */
-    SCHEDULE_UNSUPPORTED, /* a member that does not support this */
+    SCHEDULE_UNSUPPORTED, /* the member does not know this protocol */
 };
 
 struct schedule_answer {
@@ -77,7 +77,7 @@ struct schedule_leader {
     size_t silent_count;
 };
 
-/* The question of a new step, with which nobody may begin. */
+/* Begins a step: returns the question that polls the members, and lets nobody start work. */
 struct schedule_question schedule_ask(struct schedule_leader *leader, uint64_t term);
 /* Takes the answers to that question, from all members including the leader. Returns true if a member may
  * begin; then send *question at once. */

@@ -1,4 +1,7 @@
-/* allowance: token buckets, with which the flight recorder makes its space last. */
+/* token_bucket: rate limits for the flight recorder, so that a flood of events or samples cannot use up its disk space.
+ *
+ * A bucket counts the tokens that are spent, and refills with time. The caller adds to `spent` and compares it with its
+ * own burst size. */
 #ifndef FLIGHT_ALLOWANCE_H
 #define FLIGHT_ALLOWANCE_H
 
@@ -9,18 +12,18 @@ enum { ALLOWANCE_TOPICS = 128 };
 /* All zeros is a full bucket. */
 struct allowance {
     double spent;
-    int64_t at; /* nanoseconds */
+    int64_t at; /* the time of the last refill, in nanoseconds */
 };
 
 /* Gives back one token for each `period` that has passed, and returns how many are still spent. The clock may step. */
 double allowance_spent(struct allowance *allowance, int64_t now, int64_t period);
 
-/* A topic is a number that the repetitions of an event share. All zeros is empty. */
+/* A bucket for each topic. A topic is a number that all repetitions of an event share. Zero-initialised means empty. */
 struct allowance_topics {
     struct allowance_topic {
         uint32_t topic;
         struct allowance allowance;
-        uint64_t refused; /* for the caller's use */
+        uint64_t refused; /* the caller may count dropped events here */
     } rows[ALLOWANCE_TOPICS];
 };
 

@@ -123,7 +123,7 @@ static bool is_torn(struct bytes tail)
     return has_valid_size(tail) && !is_whole(tail);
 }
 
-/* Why the scan passes over `size` bytes; NULL if that is normal. */
+/* Returns the error for `size` bytes that the scan skips; NULL if they are only a torn write at the end. */
 static struct error *explain_gap(const struct chunk_scan *scan, size_t size)
 {
     struct bytes rest = after(scan->file, scan->offset);

@@ -23,9 +23,9 @@ enum { CHUNK_BODY_MAX = 65000 };
 enum chunk_kind {
     CHUNK_HEAD,
     CHUNK_EVENT,
-    /* Samples. The kind lets a reader pass over dull ones without decoding them. */
+    /* The next three are samples. Their kind lets a reader skip uneventful ones without decoding them. */
     CHUNK_CALM,
-    CHUNK_TROUBLED, /* as it has been for a while */
+    CHUNK_TROUBLED, /* signs of trouble, unchanged for a while */
     CHUNK_TURNING,  /* a trouble has just begun, changed or ended */
     CHUNK_UNKNOWN,
 };
@@ -42,7 +42,7 @@ static inline bool chunk_is_sample(enum chunk_kind kind)
     return kind >= CHUNK_CALM && kind <= CHUNK_TURNING;
 }
 
-/* A head begins a new chunk. `previous` is the time of the chunk's last record. */
+/* Encodes a record. One of kind CHUNK_HEAD begins a new chunk. `previous` is the time of the chunk's last record. */
 void chunk_append(struct buf *out, const struct chunk_record *record, int64_t previous);
 
 /* Whether a chunk of any version begins here. */
@@ -51,17 +51,17 @@ bool chunk_begins(struct bytes data);
 /* The intact part of a chunk. */
 struct chunk {
     struct bytes data;
-    int64_t since, until; /* of its records */
+    int64_t since, until; /* the times of the earliest and the latest record */
 };
 
-/* Set the first two fields, and leave the others zero. */
+/* Iterates over the chunks of a file. Set `name` and `file`, and leave the rest zero. */
 struct chunk_scan {
     const char *name;
     struct bytes file;
     size_t offset;
     size_t intact; /* where the last intact record has ended */
     struct error
-        *error; /* the first: ERROR_CORRUPT, or ERROR_INVALID for a later version. The caller frees it */
+        *error; /* the first error, to be freed: ERROR_CORRUPT, or ERROR_INVALID for a later format */
 };
 
 /* Finds the next chunk, and checks it. Returns false at the end. Safe with any input. */

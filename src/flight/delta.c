@@ -16,7 +16,7 @@ static bool is_wide(const ProtobufCFieldDescriptor *field)
     return message_element_size(field->type) == sizeof(uint64_t);
 }
 
-/* ---- Encoding. A NULL place holds the default. ---- */
+/* ---- Encoding. A NULL pointer to a field stands for its default value. ---- */
 
 static uint64_t number_at(const ProtobufCFieldDescriptor *field, const void *place)
 {
@@ -142,7 +142,7 @@ static bool apply_bytes(const ProtobufCFieldDescriptor *field, void *place, stru
     return delta_apply(*message, bytes, arena);
 }
 
-/* Returns the elements. */
+/* Sets the length of a repeated field, and returns its array. */
 static char *resize_list(ProtobufCMessage *message, const ProtobufCFieldDescriptor *field, size_t count,
                          struct arena *arena)
 {

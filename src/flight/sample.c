@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <sys/param.h>
 
-/* Each is a little below what triage takes for a fault. Times are milliseconds, and amounts are per second. */
+/* Thresholds for signs of trouble, each a little below what the diagnosis reports as a fault. Times are milliseconds,
+ * and amounts are per second. */
 enum {
     WAIT_SOME = 60,
     WAIT_LONG = 1000,
@@ -45,7 +46,8 @@ void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t
 
 /* ---- Troubles ---- */
 
-/* The lower bound of the highest bucket that has grown. */
+/* Estimates the slowest operation between two samples, in milliseconds: the lower bound of the highest bucket that
+ * grew. */
 static uint32_t slowest(const Cetcdpb__FlightHistogram *before, const Cetcdpb__FlightHistogram *now)
 {
     if (before == NULL || now == NULL) return 0;

@@ -1,4 +1,5 @@
-/* sample: what those who write and read a FlightSample (proto/flight.proto) agree on. */
+/* sample: the snapshot of a member's counters and status that the flight recorder takes every second (FlightSample in
+ * proto/flight.proto). This module names its numbers for writers and readers, and finds signs of trouble in it. */
 #ifndef FLIGHT_SAMPLE_H
 #define FLIGHT_SAMPLE_H
 
@@ -12,10 +13,10 @@ enum sample_number {
     SAMPLE_NUMBERS
 };
 
-/* The counts of each method. */
+/* The counters that a sample has for each gRPC method. */
 enum { SAMPLE_BEGUN, SAMPLE_ENDED, SAMPLE_SUCCEEDED, SAMPLE_METHOD_COUNTS };
 
-/* 0 if the sample is of a release that lacks it. */
+/* Returns one of a sample's numbers; 0 if the release that wrote the sample did not have it. */
 static inline int64_t sample_number(const Cetcdpb__FlightSample *sample, enum sample_number number)
 {
     return (size_t)number < sample->n_numbers ? sample->numbers[number] : 0;
@@ -23,16 +24,17 @@ static inline int64_t sample_number(const Cetcdpb__FlightSample *sample, enum sa
 
 /* Turns the ages in a report into uptimes, or back. The results are rounded down to a multiple of `grain`. */
 void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain);
-/* Keeps `count` clients and kinds of requests, and of each client `details` kinds and one connection less. */
+/* Truncates a client list to `count` clients and kinds of requests. Each client keeps `details` kinds and `details` - 1
+ * connections. */
 void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t details);
 
 /* What is unusual in a second. This is no diagnosis: it only chooses the seconds that are worth keeping and judging. */
 struct sample_trouble {
-    uint32_t signs; /* a bit for each; 0: the second is calm */
-    uint32_t wait;  /* the longest, in milliseconds */
+    uint32_t signs; /* one bit for each sign of trouble; 0: none */
+    uint32_t wait;  /* the longest wait in this second, in milliseconds */
 };
 
-/* Both have a status and a report. */
+/* Compares two consecutive samples. Both must have a status and a report. */
 struct sample_trouble sample_trouble(const Cetcdpb__FlightSample *before, const Cetcdpb__FlightSample *now);
 
 #endif

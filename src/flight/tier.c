@@ -18,7 +18,7 @@ static struct path path_of(const struct tier *tier, uint32_t number)
     return path;
 }
 
-/* 0: it is no file of this tier. */
+/* Returns the sequence number in a file name; 0 if the file does not belong to this tier. */
 static uint32_t number_of(const struct tier *tier, const char *name)
 {
     size_t size = strlen(tier->name);
@@ -68,7 +68,7 @@ static struct error *adopt_file(struct tier *tier, uint32_t number)
     struct tier_file *file = &tier->files[tier->count++];
     *file = (struct tier_file){.number = number, .size = FILE_FULL};
 
-    /* One that cannot be read is removed in its turn. */
+    /* An unreadable file stays in the list, and is removed when it is the oldest. */
     struct fs_file *opened = NULL;
     error_free(fs_open(tier->fs, path_of(tier, number).text, FS_READ, &opened));
     if (opened == NULL) return NULL;
@@ -76,7 +76,7 @@ static struct error *adopt_file(struct tier *tier, uint32_t number)
     return fs_file_close(opened);
 }
 
-/* Sets *intact to the size without a torn end. */
+/* Passes a file's records to `recall`, and sets *intact to its size without a torn last write. */
 static struct error *recall_file(const struct tier *tier, uint32_t number, tier_record_fn *recall,
                                  void *context, size_t *intact)
 {
@@ -94,7 +94,7 @@ static struct error *recall_file(const struct tier *tier, uint32_t number, tier_
     return scan.error;
 }
 
-/* A member that keeps restarting must not use up the files. */
+/* Reopens the newest file for appending, so that a crash loop does not rotate the older files away. */
 static struct error *resume(struct tier *tier, tier_record_fn *recall, void *context)
 {
     size_t intact, recalled = recall == NULL ? 1 : FILES_RECALLED;
@@ -122,7 +122,7 @@ struct error *tier_open(struct tier *tier, tier_record_fn *recall, void *context
     fs_names_free(names, count);
     if (error != NULL) return error;
 
-    /* A damaged file stays as it is, for readers to name. */
+    /* A damaged file is left untouched, so that readers can report it. */
     if (tier->count > 0) error = resume(tier, recall, context);
     if (error != NULL) tier_close(tier);
     error_free(error);
@@ -188,7 +188,7 @@ static struct error *read_file(const struct tier *tier, struct tier_file *file,
         if (chunk.until > file->until) file->until = chunk.until;
         if (is_wanted(request, chunk.since, chunk.until)) buf_append_bytes(out, chunk.data);
     }
-    if (scan.error != NULL) file->until = 0; /* what is lost may be of any time */
+    if (scan.error != NULL) file->until = 0; /* the time span of a damaged file is unknown */
     buf_deinit(&content);
     return scan.error;
 }

@@ -1,5 +1,5 @@
-/* tier: a series of the flight recorder's files, NAME-00000001 and so on, that drops its oldest to stay below a size.
- * No clock decides what goes, and nothing is synced. One thread at a time. */
+/* tier: a rotating series of flight recorder files, NAME-00000001 and so on. The oldest file is removed when the total
+ * size would exceed a limit, never because of its age. Nothing is synced. One thread at a time may use a tier. */
 #ifndef FLIGHT_TIER_H
 #define FLIGHT_TIER_H
 
@@ -14,21 +14,21 @@ struct tier {
     /* The caller sets these, and leaves the others zero. All are borrowed. */
     struct fs *fs;
     const char *folder, *name;
-    uint64_t limit;     /* bytes */
+    uint64_t limit;     /* the most bytes in all files together */
     bool must_not_grow; /* each new file replaces an old one */
 
     struct tier_file {
         uint32_t number;
         uint64_t size;
-        int64_t since, until; /* until 0: not known */
+        int64_t since, until; /* the time span of the records; unknown if `until` is 0 */
     } files[TIER_FILES_MAX];  /* the oldest first */
     size_t count;
-    struct fs_file *newest; /* NULL: it takes no more */
+    struct fs_file *newest; /* the file that is open for appending, or NULL */
 };
 
 typedef void tier_record_fn(void *context, const struct chunk_record *record);
 
-/* Finds the files of earlier runs, and shows `recall`, unless that is NULL, the records of the last few. */
+/* Finds the files of earlier runs. The records of the newest few are passed to `recall`, which may be NULL. */
 struct error *tier_open(struct tier *tier, tier_record_fn *recall, void *context)
     __attribute__((warn_unused_result));
 void tier_close(struct tier *tier);

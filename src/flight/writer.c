@@ -20,16 +20,16 @@ enum {
     MINUTES_SIZE = 9400000,
     EVENTS_SIZE = 2000000,
     CHUNK_FULL = 64000,
-    MINUTES_BURST = 400000, /* bytes: about a quarter of an hour of seconds */
+    MINUTES_BURST = 400000, /* bytes; enough to keep every sample for about 15 minutes */
     RECORD_OVERHEAD = 16,
-    EVENTS_BURST = 100,    /* of one topic */
-    SPACE_LOW = 128 << 20, /* two segments of the log */
+    EVENTS_BURST = 100,    /* events of one topic */
+    SPACE_LOW = 128 << 20, /* free bytes below which the files stop growing: two WAL segments */
     SPACE_LAST = 2 << 20,
-    BACKLOG_SIZE = 256000, /* packed; beyond half of it, only samples are kept */
-    BACKLOG_STRIDE = 30,   /* and only one in so many */
-    LOOK_ENTRIES = 10,     /* between two looks at the free space */
-    SIGN_SAMPLES = 5,      /* for which a sign of trouble counts, so that one that flickers is one trouble */
-    TURN_SAMPLES = 12,     /* after a change; triage looks back ten seconds */
+    BACKLOG_SIZE = 256000, /* encoded bytes; beyond half of this, only samples are kept */
+    BACKLOG_STRIDE = 30,   /* a half-full backlog takes one sample in this many */
+    LOOK_ENTRIES = 10,     /* entries between two checks of the free space */
+    SIGN_SAMPLES = 5,      /* samples for which a sign of trouble persists, to smooth flapping */
+    TURN_SAMPLES = 12,     /* samples kept after a change; the diagnosis looks back ten seconds */
 };
 static_assert(SECONDS_SIZE + MINUTES_SIZE + EVENTS_SIZE + 400000 <= FLIGHT_SIZE_MAX,
               "files end in partial blocks");
@@ -41,11 +41,11 @@ static_assert(SECONDS_SIZE + MINUTES_SIZE + EVENTS_SIZE + 400000 <= FLIGHT_SIZE_
 struct stream {
     struct tier tier;
     size_t chunk_size; /* 0: the next record begins a chunk */
-    int64_t wall;      /* of the last record */
-    /* The last sample, as a reader has it. It outlasts its chunk. */
+    int64_t wall;      /* the time of the last record */
+    /* The last sample as a reader would decode it: the base of the next delta. It is kept when the chunk ends. */
     struct arena *arena;
     Cetcdpb__FlightSample *sample;
-    struct chunk_record sampled; /* without its body */
+    struct chunk_record sampled; /* that sample's record, without the body */
     bool is_in_chunk;
 };
 
@@ -58,7 +58,7 @@ struct flight_writer {
     struct error *problem;
     struct buf body, records;
     struct backlog {
-        struct arena *arena; /* NULL: it is empty */
+        struct arena *arena; /* NULL while the backlog is empty */
         struct flight_entry *entries;
         size_t count, size;
     } backlog;
@@ -66,10 +66,10 @@ struct flight_writer {
     struct allowance minutes;
     struct allowance_topics topics;
     uint32_t signs[SIGN_SAMPLES], all_signs;
-    unsigned turning; /* for this many more samples */
-    /* The longest wait since the last sample in the minutes. */
+    unsigned turning; /* how many more samples are marked CHUNK_TURNING */
+    /* The sample with the longest wait since the last write to the minutes tier. */
     struct peak {
-        struct arena *arena; /* NULL: there is none */
+        struct arena *arena; /* NULL: there is no such sample */
         const Cetcdpb__FlightSample *sample;
         struct chunk_record record;
         uint32_t wait;
@@ -95,7 +95,7 @@ static void end_chunk(struct stream *stream)
     stream->is_in_chunk = false;
 }
 
-/* With writer->body. */
+/* Writes a record whose body is in writer->body, and begins a chunk first if necessary. */
 static void write_record(struct flight_writer *writer, struct stream *stream, struct chunk_record record)
 {
     bool is_thinned = stream == &writer->streams[MINUTES];
@@ -119,7 +119,7 @@ static void write_record(struct flight_writer *writer, struct stream *stream, st
     if (writer->problem != NULL || stream->chunk_size >= CHUNK_FULL) end_chunk(stream);
 }
 
-/* The sample may share parts with the stream's last one, and is then no longer valid. */
+/* Writes a sample as a delta. If it shares memory with the stream's previous sample, it is invalid afterwards. */
 static void write_sample(struct flight_writer *writer, struct stream *stream,
                          const Cetcdpb__FlightSample *sample, struct chunk_record record)
 {
@@ -142,7 +142,8 @@ static void write_sample(struct flight_writer *writer, struct stream *stream,
 
 /* ---- Samples ---- */
 
-/* A calm minute leaves most of the allowance to troubles. */
+/* Writes a sample to the minutes tier, with fewer clients. Calm samples drop their clients sooner, to save space for
+ * times of trouble. */
 static void write_thinned(struct flight_writer *writer, const Cetcdpb__FlightSample *sample,
                           struct chunk_record record)
 {
@@ -173,12 +174,12 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
     bool is_grave = wait >= 1000 || sample->status->leader == 0 || sample->n_others > 0;
     bool is_detail = record.kind == CHUNK_TURNING && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
     bool is_new_minute = seconds->sample != NULL && record.wall / MINUTE != seconds->sampled.wall / MINUTE;
-    /* The first sample of a run takes as much as ten others. */
+    /* The first sample after a start is no delta, and takes as much space as ten others. */
     if (minutes->sample == NULL && spent >= MINUTES_BURST) return;
 
     if (is_detail || is_new_minute) {
         write_peak(writer);
-        /* Rates need the second before. */
+        /* Readers need the previous sample to compute rates. */
         if (is_detail && seconds->sample != NULL && minutes->sampled.wall != seconds->sampled.wall)
             write_thinned(writer, seconds->sample, seconds->sampled);
         write_thinned(writer, sample, record);
@@ -209,7 +210,7 @@ static void add_sample(struct flight_writer *writer, const struct flight_entry *
         write_peak(writer);
         for (size_t i = 0; i < TIERS; i++) end_chunk(&writer->streams[i]);
         writer->head->clock_steps = entry->clock_steps;
-        writer->streams[MINUTES].sampled = seconds->sampled; /* the second before is of the old clock */
+        writer->streams[MINUTES].sampled = seconds->sampled; /* skip the sample from before the clock step */
     }
 
     Cetcdpb__FlightSample sample = *entry->sample;
@@ -307,7 +308,7 @@ static struct error *open_folder(struct flight_writer *writer)
     return NULL;
 }
 
-/* Somebody may have removed the folder or its files to make room. */
+/* Checks the free space, and reopens the folder if somebody has removed it or its files to make room. */
 static struct error *look_at_volume(struct flight_writer *writer)
 {
     struct tier *seconds = &writer->streams[SECONDS].tier;
@@ -340,7 +341,7 @@ void flight_writer_add(struct flight_writer *writer, const struct flight_entry *
         add_entry(writer, entry);
 }
 
-/* A position is a tier, and in its lower half the number of a file. */
+/* A read position has the tier in its upper 32 bits, and a file number in the lower ones. */
 Cetcdpb__FlightReadResponse *flight_writer_read(struct flight_writer *writer,
                                                 const Cetcdpb__FlightReadRequest *request,
                                                 struct arena *arena)

@@ -17,7 +17,7 @@
 
 #include "flight.pb-c.h"
 
-enum { FLIGHT_SIZE_MAX = 16000000 }; /* of all files together */
+enum { FLIGHT_SIZE_MAX = 16000000 }; /* bytes in all files together */
 
 struct flight_writer;
 
@@ -25,8 +25,8 @@ struct flight_writer;
 struct flight_entry {
     int64_t wall;
     uint32_t number;      /* as in struct chunk_record */
-    uint32_t clock_steps; /* of a sample; as in FlightHead */
-    /* With a status and a report. Without lists, the previous ones still hold. */
+    uint32_t clock_steps; /* for a sample: how often the wall clock has jumped */
+    /* A sample must have a status and a report. If it has no lists, those of the previous sample apply. */
     const Cetcdpb__FlightSample *sample;
     const Cetcdpb__FlightEvent *event;
 };
@@ -38,7 +38,7 @@ void flight_writer_free(struct flight_writer *writer);
 
 /* The entry is borrowed. If it cannot be written it is lost, and the writer tries again with later ones. */
 void flight_writer_add(struct flight_writer *writer, const struct flight_entry *entry);
-/* Why the last entry was lost; NULL: it was not. */
+/* Returns why the last entry could not be written; NULL if it was written. */
 const struct error *flight_writer_problem(const struct flight_writer *writer);
 
 /* Reads one file at most. The response lies in `arena`, and has no header. */

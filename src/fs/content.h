@@ -1,4 +1,4 @@
-/* content: all bytes of a file that may lie on a failing disk.
+/* content: loads a whole file from a disk that may have unreadable blocks.
  *
  * Touching a mapped block that the disk cannot read would end the process. So the file is read once. If that
  * works it is mapped; otherwise it is copied into memory, with zeros for the blocks that cannot be read.
@@ -11,7 +11,7 @@
 /* Zero-initialised means empty. */
 struct fs_content {
     struct bytes bytes;
-    uint64_t unreadable;  /* bytes */
+    uint64_t unreadable;  /* the number of bytes that were replaced by zeros */
     struct fs_file *file; /* private */
 };
 

@@ -13,9 +13,9 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-enum { LINKS_MAX = 40 }; /* in one path, as for Linux */
+enum { LINKS_MAX = 40 }; /* the most symbolic links in one path, as in Linux */
 
-/* Its functions return 0 or an errno. */
+/* The state of resolving a path, one name at a time. The functions that take it return 0 or an errno. */
 struct walk {
     int folder;
     bool is_in_planted;
@@ -31,7 +31,7 @@ static bool is_planted(const struct walk *walk, const struct stat *entry)
            ((folder.st_mode & S_ISVTX) != 0 && entry->st_uid != folder.st_uid);
 }
 
-/* The links there do not lead to a path, but to what a process has open. Only the kernel can follow them. */
+/* Links in /proc lead to a process's open files, and not to paths. Only the kernel can follow them. */
 static bool is_in_proc(const struct walk *walk)
 {
     struct statfs system;
@@ -97,7 +97,7 @@ static int enter(struct walk *walk, const char *path, size_t size)
     return failure;
 }
 
-/* The walk has come as far as byte `done` of the destination's path. */
+/* Resolves the destination's path from byte `done` on, and examines what is at its end. */
 static int arrive(struct walk *walk, struct destination *destination, size_t done, bool follows)
 {
     char *path = destination->path, *slash = strrchr(path, '/'), *target = NULL;

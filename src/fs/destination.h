@@ -1,4 +1,4 @@
-/* destination: where a path leads that an operator wants to write to.
+/* destination: resolves the path of an output file, safe from symlink attacks by other users.
  *
  * In a shared folder such as /tmp, anybody can put a file, a pipe, a link or a folder where the operator is going to write.
  * What belongs neither to root, nor to the operator, nor to the shared folder's owner is "planted", and so is what such
@@ -15,15 +15,16 @@
 enum occupant { OCCUPANT_NONE, OCCUPANT_TRUSTED, OCCUPANT_PLANTED };
 
 struct destination {
-    int folder;       /* for openat and its like */
-    const char *name; /* in that folder */
-    char *path;       /* of the same place, for messages */
+    int folder;       /* a descriptor of the parent folder, for openat */
+    const char *name; /* the file's name in that folder */
+    char *path;       /* the whole path, for messages */
     enum occupant occupant;
-    struct stat status; /* of the occupant itself */
+    struct stat status; /* describes the existing entry, without following a link */
     bool is_descriptor; /* like /dev/stdout, it stands for a file that is already open */
 };
 
-/* `follows` says whether to go on if the last name is a trusted link. After an error, there is nothing to deinit. */
+/* Resolves a path. With `follows`, a trusted link at its end is followed too. After an error, there is nothing to
+ * deinit. */
 struct error *destination_find(struct destination *destination, const char *path, bool follows)
     __attribute__((warn_unused_result));
 void destination_deinit(struct destination *destination);

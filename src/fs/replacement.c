@@ -31,7 +31,7 @@ static const char *name_of(const char *path)
     return slash == NULL ? path : slash + 1;
 }
 
-/* The path without what is too long of its last name. */
+/* Returns the length of the path with its last name truncated to STEM_MAX. */
 static int stem_size(const char *path)
 {
     const char *name = name_of(path);
@@ -48,7 +48,8 @@ static void remove_unless_locked(int folder, const char *name)
     close(descriptor);
 }
 
-/* PATH.part is the name that etcd's programs and our earlier ones use. */
+/* Removes the temporary files of killed writers, including PATH.part, which etcd's programs and our earlier ones
+ * use. */
 static void remove_leftovers(const struct destination *place)
 {
     size_t size = strnlen(place->name, STEM_MAX), count;
@@ -64,7 +65,7 @@ static void remove_leftovers(const struct destination *place)
     free(folder);
 }
 
-/* Returns a descriptor, or -1 with errno. */
+/* Creates and locks a temporary file with a random name. Returns its descriptor, or -1 with errno. */
 static int create_part(struct replacement *file, mode_t mode)
 {
     const struct destination *place = &file->destination;
@@ -78,7 +79,7 @@ static int create_part(struct replacement *file, mode_t mode)
             openat(place->folder, name_of(file->part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
         if (descriptor < 0 && errno == EEXIST) continue;
         if (descriptor < 0) return -1;
-        /* Before it is locked, another writer may take it for a leftover. */
+        /* Until the file is locked, another writer may remove it as a leftover. */
         bool is_taken = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
         if (!is_taken && fstatat(place->folder, name_of(file->part), &status, AT_SYMLINK_NOFOLLOW) == 0)
             return descriptor;
@@ -96,7 +97,7 @@ static bool take_owner(int descriptor, const struct stat *earlier)
     return OPTIONAL_CALL(OPTIONAL_FCHOWN, fchown(descriptor, earlier->st_uid, earlier->st_gid)) == 0;
 }
 
-/* If it `inherits`, the earlier file passes on its permissions. */
+/* Opens the temporary file. With `inherits`, it gets the owner and permissions of the file that it will replace. */
 static int open_part(struct replacement *file, bool inherits)
 {
     const struct destination *place = &file->destination;
@@ -121,7 +122,8 @@ static int open_occupant(const struct destination *place, int flags)
                   O_WRONLY | O_CLOEXEC | flags | (place->is_descriptor ? 0 : O_NOFOLLOW), S_IRUSR | S_IWUSR);
 }
 
-/* To open the standard output again would empty a file that it appends to. */
+/* Opens a device or pipe. Standard output is duplicated instead, because reopening would truncate a file that it
+ * appends to. */
 static int open_directly(struct replacement *file)
 {
     const struct destination *place = &file->destination;
@@ -263,7 +265,7 @@ static struct error *put_in_place(const struct replacement *file)
     int result = is_first ? OPTIONAL_CALL(OPTIONAL_RENAMEAT2, renameat2(place->folder, part, place->folder,
                                                                         place->name, RENAME_NOREPLACE))
                           : -1;
-    /* Not every file system can refuse to replace. */
+    /* Fall back on a plain rename: not every file system supports RENAME_NOREPLACE. */
     if (result != 0 && (!is_first || errno != EEXIST))
         result = renameat(place->folder, part, place->folder, place->name);
     if (result != 0) return error_system(errno, "rename %s to %s", file->part, place->path);

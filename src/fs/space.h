@@ -5,8 +5,8 @@
 
 #include "fs/fs.h"
 
-/* Returns ERROR_NO_SPACE unless the disk of `directory` has room for `size` bytes and `reserve` more. A disk
- * that does not tell is given a try. */
+/* Returns ERROR_NO_SPACE unless the disk of `directory` has room for `size` bytes and `reserve` more. Succeeds if the
+ * free space cannot be determined. */
 struct error *space_require(struct fs *fs, const char *directory, uint64_t size, uint64_t reserve)
     __attribute__((warn_unused_result));
 

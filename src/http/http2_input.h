@@ -22,7 +22,7 @@ struct http2_input {
     uint8_t held[HTTP2_RESET_SIZE]; /* the start of a frame that arrived in pieces */
     size_t held_size;
     size_t continuations; /* CONTINUATION frames since the last HEADERS */
-    bool is_flooded;      /* there were too many: the caller must end the connection */
+    bool is_flooded;      /* too many CONTINUATION frames: the caller must close the connection */
 };
 
 static inline struct http2_input http2_input_begin(void)

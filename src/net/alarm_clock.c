@@ -19,7 +19,7 @@ struct alarm_sleeper {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t has_changed;
-    int64_t at; /* 0: not set */
+    int64_t at; /* when the alarm is due; 0: it is not set */
     bool has_thread, ends;
 };
 
@@ -44,7 +44,7 @@ static void *sleeper_run(void *context)
     return NULL;
 }
 
-/* The thread starts only now, so that it is confined like the one that sets the alarm. */
+/* The thread starts at the first use, so that it inherits the sandbox of the thread that sets the alarm. */
 static void sleeper_set(struct alarm_clock *alarm, int64_t at)
 {
     struct alarm_sleeper *sleeper = alarm->sleeper;
@@ -96,7 +96,7 @@ void alarm_clock_deinit(struct alarm_clock *alarm)
 
 void alarm_clock_set(struct alarm_clock *alarm, int64_t at)
 {
-    int64_t set = at > 0 ? at : 1; /* 0 would disarm it */
+    int64_t set = at > 0 ? at : 1; /* a time of 0 would disarm the timerfd */
     struct itimerspec time = {.it_value = {.tv_sec = set / SECOND, .tv_nsec = set % SECOND}};
     if (alarm->sleeper != NULL)
         sleeper_set(alarm, set);
@@ -104,7 +104,7 @@ void alarm_clock_set(struct alarm_clock *alarm, int64_t at)
         timerfd_settime(alarm->descriptor, TFD_TIMER_ABSTIME, &time, NULL);
 }
 
-/* It may have been set again since it became readable. */
+/* Consumes an expiry. There may be none, if the alarm was set again after its descriptor became readable. */
 static bool has_rung(struct alarm_clock *alarm)
 {
     uint64_t times;

@@ -1,4 +1,4 @@
-/* alarm_clock: wakes one thread or loop at a time that any thread may change, without waking it for the change.
+/* alarm_clock: a one-shot timer that wakes a thread or event loop. Any thread may reset it without waking the sleeper.
  *
  * Each change is a system call, so a loop has its own timers (loop.h), which share one alarm.
  */
@@ -18,9 +18,10 @@ struct alarm_clock {
 
 void alarm_clock_init(struct alarm_clock *alarm);
 void alarm_clock_deinit(struct alarm_clock *alarm);
-/* It rings once, when clock_monotonic() reaches `at`, and no longer at the time that was set before. Any thread. */
+/* Sets the alarm to ring once, when clock_monotonic() reaches `at`. This replaces the earlier time. Any thread may call
+ * it. */
 void alarm_clock_set(struct alarm_clock *alarm, int64_t at);
-/* Returns when it rings, or has rung since the last call. */
+/* Blocks until the alarm rings. Returns at once if it has rung since the last call. */
 void alarm_clock_wait(struct alarm_clock *alarm);
 
 /* Instead of alarm_clock_wait: lets a loop call `ring`. Call both on its thread, or while it does not run. After

@@ -19,7 +19,7 @@ enum { THREADS_MAX = 16 };
 struct crew_job {
     struct crew_job_config config;
     struct crew *crew;
-    struct claim claim;  /* the thread that has it does the job */
+    struct claim claim;  /* the thread that holds this claim runs the job */
     int eventfd;         /* -1 if the job has a descriptor of its own */
     atomic_bool is_seen; /* epoll has reported the descriptor, and reports it again only after `watch` */
     atomic_bool is_removed;
@@ -37,9 +37,9 @@ struct crew {
 
 /* The jobs that a thread of a crew has taken on. */
 static _Thread_local struct {
-    struct crew *crew; /* NULL: it belongs to none */
+    struct crew *crew; /* NULL: this thread is not in a crew */
     STAILQ_HEAD(, crew_job) next;
-    struct crew_job *last; /* this one blocks */
+    struct crew_job *last; /* a job that may block, and therefore runs last */
     struct crew_job *now;
 } own;
 
@@ -85,8 +85,8 @@ static void wake_another(struct crew_job *job)
         job->config.wake(job->config.context);
 }
 
-/* Call this after returning the claim. A thread that has seen the descriptor while somebody else had the
- * claim relies on it. */
+/* Re-arms the job's descriptor in epoll. Call it after returning the claim: a thread that saw the event while another
+ * one held the claim relies on this. */
 static void watch_again(struct crew_job *job)
 {
     if (atomic_exchange(&job->is_seen, false)) watch(job, EPOLL_CTL_MOD);
@@ -104,7 +104,7 @@ static void do_job(struct crew_job *job)
 {
     size_t seen = claim_count(&job->claim); /* crew_remove claims the job, too: count before looking */
     if (atomic_load(&job->is_removed)) {
-        sem_post(&job->removed); /* and keep the claim */
+        sem_post(&job->removed); /* the claim is never returned, so the job cannot run again */
         return;
     }
     own.now = job;

@@ -1,4 +1,4 @@
-/* crew: a few threads that share several jobs, such as running event loops and writing the log.
+/* crew: a small thread pool whose threads share several jobs, such as running event loops and writing the log.
  *
  * One thread at a time does a job, but every thread of the crew can. If a thread adds work to a job that
  * nobody does, it does this job next. So a request that is alone is served by one thread from its first byte
@@ -39,9 +39,9 @@ struct crew_job_config {
     /* Does the work that waits. It is called again if there were more offers in the meantime. */
     void (*run)(void *context);
     void *context;
-    /* It may wait for a disk; only one job of a crew may do so. After it has offered work, it returns at once. */
+    /* The job may wait for a disk; only one job of a crew may. It must return at once after it has offered work. */
     bool blocks;
-    bool is_urgent; /* only one job of a crew may be so */
+    bool is_urgent; /* the job never waits for another; at most one in a crew */
     /* For work that nobody offers, such as input on sockets: a descriptor that is readable while there is
      * some, and a function that makes it readable, on any thread. Without them, the descriptor is -1. */
     int descriptor;

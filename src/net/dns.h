@@ -44,7 +44,7 @@ struct dns_names {
 /* Finds the DNS names of an IPv4 or IPv6 address. Does not consult /etc/hosts. */
 struct error *dns_find_names(struct arena *arena, const struct sockaddr_storage *address,
                              struct dns_names *names) __attribute__((warn_unused_result));
-/* Finds its names in /etc/hosts, on all lines that have the address. The C library stops at the first. */
+/* Finds all names of an address in /etc/hosts. The C library would stop at the first matching line. */
 void dns_find_local_names(struct arena *arena, const struct sockaddr_storage *address,
                           struct dns_names *names);
 

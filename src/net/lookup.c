@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Lives while a thread works on it or a lookup refers to it. */
+/* One query to the resolver, shared by all lookups of the same subject. It lives while a thread or a lookup uses it. */
 struct question {
     TAILQ_ENTRY(question) link; /* in `unanswered` */
     enum { QUEUED, ASKED, ANSWERED } state;
@@ -91,7 +91,8 @@ static void start_thread(struct question *question)
 
 /* ---- on a thread of its own ---- */
 
-/* libuv converts the name, whatever the locale is. Without a callback it asks on this thread, but it needs a loop. */
+/* Resolves an internationalised name. libuv converts it in any locale; without a callback it works synchronously, but
+ * still needs a loop. */
 static bool find_as_punycode(const char *host, const char *port, const struct addrinfo *hints,
                              struct addrinfo **found)
 {
@@ -108,7 +109,7 @@ int lookup_host(const char *host, const char *port, const struct addrinfo *hints
 {
     bool is_ascii = true;
     for (const char *at = host; *at != 0; at++) is_ascii = is_ascii && (unsigned char)*at < 0x80;
-    /* /etc/hosts may have the name as it is. */
+    /* Fall back on the unconverted name, which /etc/hosts may list. */
     return !is_ascii && find_as_punycode(host, port, hints, found) ? 0
                                                                    : getaddrinfo(host, port, hints, found);
 }

@@ -15,7 +15,7 @@
 
 enum { WORD_DIGITS = 8, HEXADECIMAL = 16, DECIMAL = 10, LINE_SIZE = 256, ACCOUNT_SIZE = 4096 };
 
-/* An IPv4 address is mapped into IPv6, and a wildcard of either family is all zeros. */
+/* One end of a TCP connection. An IPv4 address is mapped into IPv6, and a wildcard of either family is all zeros. */
 struct end {
     struct in6_addr address;
     unsigned long port;
@@ -64,7 +64,7 @@ struct search {
     struct end ours, theirs;
     enum fit best;
     uid_t user;
-    bool lists_our_end, lists_their_end; /* of the connection, accepted or not */
+    bool lists_our_end, lists_their_end; /* the kernel's table has that end, even if not accepted yet */
 };
 
 static void consider(struct search *search, char *line, bool is_v4)
@@ -128,7 +128,7 @@ static unsigned route_type(const struct in6_addr *address, uint32_t link)
     memcpy(&message.address, address->s6_addr + sizeof(*address) - size, size);
     message.header.nlmsg_len = (uint32_t)(sizeof(message) - sizeof(*address) + size);
 
-    /* The answer is there when send returns, and begins like the question. */
+    /* The kernel's reply is ready when send returns, and begins with the same headers as the request. */
     int kernel = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
     if (kernel < 0) return RTN_UNSPEC;
     bool is_answered = send(kernel, &message, message.header.nlmsg_len, 0) > 0 &&
@@ -138,7 +138,7 @@ static unsigned route_type(const struct in6_addr *address, uint32_t link)
     return is_answered ? message.route.rtm_type : RTN_UNSPEC;
 }
 
-/* The same for the other end of a connection. The usual local ones need no question. */
+/* Returns the route_type of a connection's peer. Loopback and our own address are local without asking the kernel. */
 static unsigned route_type_of_peer(const struct search *search, const struct sockaddr_storage *peer)
 {
     const struct in6_addr *address = &search->theirs.address;
@@ -171,7 +171,7 @@ enum peer_place peer_user_of(int socket, uid_t *user)
 
     if (IN6_IS_ADDR_V4MAPPED(&search.theirs.address)) search_table(&search, "/proc/net/tcp", true);
     search_table(&search, "/proc/net/tcp6", false);
-    /* A service may be forbidden to ask for routes. */
+    /* A sandbox may forbid route queries. The peer is then remote if the kernel lists only our end. */
     if (route == RTN_UNSPEC && search.lists_our_end && !search.lists_their_end) return PEER_ELSEWHERE;
     if (search.best == FIT_NOT) return PEER_UNPROVED;
     *user = search.user;

@@ -1,5 +1,5 @@
-/* peer_user: which user of this host has the other end of a connection. The kernel is asked, so nothing that a
- * process says of itself counts. Any thread. */
+/* peer_user: finds the local user who owns the other end of a connection, so that a tool sends no credentials to
+ * another user's process. It asks the kernel, and trusts nothing that the peer says. Any thread may use it. */
 #ifndef NET_PEER_USER_H
 #define NET_PEER_USER_H
 
@@ -13,7 +13,7 @@ enum peer_place {
     PEER_UNPROVED, /* the address is this host's, but the kernel lists no socket for it */
 };
 
-/* For a TCP or unix socket that has connected. Sets `user` only for PEER_HERE. */
+/* Locates the peer of a connected TCP or unix socket. Sets `user` only for PEER_HERE. */
 enum peer_place peer_user_of(int socket, uid_t *user);
 
 enum { PEER_USERS_MAX = 16 };

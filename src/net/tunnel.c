@@ -59,7 +59,7 @@ void tunnel_authorize(struct buf *head, const struct tunnel_proxy *proxy)
     buf_deinit(&login);
 }
 
-/* ---- the end ---- */
+/* ---- success and failure ---- */
 
 static void tunnel_free(struct tunnel *tunnel)
 {
@@ -137,7 +137,7 @@ static void send_connect(struct tunnel *tunnel)
     send_bytes(tunnel, &head);
 }
 
-/* Both protocols that are spoken in a tunnel begin with the client, so nothing follows the answer. */
+/* Checks that nothing follows the proxy's response: in both tunnelled protocols, the client speaks first. */
 static bool is_over(struct tunnel *tunnel, size_t size)
 {
     if (tunnel->answer.size == size) return true;

@@ -20,7 +20,7 @@
 #include <stdlib.h>
 
 /* CHECKS_MAX limits how many signatures are verified for one certificate; Go has the same limit. */
-enum { CHECKS_MAX = 100, CHAIN_MAX = 16 }; /* without the root */
+enum { CHECKS_MAX = 100, CHAIN_MAX = 16 }; /* CHAIN_MAX does not count the root */
 
 /* Like Go, accept RSA keys of 1024 bits and more. */
 enum { SECURITY_BITS_LEAST = 80 };
