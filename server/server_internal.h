@@ -155,7 +155,7 @@ struct error *ports_bind(struct server *server) __attribute__((warn_unused_resul
 /* Fills in the ports for plain text, for TLS and for both. */
 void ports_make(struct port ports[PROTECTIONS], struct port port, const struct tls *tls);
 /* Connections of clients stay in the kernel's queue during an ordinary start. If it takes longer, they are accepted
- * and held, so that a diagnosis can ask why (net/early.h). */
+ * and held, so that a diagnosis can ask why (net/early_probe.h). */
 void ports_answer_early(struct server *server);
 void ports_serve_clients(struct server *server);
 /* Logs one line for each address of this kind. */

@@ -1,7 +1,7 @@
 #include "server/http/waiting.h"
 
 #include "api/message.h"
-#include "net/early.h"
+#include "net/early_probe.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 

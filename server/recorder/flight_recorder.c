@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/thread.h"
-#include "flight/allowance.h"
 #include "flight/chunk.h"
+#include "flight/token_bucket.h"
 #include "net/loop.h"
 #include "server/recorder/log_events.h"
 
@@ -34,7 +34,7 @@ static struct {
     size_t sample_bytes, event_bytes;
     TAILQ_HEAD(, flight_recorder_read) reads;
     struct flight_recorder_read *reading; /* the first of them, unless it has been withdrawn meanwhile */
-    struct allowance_topics topics;
+    struct topic_buckets topics;
     _Atomic int64_t clock_ahead;
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER,
            .has_work = PTHREAD_COND_INITIALIZER,
@@ -202,11 +202,11 @@ void flight_recorder_set_clock_ahead(int64_t ahead)
 static bool admit(uint32_t topic, uint64_t *repeated)
 {
     pthread_mutex_lock(&state.mutex);
-    struct allowance_topic *row = allowance_of_topic(&state.topics, topic, clock_monotonic(), EVENT_PERIOD);
-    bool is_admitted = state.is_open && row->allowance.spent < EVENTS_BURST;
+    struct topic_bucket *row = token_bucket_of_topic(&state.topics, topic, clock_monotonic(), EVENT_PERIOD);
+    bool is_admitted = state.is_open && row->bucket.spent < EVENTS_BURST;
     *repeated = row->refused;
     row->refused = is_admitted ? 0 : row->refused + 1;
-    row->allowance.spent += is_admitted;
+    row->bucket.spent += is_admitted;
     pthread_mutex_unlock(&state.mutex);
     return is_admitted;
 }

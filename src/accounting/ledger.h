@@ -1,7 +1,7 @@
 /* ledger: what each client of a member costs.
  *
  *     client ─┬─ connections      A client is all connections with the same user, certificate, host and agent.
- *             ├─ kinds.h          A connection belongs to the client of its latest request.
+ *             ├─ request kinds    A connection belongs to the client of its latest request.
  *             ├─ watch streams
  *             └─ leases
  *
@@ -15,7 +15,7 @@
 #define ACCOUNTING_LEDGER_H
 
 #include "accounting/caller.h"
-#include "accounting/kinds.h"
+#include "accounting/request_kinds.h"
 
 enum {
     LEDGER_ABSENT_MAX = 1024,

@@ -1,7 +1,7 @@
 #include "accounting/summary.h"
 
-#include "accounting/kinds.h"
 #include "accounting/locks.h"
+#include "accounting/request_kinds.h"
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/array.h"

@@ -10,7 +10,7 @@ enum { START_GROUP = 3, END_GROUP = 4 }; /* wire types of protobuf 2 */
 struct input {
     struct bytes rest;
     const uint8_t *start; /* the first byte of the message */
-    bool is_odd;
+    bool is_noncanonical;
 };
 
 static struct input input_of(struct bytes message)
@@ -36,7 +36,7 @@ static struct error *read_long_varint(struct input *input, uint64_t *value)
         uint8_t byte = input->rest.data[i];
         *value |= (uint64_t)(byte & 0x7f) << (7 * i);
         if (byte >= 0x80) continue;
-        if (byte == 0 || (i + 1 == WIRE_VARINT_MAX && byte > 1)) input->is_odd = true;
+        if (byte == 0 || (i + 1 == WIRE_VARINT_MAX && byte > 1)) input->is_noncanonical = true;
         advance(input, i + 1);
         return NULL;
     }
@@ -55,7 +55,7 @@ static inline struct error *read_tag(struct input *input, struct wire_field *fie
 {
     TRY(read_varint(input, tag));
     *field = (struct wire_field){.number = (uint32_t)(*tag >> 3), .type = (enum wire_type)(*tag & 7)};
-    if (*tag > UINT32_MAX) input->is_odd = true;
+    if (*tag > UINT32_MAX) input->is_noncanonical = true;
     return NULL;
 }
 
@@ -99,7 +99,7 @@ static struct error *read_value_or_group(struct input *input, struct wire_field 
 static struct error *read_packed(struct input *input, const uint8_t *end, uint64_t *value)
 {
     TRY(read_varint(input, value));
-    if (input->rest.data > end) input->is_odd = true;
+    if (input->rest.data > end) input->is_noncanonical = true;
     return NULL;
 }
 
@@ -179,7 +179,7 @@ static bool is_in_oneof(const ProtobufCFieldDescriptor *known)
 }
 
 /* Whether two fields belong to the same oneof. Such fields share the variable that says which one is set. */
-static bool are_rivals(const ProtobufCFieldDescriptor *one, const ProtobufCFieldDescriptor *other)
+static bool share_oneof(const ProtobufCFieldDescriptor *one, const ProtobufCFieldDescriptor *other)
 {
     return is_in_oneof(one) && is_in_oneof(other) && one->quantifier_offset == other->quantifier_offset;
 }
@@ -231,16 +231,16 @@ static struct error *check_numbers(struct input *input, const ProtobufCFieldDesc
     bool packed = field->type == WIRE_LENGTH && is_repeated(known);
     if (field->type != WIRE_VARINT && !packed) return wrong_wire_type(known, field->type);
     TRY(read_value(input, field));
-    if (packed != is_packed(known)) input->is_odd = true;
+    if (packed != is_packed(known)) input->is_noncanonical = true;
     if (!packed) {
         if (field->value == 0 ? omits_default(known) : field->value != narrow(known, field->value))
-            input->is_odd = true;
+            input->is_noncanonical = true;
         return NULL;
     }
-    if (field->bytes.size == 0) input->is_odd = true;
+    if (field->bytes.size == 0) input->is_noncanonical = true;
     for (const uint8_t *end = enter(input, field); input->rest.data < end;) {
         TRY(read_packed(input, end, &field->value));
-        if (field->value != narrow(known, field->value)) input->is_odd = true;
+        if (field->value != narrow(known, field->value)) input->is_noncanonical = true;
     }
     return NULL;
 }
@@ -275,7 +275,7 @@ static bool may_follow(const ProtobufCFieldDescriptor *previous, const ProtobufC
 {
     if (previous == NULL) return true;
     if (previous == known) return is_repeated(known) && !is_packed(known);
-    return previous->id < known->id && !are_rivals(previous, known);
+    return previous->id < known->id && !share_oneof(previous, known);
 }
 
 /* limits->depth bounds the recursion. */
@@ -294,7 +294,7 @@ static struct error *check_message(struct check *check, const ProtobufCMessageDe
         TRY(read_tag(&input, &field, &tag));
         TRY(check_tag(check, descriptor, &field, tag));
         const ProtobufCFieldDescriptor *known = find_field(descriptor, field.number, &hint);
-        if (known == NULL || !may_follow(previous, known)) input.is_odd = true;
+        if (known == NULL || !may_follow(previous, known)) input.is_noncanonical = true;
         previous = known;
         if (known == NULL) {
             TRY(read_value_or_group(&input, &field));
@@ -303,7 +303,7 @@ static struct error *check_message(struct check *check, const ProtobufCMessageDe
         } else {
             if (field.type != WIRE_LENGTH) return wrong_wire_type(known, field.type);
             TRY(read_value(&input, &field));
-            if (field.bytes.size == 0 && omits_default(known)) input.is_odd = true;
+            if (field.bytes.size == 0 && omits_default(known)) input.is_noncanonical = true;
             if (known->type == PROTOBUF_C_TYPE_STRING)
                 TRY(check_string(check, descriptor, known, field.bytes));
             if (known->type == PROTOBUF_C_TYPE_MESSAGE)
@@ -311,7 +311,7 @@ static struct error *check_message(struct check *check, const ProtobufCMessageDe
         }
     }
 
-    if (input.is_odd) check->verdict->is_odd = true;
+    if (input.is_noncanonical) check->verdict->is_noncanonical = true;
     return NULL;
 }
 
@@ -396,7 +396,7 @@ static void write_field(const struct output *output, const ProtobufCMessageDescr
 
     while (walk_next(&walk)) {
         if (walk.known != known) {
-            if (walk.known != NULL && are_rivals(walk.known, known)) is_set = false;
+            if (walk.known != NULL && share_oneof(walk.known, known)) is_set = false;
         } else if (is_packed(known)) {
             wire_varint(&joined, narrow(known, walk.field.value));
         } else if (is_repeated(known)) {

@@ -32,8 +32,8 @@ struct canonical_limits {
 };
 
 struct canonical_verdict {
-    bool is_odd;        /* the encoding is not the canonical one */
-    bool has_zero_byte; /* some string contains a zero byte */
+    bool is_noncanonical; /* the encoding is not the canonical one */
+    bool has_zero_byte;   /* some string contains a zero byte */
 };
 
 /* Checks a message in one pass, without allocating. Errors have etcd's texts, such as "proto: wrong wireType

@@ -56,7 +56,7 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, st
     if (failure == NULL) {
         static const uint8_t nothing[1];
         ProtobufCAllocator allocator = allocator_of(arena);
-        if (verdict.is_odd) *bytes = rewrite(descriptor, *bytes, NULL, arena);
+        if (verdict.is_noncanonical) *bytes = rewrite(descriptor, *bytes, NULL, arena);
         struct bytes safe = verdict.has_zero_byte ? rewrite(descriptor, *bytes, MESSAGE_ZERO, arena) : *bytes;
         message =
             protobuf_c_message_unpack(descriptor, &allocator, safe.size, safe.size > 0 ? safe.data : nothing);

@@ -43,14 +43,14 @@ static bool has_filter(void)
 }
 
 /* Whether a call got as far as the kernel's check of its arguments. */
-static bool arrives(long result)
+static bool reached_kernel(long result)
 {
     return result >= 0 || errno == EINVAL || errno == EBADF || errno == ENOENT || errno == EFAULT;
 }
 
-static bool arrives_by_number(long number)
+static bool reached_kernel_by_number(long number)
 {
-    return arrives(syscall(number, -1L, -1L, -1L, -1L));
+    return reached_kernel(syscall(number, -1L, -1L, -1L, -1L));
 }
 
 /* Tries a system call, in the child process, with arguments that are invalid or harmless. The C library picks the
@@ -63,39 +63,40 @@ static bool make(enum optional_call call)
     case OPTIONAL_FADVISE:
         return posix_fadvise(-1, 0, 0, POSIX_FADV_NORMAL) == EBADF;
     case OPTIONAL_FCHMOD:
-        return arrives(fchmod(-1, 0));
+        return reached_kernel(fchmod(-1, 0));
     case OPTIONAL_FCHOWN:
-        return arrives(fchown(-1, 0, 0));
+        return reached_kernel(fchown(-1, 0, 0));
     case OPTIONAL_GETRUSAGE:
-        return arrives(getrusage(RUSAGE_SELF, &(struct rusage){0}));
+        return reached_kernel(getrusage(RUSAGE_SELF, &(struct rusage){0}));
     case OPTIONAL_MEMFD_CREATE:
-        return arrives_by_number(SYS_memfd_create);
+        return reached_kernel_by_number(SYS_memfd_create);
     case OPTIONAL_PREADV2:
-        return arrives(preadv2(-1, &(struct iovec){0}, 1, 0, RWF_NOWAIT));
+        return reached_kernel(preadv2(-1, &(struct iovec){0}, 1, 0, RWF_NOWAIT));
     case OPTIONAL_RENAMEAT2:
-        return arrives(renameat2(-1, "", -1, "", RENAME_NOREPLACE));
+        return reached_kernel(renameat2(-1, "", -1, "", RENAME_NOREPLACE));
     case OPTIONAL_SETPRIORITY:
-        return arrives_by_number(SYS_getpriority) && arrives_by_number(SYS_setpriority);
+        return reached_kernel_by_number(SYS_getpriority) && reached_kernel_by_number(SYS_setpriority);
     case OPTIONAL_STATFS:
-        return arrives(statfs("", &(struct statfs){0})) && arrives(fstatfs(-1, &(struct statfs){0}));
+        return reached_kernel(statfs("", &(struct statfs){0})) &&
+               reached_kernel(fstatfs(-1, &(struct statfs){0}));
     case OPTIONAL_SYNCFS:
-        return arrives(syncfs(-1));
+        return reached_kernel(syncfs(-1));
     case OPTIONAL_TIMERFD:
-        return arrives(timerfd_create(-1, 0)) &&
-               arrives(timerfd_settime(-1, 0, &(struct itimerspec){0}, NULL));
+        return reached_kernel(timerfd_create(-1, 0)) &&
+               reached_kernel(timerfd_settime(-1, 0, &(struct itimerspec){0}, NULL));
     case OPTIONAL_IO_URING:
-        return arrives_by_number(SYSCALL_IO_URING_SETUP);
+        return reached_kernel_by_number(SYSCALL_IO_URING_SETUP);
     case OPTIONAL_LANDLOCK:
         return prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
-               arrives_by_number(SYSCALL_LANDLOCK_CREATE_RULESET) &&
-               arrives_by_number(SYSCALL_LANDLOCK_ADD_RULE) &&
-               arrives_by_number(SYSCALL_LANDLOCK_RESTRICT_SELF);
+               reached_kernel_by_number(SYSCALL_LANDLOCK_CREATE_RULESET) &&
+               reached_kernel_by_number(SYSCALL_LANDLOCK_ADD_RULE) &&
+               reached_kernel_by_number(SYSCALL_LANDLOCK_RESTRICT_SELF);
     case OPTIONAL_LCHOWN:
-        return arrives(lchown("", 0, 0));
+        return reached_kernel(lchown("", 0, 0));
     case OPTIONAL_MLOCKALL:
-        return arrives_by_number(SYS_mlockall) && arrives_by_number(SYS_mlock2);
+        return reached_kernel_by_number(SYS_mlockall) && reached_kernel_by_number(SYS_mlock2);
     case OPTIONAL_SECCOMP:
-        return arrives_by_number(SYS_seccomp);
+        return reached_kernel_by_number(SYS_seccomp);
     case OPTIONAL_CALLS:
         break;
     }

@@ -7,7 +7,7 @@
 
 enum { NAME_SIZE = 16 };
 
-struct beginning {
+struct thread_launch {
     void *(*run)(void *context);
     void *context;
     char name[NAME_SIZE];
@@ -15,20 +15,20 @@ struct beginning {
 
 static void *begin(void *argument)
 {
-    struct beginning beginning = *(struct beginning *)argument;
+    struct thread_launch launch = *(struct thread_launch *)argument;
     free(argument);
-    pthread_setname_np(pthread_self(), beginning.name);
-    return beginning.run(beginning.context);
+    pthread_setname_np(pthread_self(), launch.name);
+    return launch.run(launch.context);
 }
 
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *context), void *context)
 {
     if (name == NULL) return pthread_create(thread, NULL, run, context);
 
-    struct beginning *beginning = mem_alloc(sizeof(*beginning));
-    *beginning = (struct beginning){.run = run, .context = context};
-    snprintf(beginning->name, sizeof(beginning->name), "%s", name);
-    int failure = pthread_create(thread, NULL, begin, beginning);
-    if (failure != 0) free(beginning);
+    struct thread_launch *launch = mem_alloc(sizeof(*launch));
+    *launch = (struct thread_launch){.run = run, .context = context};
+    snprintf(launch->name, sizeof(launch->name), "%s", name);
+    int failure = pthread_create(thread, NULL, begin, launch);
+    if (failure != 0) free(launch);
     return failure;
 }

@@ -4,7 +4,7 @@
 
 enum manner { AS_TEXT, AS_LINE, AS_JSON };
 
-bool visible_is_obeyed(uint32_t code_point)
+bool visible_is_control(uint32_t code_point)
 {
     return code_point < ' ' || (code_point >= 0x7f && code_point < 0xa0) || code_point == 0x061c ||
            (code_point >= 0x200e && code_point <= 0x200f) || (code_point >= 0x2028 && code_point <= 0x202e) ||
@@ -31,7 +31,7 @@ static void append(struct buf *out, struct bytes text, enum manner manner)
         size =
             code_point < 0x80 ? 1 : text_utf8_decode(bytes_of(text.data + at, text.size - at), &code_point);
         bool lays_out = manner != AS_LINE && (code_point == '\n' || code_point == '\t');
-        if (size > 0 && (lays_out || !visible_is_obeyed(code_point))) continue;
+        if (size > 0 && (lays_out || !visible_is_control(code_point))) continue;
         buf_append(out, text.data + copied, at - copied);
         escape(out, size > 0 ? code_point : manner == AS_JSON ? 0xfffd : text.data[at], manner);
         if (size == 0) size = 1;

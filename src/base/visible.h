@@ -9,7 +9,7 @@
 
 /* Whether a character controls the display: C0 including newline and tab, DEL, C1, line and paragraph separators, and
  * bidirectional marks. */
-bool visible_is_obeyed(uint32_t code_point);
+bool visible_is_control(uint32_t code_point);
 
 /* Appends the text with control characters and invalid UTF-8 written as \xNN, \uNNNN or \r. Keeps newlines and tabs. */
 void visible_text(struct buf *out, struct bytes text);

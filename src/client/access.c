@@ -39,7 +39,7 @@ void access_reset(struct access *access, enum access_kind kind, const char *user
     access_deinit(access);
     access->arena = arena_new();
     access->is_known = true;
-    access->is_limited = kind != ACCESS_UNTOLD && kind != ACCESS_ALL;
+    access->is_limited = kind != ACCESS_UNDETERMINED && kind != ACCESS_ALL;
     access->kind = kind;
     if (user != NULL) access->user = arena_string(access->arena, bytes_from_string(user));
 }
@@ -90,7 +90,7 @@ static bool is_same(const struct access *a, const struct access *b)
 
 bool access_update(struct access *access, const struct access *learnt)
 {
-    if (access->is_known && (learnt->kind == ACCESS_UNTOLD || is_same(access, learnt))) return false;
+    if (access->is_known && (learnt->kind == ACCESS_UNDETERMINED || is_same(access, learnt))) return false;
     access_reset(access, learnt->kind, learnt->user);
     for (size_t i = 0; i < learnt->range_count; i++)
         access_allow(access, learnt->ranges[i].key, learnt->ranges[i].end);
@@ -182,7 +182,7 @@ void access_describe(const struct access *access, struct buf *out)
     static const struct {
         const char *before_name, *after_name;
     } sentences[] = {
-        [ACCESS_UNTOLD] = {"it is not known what ", " may read"},
+        [ACCESS_UNDETERMINED] = {"it is not known what ", " may read"},
         [ACCESS_ALL] = {"", " may read all keys"},
         [ACCESS_BY_ROLES] = {"", " may read "},
         [ACCESS_NO_LOGIN] = {"the cluster requires a login", NULL},

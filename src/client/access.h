@@ -22,7 +22,7 @@ struct access_range {
 };
 
 enum access_kind {
-    ACCESS_UNTOLD,        /* the permissions could not be read, so a tool must simply try */
+    ACCESS_UNDETERMINED,  /* the permissions could not be read, so a tool must simply try */
     ACCESS_ALL,           /* authentication is off, or the user may read every key */
     ACCESS_BY_ROLES,      /* the user may read only `ranges` */
     ACCESS_NO_LOGIN,      /* no key is readable: the cluster requires a login */
@@ -30,7 +30,7 @@ enum access_kind {
 };
 
 struct access {
-    bool is_known;       /* a query has finished, even if with ACCESS_UNTOLD */
+    bool is_known;       /* a query has finished, even if with ACCESS_UNDETERMINED */
     bool is_limited;     /* only `ranges` may be read. Such a user is not root either */
     uint64_t generation; /* increases whenever another field changes */
     enum access_kind kind;
@@ -45,7 +45,7 @@ void access_deinit(struct access *access);
 void access_reset(struct access *access, enum access_kind kind, const char *user);
 /* Adds a permission to ACCESS_BY_ROLES, with `end` as in a RangeRequest. */
 void access_allow(struct access *access, struct bytes key, struct bytes end);
-/* Copies the result of a query, and returns whether anything changed. ACCESS_UNTOLD never replaces an earlier
+/* Copies the result of a query, and returns whether anything changed. ACCESS_UNDETERMINED never replaces an earlier
  * result. */
 bool access_update(struct access *access, const struct access *learnt);
 

@@ -73,7 +73,7 @@ static enum access_kind kind_after(const struct client_error *error)
     if (client_error_is(error, API_ERROR_USER_EMPTY)) return ACCESS_NO_LOGIN;
     if (client_error_is(error, API_ERROR_USER_NOT_FOUND))
         return ACCESS_BY_ROLES; /* the certificate names no existing user */
-    return client_error_is_of_login(error) ? ACCESS_LOGIN_REFUSED : ACCESS_UNTOLD;
+    return client_error_is_of_login(error) ? ACCESS_LOGIN_REFUSED : ACCESS_UNDETERMINED;
 }
 
 static void on_role(void *context, struct client_reply *reply)
@@ -82,7 +82,7 @@ static void on_role(void *context, struct client_reply *reply)
     struct access *learnt = &query->learnt;
     const Etcdserverpb__AuthRoleGetResponse *role = (const void *)reply->response;
     if (role == NULL && !client_error_is(reply->error, API_ERROR_ROLE_NOT_FOUND))
-        access_reset(learnt, ACCESS_UNTOLD, query->user);
+        access_reset(learnt, ACCESS_UNDETERMINED, query->user);
     for (size_t i = 0; role != NULL && learnt->is_limited && i < role->n_perm; i++)
         if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__WRITE)
             access_allow(learnt, message_bytes(role->perm[i]->key), message_bytes(role->perm[i]->range_end));
@@ -122,7 +122,7 @@ static void on_watch_end(struct operation *operation, struct client_error *error
 {
     struct query *query = CONTAINER(operation, struct query, watch);
     if (!client_error_is_refusal(error)) {
-        finish_as(query, ACCESS_UNTOLD);
+        finish_as(query, ACCESS_UNDETERMINED);
     } else if (query->user == NULL) {
         finish_as(query, query->client->token == NULL ? ACCESS_NO_LOGIN : kind_after(error));
     } else {

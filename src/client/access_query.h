@@ -7,7 +7,7 @@
  * Every user may make the other two calls, but they go through the raft log: do not poll with this.
  *
  * The user's name is that of the login, of a JWT, or of the client's certificate. A simple token does not tell it,
- * so the result for a limited user is then ACCESS_UNTOLD.
+ * so the result for a limited user is then ACCESS_UNDETERMINED.
  */
 #ifndef CLIENT_ACCESS_QUERY_H
 #define CLIENT_ACCESS_QUERY_H

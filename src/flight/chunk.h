@@ -32,8 +32,9 @@ enum chunk_kind {
 
 struct chunk_record {
     enum chunk_kind kind;
-    int64_t wall;    /* nanoseconds since 1970 */
-    uint32_t number; /* a sample: how many the process has taken before; an event: its topic (allowance.h) */
+    int64_t wall; /* nanoseconds since 1970 */
+    uint32_t
+        number; /* a sample: how many the process has taken before; an event: its topic (token_bucket.h) */
     struct bytes body;
 };
 

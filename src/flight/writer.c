@@ -5,10 +5,10 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "flight/allowance.h"
 #include "flight/delta.h"
 #include "flight/sample.h"
 #include "flight/tier.h"
+#include "flight/token_bucket.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -27,7 +27,7 @@ enum {
     SPACE_LAST = 2 << 20,
     BACKLOG_SIZE = 256000, /* encoded bytes; beyond half of this, only samples are kept */
     BACKLOG_STRIDE = 30,   /* a half-full backlog takes one sample in this many */
-    LOOK_ENTRIES = 10,     /* entries between two checks of the free space */
+    CHECK_ENTRIES = 10,    /* entries between two checks of the free space */
     SIGN_SAMPLES = 5,      /* samples for which a sign of trouble persists, to smooth flapping */
     TURN_SAMPLES = 12,     /* samples kept after a change; the diagnosis looks back ten seconds */
 };
@@ -63,8 +63,8 @@ struct flight_writer {
         size_t count, size;
     } backlog;
 
-    struct allowance minutes;
-    struct allowance_topics topics;
+    struct token_bucket minutes;
+    struct topic_buckets topics;
     uint32_t signs[SIGN_SAMPLES], all_signs;
     unsigned turning; /* how many more samples are marked CHUNK_TURNING */
     /* The sample with the longest wait since the last write to the minutes tier. */
@@ -170,7 +170,7 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
                           struct chunk_record record, uint32_t wait)
 {
     const struct stream *seconds = &writer->streams[SECONDS], *minutes = &writer->streams[MINUTES];
-    double spent = allowance_spent(&writer->minutes, record.wall, BYTE_PERIOD);
+    double spent = token_bucket_spent(&writer->minutes, record.wall, BYTE_PERIOD);
     bool is_grave = wait >= 1000 || sample->status->leader == 0 || sample->n_others > 0;
     bool is_detail = record.kind == CHUNK_TURNING && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
     bool is_new_minute = seconds->sample != NULL && record.wall / MINUTE != seconds->sampled.wall / MINUTE;
@@ -226,12 +226,12 @@ static void add_sample(struct flight_writer *writer, const struct flight_entry *
 
 /* ---- Events ---- */
 
-static bool take_allowance(struct flight_writer *writer, const struct chunk_record *event)
+static bool take_token(struct flight_writer *writer, const struct chunk_record *event)
 {
-    struct allowance *allowance =
-        &allowance_of_topic(&writer->topics, event->number, event->wall, EVENT_PERIOD)->allowance;
-    if (allowance->spent >= EVENTS_BURST) return false;
-    allowance->spent++;
+    struct token_bucket *bucket =
+        &token_bucket_of_topic(&writer->topics, event->number, event->wall, EVENT_PERIOD)->bucket;
+    if (bucket->spent >= EVENTS_BURST) return false;
+    bucket->spent++;
     return true;
 }
 
@@ -241,7 +241,7 @@ static void add_event(struct flight_writer *writer, const struct flight_entry *e
     buf_clear(&writer->body);
     message_pack(&writer->body, &entry->event->base);
     if (writer->body.size <= CHUNK_BODY_MAX)
-        write_record(writer, &writer->streams[take_allowance(writer, &record) ? EVENTS : SECONDS], record);
+        write_record(writer, &writer->streams[take_token(writer, &record) ? EVENTS : SECONDS], record);
 }
 
 /* ---- While the volume is full ---- */
@@ -282,12 +282,12 @@ static void write_backlog(struct flight_writer *writer)
 
 /* ---- The folder ---- */
 
-static void recall(void *context, const struct chunk_record *record)
+static void replay(void *context, const struct chunk_record *record)
 {
     struct flight_writer *writer = context;
-    if (record->kind == CHUNK_EVENT) take_allowance(writer, record);
+    if (record->kind == CHUNK_EVENT) take_token(writer, record);
     if (!chunk_is_sample(record->kind)) return;
-    allowance_spent(&writer->minutes, record->wall, BYTE_PERIOD);
+    token_bucket_spent(&writer->minutes, record->wall, BYTE_PERIOD);
     writer->minutes.spent += (double)(record->body.size + RECORD_OVERHEAD);
 }
 
@@ -298,18 +298,18 @@ static struct error *open_folder(struct flight_writer *writer)
     TRY(fs_exists(any->fs, any->folder, &exists));
     if (!exists) TRY(fs_make_directory(any->fs, any->folder));
 
-    writer->minutes = (struct allowance){0};
+    writer->minutes = (struct token_bucket){0};
     memset(&writer->topics, 0, sizeof(writer->topics));
     for (size_t i = 0; i < TIERS; i++) {
         end_chunk(&writer->streams[i]);
-        TRY(tier_open(&writer->streams[i].tier, i == SECONDS ? NULL : recall, writer));
+        TRY(tier_open(&writer->streams[i].tier, i == SECONDS ? NULL : replay, writer));
     }
     writer->is_open = true;
     return NULL;
 }
 
 /* Checks the free space, and reopens the folder if somebody has removed it or its files to make room. */
-static struct error *look_at_volume(struct flight_writer *writer)
+static struct error *check_volume(struct flight_writer *writer)
 {
     struct tier *seconds = &writer->streams[SECONDS].tier;
     uint64_t space = UINT64_MAX;
@@ -330,8 +330,8 @@ static struct error *look_at_volume(struct flight_writer *writer)
 
 void flight_writer_add(struct flight_writer *writer, const struct flight_entry *entry)
 {
-    if (writer->entries++ % LOOK_ENTRIES == 0 || error_is(writer->problem, ERROR_NO_SPACE))
-        set_problem(writer, look_at_volume(writer));
+    if (writer->entries++ % CHECK_ENTRIES == 0 || error_is(writer->problem, ERROR_NO_SPACE))
+        set_problem(writer, check_volume(writer));
     if (!writer->is_open) return;
 
     if (!writer->is_full) write_backlog(writer);

@@ -1,11 +1,11 @@
 /* writer: decides what the flight recorder keeps for how long, and writes it to three tiers (tier.h).
  *
- *     seconds   every sample, for an hour or more; and the events that have used up their topic's allowance
+ *     seconds   every sample, for an hour or more; and the events that have used up their topic's tokens
  *     minutes   for a week: the first sample of each minute, and that with the longest wait. As far as the space
  *               allows, also the heaviest clients, and every second in which a trouble begins, changes or ends
  *     events    for a week
  *
- * The allowances outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that is
+ * The token buckets outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that is
  * nearly full the files stop growing; on a full one the older seconds are removed, and only fatal errors are written.
  * Other entries then wait in a small backlog in memory, until there is room.
  * It reads no clock. One thread at a time, which waits for the disk. */

@@ -40,7 +40,7 @@ static bool is_in_proc(const struct walk *walk)
 }
 
 /* Reads the owner and, for a link, the target from the same entry. free() the target. */
-static int look(struct walk *walk, const char *name, struct stat *entry, char **target)
+static int stat_entry(struct walk *walk, const char *name, struct stat *entry, char **target)
 {
     int descriptor = openat(walk->folder, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (descriptor < 0) return errno;
@@ -73,7 +73,7 @@ static int step_through_link(struct walk *walk, const char *name)
 {
     struct stat entry = {0};
     char *target = NULL;
-    int failure = look(walk, name, &entry, &target);
+    int failure = stat_entry(walk, name, &entry, &target);
     if (failure == 0 && target == NULL) failure = ENOTDIR;
     if (failure == 0) {
         walk->has_met_planted_link = is_planted(walk, &entry);
@@ -98,7 +98,7 @@ static int enter(struct walk *walk, const char *path, size_t size)
 }
 
 /* Resolves the destination's path from byte `done` on, and examines what is at its end. */
-static int arrive(struct walk *walk, struct destination *destination, size_t done, bool follows)
+static int resolve_rest(struct walk *walk, struct destination *destination, size_t done, bool follows)
 {
     char *path = destination->path, *slash = strrchr(path, '/'), *target = NULL;
     size_t stem = slash == NULL ? 0 : (size_t)(slash + 1 - path);
@@ -106,7 +106,7 @@ static int arrive(struct walk *walk, struct destination *destination, size_t don
     if (failure != 0) return failure;
 
     destination->name = path[stem] == 0 ? "." : path + stem;
-    failure = look(walk, destination->name, &destination->status, &target);
+    failure = stat_entry(walk, destination->name, &destination->status, &target);
     destination->occupant = failure != 0                             ? OCCUPANT_NONE
                             : is_planted(walk, &destination->status) ? OCCUPANT_PLANTED
                                                                      : OCCUPANT_TRUSTED;
@@ -117,7 +117,7 @@ static int arrive(struct walk *walk, struct destination *destination, size_t don
         done = target[0] == '/' ? 0 : stem;
         destination->path = mem_printf("%.*s%s", (int)done, path, target);
         free(path);
-        failure = arrive(walk, destination, done, follows);
+        failure = resolve_rest(walk, destination, done, follows);
     } else if (failure == ENOENT) {
         failure = 0;
     }
@@ -130,7 +130,7 @@ struct error *destination_find(struct destination *destination, const char *path
     struct walk walk = {.folder = open(path[0] == '/' ? "/" : ".", O_PATH | O_DIRECTORY | O_CLOEXEC)};
     int failure = walk.folder < 0 ? errno : 0;
     *destination = (struct destination){.path = mem_strdup(path)};
-    if (failure == 0) failure = arrive(&walk, destination, 0, follows);
+    if (failure == 0) failure = resolve_rest(&walk, destination, 0, follows);
     destination->folder = walk.folder;
     if (failure == 0) return NULL;
     destination_deinit(destination);

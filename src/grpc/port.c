@@ -4,7 +4,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/early.h"
+#include "net/early_probe.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
  * oldest, so that silent clients cannot lock out others.
  *
  * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
- * net/early.h, which go to that router. It closes those for which there is no room.
+ * net/early_probe.h, which go to that router. It closes those for which there is no room.
  */
 #ifndef GRPC_PORT_H
 #define GRPC_PORT_H

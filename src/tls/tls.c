@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/early.h"
+#include "net/early_probe.h"
 #include "tls/tls_ciphers.h"
 #include "tls/tls_names.h"
 

@@ -31,7 +31,7 @@ enum tls_version { TLS_VERSION_DEFAULT, TLS_VERSION_1_2, TLS_VERSION_1_3 };
 enum tls_alpn {
     TLS_ALPN_NONE,
     TLS_ALPN_H2,    /* server: selects h2 if offered; client: requires h2 */
-    TLS_ALPN_HTTP1, /* client: offers http/1.1 and the word of net/early.h, and requires neither */
+    TLS_ALPN_HTTP1, /* client: offers http/1.1 and the word of net/early_probe.h, and requires neither */
 };
 
 /* Strings are copied. NULL and "" both mean none. Lists are separated by commas. */

@@ -30,9 +30,9 @@ static void check_canonical(const ProtobufCMessage *message, struct bytes input)
     struct buf canonical = {0}, packed = {0};
     fuzz_must(canonical_check(message->descriptor, input, &limits, &verdict));
     canonical_write(&canonical, message->descriptor, input, NULL);
-    FUZZ_CHECK(verdict.is_odd != bytes_equal(input, buf_bytes(&canonical)));
+    FUZZ_CHECK(verdict.is_noncanonical != bytes_equal(input, buf_bytes(&canonical)));
     fuzz_must(canonical_check(message->descriptor, buf_bytes(&canonical), &limits, &verdict));
-    FUZZ_CHECK(!verdict.is_odd);
+    FUZZ_CHECK(!verdict.is_noncanonical);
     message_pack(&packed, message);
     FUZZ_CHECK(verdict.has_zero_byte != bytes_equal(buf_bytes(&packed), buf_bytes(&canonical)));
     buf_deinit(&canonical);

@@ -1,9 +1,9 @@
 /* The tables of src/accounting: exact sums in bounded memory, and the heavy ones kept. */
 #include "accounting/authors.h"
+#include "accounting/kill_target.h"
 #include "accounting/ledger.h"
 #include "accounting/slow_log.h"
 #include "accounting/summary.h"
-#include "accounting/target.h"
 #include "api/message.h"
 #include "base/rng.h"
 #include "expect.h"
@@ -206,7 +206,7 @@ static void an_address_is_understood_however_it_is_written(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct target target = target_parse(cases[i].typed, arena);
-        if (target_means(&target, bytes_from_string(cases[i].address)) != cases[i].is_meant)
+        if (target_matches(&target, bytes_from_string(cases[i].address)) != cases[i].is_meant)
             fail_msg("%s and %s", cases[i].typed, cases[i].address);
     }
     arena_free(arena);

@@ -17,7 +17,7 @@ static void assert_is_harmless(struct bytes text, const char *kept)
         uint32_t code = 0;
         size = text_utf8_decode(text, &code);
         assert_true(size > 0);
-        assert_true(!visible_is_obeyed(code) || (code > 0 && code < ' ' && strchr(kept, (int)code) != NULL));
+        assert_true(!visible_is_control(code) || (code > 0 && code < ' ' && strchr(kept, (int)code) != NULL));
     }
 }
 

@@ -337,7 +337,7 @@ static struct model *fresh_model(const struct recording *recording)
 {
     struct model *model = model_new(recording->interval);
     model->is_replayed = true;
-    access_reset(&model->access, ACCESS_UNTOLD, NULL);
+    access_reset(&model->access, ACCESS_UNDETERMINED, NULL);
     for (size_t i = 0; i < recording->endpoint_count; i++) model_add_endpoint(model, recording->endpoints[i]);
     return model;
 }

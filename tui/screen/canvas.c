@@ -85,7 +85,7 @@ static struct character character_at(const struct glyphs *glyphs, struct bytes t
     character.size = size;
     if (code == '\t') {
         character.code = ' ';
-    } else if (visible_is_obeyed(code)) {
+    } else if (visible_is_control(code)) {
         character.code = glyphs->ascii ? '.' : 0xb7;
     } else if (is_glyph_of(glyphs, code)) {
         int width = code < 0x7f ? 1 : wcwidth((wchar_t)code);

@@ -7,7 +7,7 @@
 #include "base/list.h"
 #include "client/endpoint.h"
 #include "http/http1.h"
-#include "net/early.h"
+#include "net/early_probe.h"
 #include "tls/tls.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/host_account.h"
@@ -53,7 +53,7 @@ struct question {
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
     enum model_trouble trouble; /* the kind of that reason */
     bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
-    bool is_waiting;            /* ANSWER_METRICS: the answer is that of net/early.h */
+    bool is_waiting;            /* ANSWER_METRICS: the answer is that of net/early_probe.h */
     bool is_keyless;            /* ANSWER_READ: it reads the member list */
     bool is_over;               /* it is answered */
     struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */

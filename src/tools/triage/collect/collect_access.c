@@ -23,7 +23,7 @@ static void on_learnt(void *context, const struct access *learnt)
     struct collector *collector = context;
     bool was_known = collector->model->access.is_known;
     collector->learning.is_running = false;
-    collector->learning.has_failed = learnt->kind == ACCESS_UNTOLD;
+    collector->learning.has_failed = learnt->kind == ACCESS_UNDETERMINED;
     if (!collector->closed && access_update(&collector->model->access, learnt) && was_known) {
         collector->access_asked = 0;
         if (!access_needs_login(learnt)) retry_refused(collector);

@@ -30,7 +30,7 @@ static void make_harmless(char *name)
         uint32_t code = 0;
         size = text_utf8_decode(bytes_from_string(name), &code);
         if (size == 0) size = 1;
-        if (visible_is_obeyed(code)) memset(name, '?', size);
+        if (visible_is_control(code)) memset(name, '?', size);
     }
 }
 

@@ -1,11 +1,11 @@
-/* kinds: a table of request costs by kind, in bounded memory. A kind is a method with a key prefix.
+/* request_kinds: a table of request costs by kind, in bounded memory. A kind is a method with a key prefix.
  *
  * A prefix has up to three levels: /registry/pods/default/. As the table fills up, it first refuses new prefixes of
  * three levels, then those of two and one. Their requests count under the next shorter prefix. After a refusal, at most
  * once a second, the table merges its lighter rows into shorter prefixes, to make room for a new heavy row. So the sum
  * for each method is always exact, and /jobs/ gets a row even if each job has a prefix of its own. */
-#ifndef ACCOUNTING_KINDS_H
-#define ACCOUNTING_KINDS_H
+#ifndef ACCOUNTING_REQUEST_KINDS_H
+#define ACCOUNTING_REQUEST_KINDS_H
 
 #include "accounting/meter.h"
 #include "api/method.h"

@@ -1,4 +1,4 @@
-#include "accounting/target.h"
+#include "accounting/kill_target.h"
 
 #include "base/text.h"
 
@@ -70,7 +70,7 @@ struct target target_parse(const char *typed, struct arena *arena)
     return target;
 }
 
-bool target_means(const struct target *target, struct bytes address)
+bool target_matches(const struct target *target, struct bytes address)
 {
     return address.size > 0 &&
            (bytes_equal(address, target->addresses[0]) || bytes_equal(address, target->addresses[1]));

@@ -1,4 +1,4 @@
-#include "accounting/kinds.h"
+#include "accounting/request_kinds.h"
 
 #include "accounting/caller.h"
 #include "api/keys.h"

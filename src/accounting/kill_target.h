@@ -1,4 +1,4 @@
-/* target: parses the argument of `client kill` into addresses that connections are matched against. It accepts:
+/* kill_target: parses the argument of `client kill` into addresses that connections are matched against. It accepts:
  *
  *     10.0.0.7  10.0.0.7:51234  ::ffff:10.0.0.7  http://10.0.0.7:51234/  localhost
  *     ::1  [::1]  [0:0:0:0:0:0:0:1]:51234  fe80::1%eth0
@@ -6,8 +6,8 @@
  *
  * Other names of hosts are not looked up. Any thread.
  */
-#ifndef ACCOUNTING_TARGET_H
-#define ACCOUNTING_TARGET_H
+#ifndef ACCOUNTING_KILL_TARGET_H
+#define ACCOUNTING_KILL_TARGET_H
 
 #include "base/arena.h"
 
@@ -19,6 +19,6 @@ struct target {
 /* Parses what the user typed. The result is allocated in `arena`. */
 struct target target_parse(const char *typed, struct arena *arena);
 /* Whether the target matches a caller's host or address. */
-bool target_means(const struct target *target, struct bytes address);
+bool target_matches(const struct target *target, struct bytes address);
 
 #endif
