@@ -375,9 +375,11 @@ static void run_help(struct view *view, struct app *app)
 {
     struct view *page = app_view(app, &view_help);
     if (view == page) return;
+
     struct buf text = {0};
     buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
     append_bindings(app, view->type->bindings, view->type->binding_count, &text);
+
     buf_append_string(&text, "\nViews\n\n");
     for (size_t i = 0; i < VIEW_COUNT; i++) {
         const struct view_type *type = view_types[i];
@@ -385,6 +387,7 @@ static void run_help(struct view *view, struct app *app)
             buf_printf(&text, "  %-*s:%-10s%s\n", HELP_INDENT - 2, type->shown != NULL ? type->shown : "",
                        type->name, type->help);
     }
+
     buf_append_string(&text, "\nEverywhere\n\n");
     append_bindings(app, common, COMMON, &text);
     buf_append_string(&text, "  Up Down k j  a row up or down\n"
@@ -398,6 +401,7 @@ static void run_help(struct view *view, struct app *app)
     buf_append_string(&text, "\nReading the screen\n\n"
                              "  A value that could not be fetched shows as ? with the age of the last one.\n"
                              "  What changed since the last refresh is bold for one refresh.\n");
+
     view_pager_start(page, "help", false);
     view_pager_append(page, buf_bytes(&text));
     buf_deinit(&text);

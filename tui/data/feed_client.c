@@ -13,7 +13,8 @@
 /* The delay before a broken watch is opened again. */
 #define RETRY_DELAY     (500 * MILLISECOND)
 #define REQUEST_TIMEOUT (5 * SECOND)
-#define SILENCE         (10 * SECOND) /* after which a feed that is catching up counts as unconfirmed */
+/* A feed that is catching up counts as unconfirmed after this long without a response. */
+#define SILENCE (10 * SECOND)
 
 /* A member that reports an older revision may just lag. After this many in a row, the cluster counts as restored. */
 enum { LAGS_MAX = 6 };
