@@ -4,6 +4,7 @@
 #include "archive/write/member_archive.h"
 #include "base/container.h"
 #include "base/memory.h"
+#include "base/thread.h"
 #include "fs/replacement.h"
 #include "member/backup.h"
 #include "net/loop.h"
@@ -251,7 +252,7 @@ static void tell(void *context, enum archive_event event, const char *text)
     leave(archiver);
 }
 
-static bool is_same_disk(const char *one, const char *other)
+bool archiver_is_same_disk(const char *one, const char *other)
 {
     struct stat first, second;
     return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
@@ -260,11 +261,10 @@ static bool is_same_disk(const char *one, const char *other)
 static void *run(void *context)
 {
     struct archiver *archiver = context;
-    pthread_setname_np(pthread_self(), "etcd-archive");
     for (bool is_last = false;;) {
         int64_t next = clock_monotonic() + MEMBER_ARCHIVE_INTERVAL;
-        archiver->shares_disk = is_same_disk(archiver->directory, archiver->data_directory) ||
-                                is_same_disk(archiver->directory, archiver->wal_directory);
+        archiver->shares_disk = archiver_is_same_disk(archiver->directory, archiver->data_directory) ||
+                                archiver_is_same_disk(archiver->directory, archiver->wal_directory);
         struct error *error = member_archive_step(archiver->archive);
         bool is_abandoned = !enter(archiver);
         if (!is_abandoned && !error_is(error, ERROR_CANCELED))
@@ -388,7 +388,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->archive = make_archive(archiver);
     revision_clock_listen(config->clock,
                           &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
-    int failure = pthread_create(&thread, NULL, run, archiver);
+    int failure = thread_start(&thread, "etcd-archive", run, archiver);
     if (failure != 0) return error_system(failure, "start a thread");
     pthread_detach(thread);
     loop_timer_set(config->loop, &archiver->timer, clock_monotonic());

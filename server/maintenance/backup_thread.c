@@ -4,13 +4,13 @@
 #include "base/arena.h"
 #include "base/background.h"
 #include "base/memory.h"
+#include "base/thread.h"
 #include "bolt/bolt.h"
 #include "net/loop.h"
 #include "server/maintenance/archiver.h"
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 
 struct backup_thread {
@@ -74,12 +74,6 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
     return error;
 }
 
-static bool is_same_disk(const char *one, const char *other)
-{
-    struct stat first, second;
-    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
-}
-
 static struct error *look(struct backup_thread *thread)
 {
     return backup_look(&thread->config.backup.place, &thread->origin, &thread->made.at);
@@ -98,10 +92,9 @@ static void *run(void *context)
     struct backup_thread *thread = context;
     const struct backup_thread_config *config = &thread->config;
     struct backup_place *place = &thread->config.backup.place;
-    pthread_setname_np(pthread_self(), "etcd-backup");
     background_thread();
-    if (!is_same_disk(place->directory, config->data_directory) &&
-        !is_same_disk(place->directory, config->wal_directory))
+    if (!archiver_is_same_disk(place->directory, config->data_directory) &&
+        !archiver_is_same_disk(place->directory, config->wal_directory))
         place->reserve = 0;
     thread->error = thread->work(thread);
     pthread_mutex_lock(&thread->mutex);
@@ -120,7 +113,6 @@ static void *run(void *context)
 static struct backup_thread *new_thread(const struct backup_thread_config *config)
 {
     struct backup_thread *thread = mem_zalloc(1, sizeof(*thread));
-    pthread_condattr_t monotonic;
     thread->config = *config;
     thread->arena = arena_new();
     thread->config.backup.place.directory = arena_printf(thread->arena, "%s", config->backup.place.directory);
@@ -128,10 +120,7 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     thread->config.wal_directory = arena_printf(thread->arena, "%s", config->wal_directory);
     thread->config.member_directory = arena_printf(thread->arena, "%s", config->member_directory);
     pthread_mutex_init(&thread->mutex, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&thread->has_changed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    pthread_cond_init(&thread->has_changed, NULL);
     return thread;
 }
 
@@ -139,7 +128,7 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
 static struct error *start(struct backup_thread *thread, struct error *error, struct backup_thread **started)
 {
     pthread_t id;
-    int failure = error == NULL ? pthread_create(&id, NULL, run, thread) : 0;
+    int failure = error == NULL ? thread_start(&id, "etcd-backup", run, thread) : 0;
     if (failure != 0) error = error_system(failure, "start a thread");
     if (error != NULL) {
         end_reader(thread);
@@ -188,8 +177,9 @@ bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
     int64_t end = clock_monotonic() + timeout;
     const struct timespec until = {.tv_sec = end / SECOND, .tv_nsec = end % SECOND};
     pthread_mutex_lock(&thread->mutex);
-    while (!thread->has_ended && pthread_cond_timedwait(&thread->has_changed, &thread->mutex, &until) == 0) {
-    }
+    while (!thread->has_ended &&
+           pthread_cond_clockwait(&thread->has_changed, &thread->mutex, CLOCK_MONOTONIC, &until) == 0)
+        continue;
     bool has_ended = thread->has_ended;
     pthread_mutex_unlock(&thread->mutex);
     return has_ended;

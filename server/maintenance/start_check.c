@@ -4,6 +4,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/thread.h"
 #include "fs/replacement.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
@@ -156,7 +157,7 @@ static void begin_search(struct start_check *check)
     check->state = FORMER_SEARCHING;
 
     pthread_t thread;
-    if (pthread_create(&thread, NULL, run_search, search) == 0)
+    if (thread_start(&thread, "etcd-search", run_search, search) == 0)
         pthread_detach(thread);
     else
         run_search(search);

@@ -4,6 +4,7 @@
 #include "archive/restore/restore_checked.h"
 #include "archive/restore/verify.h"
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/temporary.h"
@@ -464,18 +465,17 @@ static void verdict_simple(struct buf *out, const struct verdict *verdict)
 static void verdict_json(struct buf *out, const struct verdict *verdict)
 {
     const struct archive_restored *restored = verdict->restored;
-    buf_printf(out, ",\"trial\":{\"ok\":%s", verdict->complaint == NULL ? "true" : "false");
-    if (restored != NULL)
-        buf_printf(out,
-                   ",\"point\":\"%s\",\"revision\":%" PRId64 ",\"time\":\"%s\",\"ageSeconds\":%" PRId64
-                   ",\"hashAgreesAtRevision\":%" PRId64,
-                   point_text(restored->point).text, restored->revision, moment_text(restored->time).text,
-                   verdict->age / SECOND, restored->agreed);
-    if (verdict->complaint != NULL) {
-        buf_append_string(out, ",\"error\":");
-        text_json_quote(out, bytes_from_string(verdict->complaint), true);
+    json_open(out, "trial", '{');
+    json_add_bool(out, "ok", verdict->complaint == NULL);
+    if (restored != NULL) {
+        json_add_string(out, "point", point_text(restored->point).text);
+        json_add_int(out, "revision", restored->revision);
+        json_add_string(out, "time", moment_text(restored->time).text);
+        json_add_int(out, "ageSeconds", verdict->age / SECOND);
+        json_add_int(out, "hashAgreesAtRevision", restored->agreed);
     }
-    buf_append_byte(out, '}');
+    if (verdict->complaint != NULL) json_add_go_string(out, "error", verdict->complaint);
+    json_close(out, '}');
 }
 
 static void report_simple(struct print_target *target, const void *response, const void *detail)
@@ -508,41 +508,49 @@ static void report_simple(struct print_target *target, const void *response, con
 
 static void span_json(struct buf *out, const struct archive_span *span)
 {
-    buf_printf(out,
-               "{\"cluster\":\"%" PRIx64 "\",\"firstRevision\":%" PRId64 ",\"lastRevision\":%" PRId64
-               ",\"firstTime\":\"%s\",\"lastTime\":\"%s\",",
-               span->cluster, span->first_revision, span->last_revision, moment_text(span->first_time).text,
-               moment_text(span->last_time).text);
-    if (span->gap_after_time != 0)
-        buf_printf(out, "\"gapAfterRevision\":%" PRId64 ",\"gapAfterTime\":\"%s\",", span->gap_after_revision,
-                   moment_text(span->gap_after_time).text);
-    buf_append_string(out, "\"folder\":");
-    text_json_quote(out, bytes_from_string(span->folder), true);
-    buf_append_byte(out, '}');
+    json_open(out, NULL, '{');
+    json_add_hex(out, "cluster", span->cluster);
+    json_add_int(out, "firstRevision", span->first_revision);
+    json_add_int(out, "lastRevision", span->last_revision);
+    json_add_string(out, "firstTime", moment_text(span->first_time).text);
+    json_add_string(out, "lastTime", moment_text(span->last_time).text);
+    if (span->gap_after_time != 0) {
+        json_add_int(out, "gapAfterRevision", span->gap_after_revision);
+        json_add_string(out, "gapAfterTime", moment_text(span->gap_after_time).text);
+    }
+    json_add_go_string(out, "folder", span->folder);
+    json_close(out, '}');
 }
 
 static void report_json(struct print_target *target, const void *response, const void *detail)
 {
     const struct archive_report *report = response;
-    buf_append_string(target->out, "{\"spans\":[");
-    for (size_t i = 0; i < report->span_count; i++) {
-        if (i > 0) buf_append_byte(target->out, ',');
-        span_json(target->out, &report->spans[i]);
+    struct buf *out = target->out;
+    json_open(out, NULL, '{');
+    json_open(out, "spans", '[');
+    for (size_t i = 0; i < report->span_count; i++) span_json(out, &report->spans[i]);
+    json_close(out, ']');
+
+    json_open(out, "namedPoints", '[');
+    for (size_t i = 0; i < report->named_count; i++) {
+        json_open(out, NULL, '{');
+        json_add_string(out, "name", report->named[i].name);
+        json_add_int(out, "revision", report->named[i].revision);
+        json_add_string(out, "time", moment_text(report->named[i].time).text);
+        json_close(out, '}');
     }
-    buf_append_string(target->out, "],\"namedPoints\":[");
-    for (size_t i = 0; i < report->named_count; i++)
-        buf_printf(target->out, "%s{\"name\":\"%s\",\"revision\":%" PRId64 ",\"time\":\"%s\"}",
-                   i > 0 ? "," : "", report->named[i].name, report->named[i].revision,
-                   moment_text(report->named[i].time).text);
-    buf_append_string(target->out, "],\"problems\":[");
-    for (size_t i = 0; i < report->problem_count; i++) {
-        if (i > 0) buf_append_byte(target->out, ',');
-        text_json_quote(target->out, bytes_from_string(report->problems[i]), true);
-    }
-    buf_printf(target->out, "],\"backups\":%zu,\"bases\":%zu,\"changeFiles\":%zu,\"changes\":%" PRIu64,
-               report->backups, report->bases, report->change_files, report->entries);
-    if (detail != NULL) verdict_json(target->out, detail);
-    buf_append_string(target->out, "}\n");
+    json_close(out, ']');
+
+    json_open(out, "problems", '[');
+    for (size_t i = 0; i < report->problem_count; i++) json_add_go_string(out, NULL, report->problems[i]);
+    json_close(out, ']');
+
+    json_add_uint(out, "backups", report->backups);
+    json_add_uint(out, "bases", report->bases);
+    json_add_uint(out, "changeFiles", report->change_files);
+    json_add_uint(out, "changes", report->entries);
+    if (detail != NULL) verdict_json(out, detail);
+    json_close_line(out, '}');
 }
 
 static const struct presentation present_report = {

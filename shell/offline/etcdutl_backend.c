@@ -1,6 +1,8 @@
 /* defrag, hashkv and migrate: commands for a backend that no server has open. */
 #include "archive/format/revision_times.h"
 #include "backend/backend.h"
+#include "base/error_combine.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "client/times.h"
 #include "member/datadir.h"
@@ -46,10 +48,7 @@ static struct error *defragment(struct shell *shell, const struct invocation *li
     TRY(etcdutl_stat(path));
     TRY(open_patiently(&patience, &options, &backend));
     struct error *error = backend_defragment(backend, &is_fatal);
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }
 
 static int run_defrag(struct shell *shell, const struct invocation *line)
@@ -126,8 +125,11 @@ static void hash_json(struct print_target *target, const void *response, const v
 {
     const struct mvcc_hash *hash = response;
     (void)detail;
-    buf_printf(target->out, "{\"hash\":%u,\"hashRevision\":%" PRId64 ",\"compactRevision\":%" PRId64 "}\n",
-               hash->hash, hash->revision, hash->compact_revision);
+    json_open(target->out, NULL, '{');
+    json_add_uint(target->out, "hash", hash->hash);
+    json_add_int(target->out, "hashRevision", hash->revision);
+    json_add_int(target->out, "compactRevision", hash->compact_revision);
+    json_close_line(target->out, '}');
 }
 
 static void hash_fields(struct print_target *target, const void *response, const void *detail)
@@ -196,10 +198,7 @@ static struct error *hash_file(struct shell *shell, const struct invocation *lin
     struct error *error = mvcc_open(backend, &(const struct mvcc_options){.logger = NULL}, &store);
     if (error == NULL) error = hash_store(store, revision, hash);
     mvcc_close(store);
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }
 
 static int run_hashkv(struct shell *shell, const struct invocation *line)

@@ -1,5 +1,6 @@
 /* Functions that the file commands of etcdutl and etcdctl share. */
 #include "base/duration.h"
+#include "base/iso_time.h"
 #include "base/optional_call.h"
 #include "base/text.h"
 #include "shell/offline/etcdutl.h"
@@ -15,25 +16,11 @@
 #define LOCK_RETRY      (50 * MILLISECOND)
 #define LOCK_TOLD_AFTER SECOND
 
-static void append_time(struct buf *line)
-{
-    struct tm parts;
-    char date[32], zone[8];
-    time_t now = time(NULL);
-    localtime_r(&now, &parts);
-    strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
-    strftime(zone, sizeof(zone), "%z", &parts);
-    if (parts.tm_gmtoff == 0)
-        buf_printf(line, "%sZ", date);
-    else
-        buf_printf(line, "%s%.3s:%s", date, zone, zone + 3);
-}
-
 static void emit(void *context, const struct log_record *record)
 {
     struct shell *shell = context;
     struct buf line = {0};
-    append_time(&line);
+    buf_append_string(&line, iso_time_of_seconds(time(NULL), 0, ISO_LOCAL).text);
     buf_printf(&line, "\t%s\t%s:%d\t%s", log_level_name(record->level), log_record_file(record), record->line,
                record->message);
     const char *between = "\t{";

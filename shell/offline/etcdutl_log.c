@@ -1,6 +1,7 @@
 /* log: prints the entries of a write-ahead log, also of a damaged one. Passwords and tokens are never printed. */
 #include "api/json.h"
 #include "api/message.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "raft/codec.h"
@@ -73,10 +74,10 @@ static void tell_member_change(struct bytes data, struct told *told)
         struct buf urls = {0};
         cluster_urls_join(&urls, &change.member.peer_urls);
         told->kind = kinds[change.kind];
-        buf_printf(&told->json, "{\"id\":\"%" PRIx64 "\"%s", change.member.id,
-                   urls.size > 0 ? ",\"peerURLs\":" : "");
-        if (urls.size > 0) text_json_quote(&told->json, buf_bytes(&urls), false);
-        buf_append_byte(&told->json, '}');
+        json_open(&told->json, NULL, '{');
+        json_add_hex(&told->json, "id", change.member.id);
+        if (urls.size > 0) json_add_text(&told->json, "peerURLs", buf_bytes(&urls));
+        json_close(&told->json, '}');
         buf_deinit(&urls);
     }
     error_free(error);
@@ -91,11 +92,10 @@ static void tell_v2_request(struct bytes data, struct arena *arena, struct told 
     if (request == NULL) return;
     told->kind = "v2";
     if (request->path == NULL || strncmp(request->path, "/0/", 3) != 0) request->val = NULL;
-    buf_append_string(&told->json, "{\"path\":");
-    text_json_quote(&told->json, bytes_from_string(request->path == NULL ? "" : request->path), false);
-    if (request->val != NULL) buf_append_string(&told->json, ",\"value\":");
-    if (request->val != NULL) text_json_quote(&told->json, bytes_from_string(request->val), false);
-    buf_append_byte(&told->json, '}');
+    json_open(&told->json, NULL, '{');
+    json_add_string(&told->json, "path", request->path == NULL ? "" : request->path);
+    if (request->val != NULL) json_add_string(&told->json, "value", request->val);
+    json_close(&told->json, '}');
 }
 
 static void tell_request(struct bytes data, bool shows_values, struct arena *arena, struct told *told)
@@ -140,12 +140,15 @@ static void format_entry(struct buf *out, const struct history_entry *entry, str
                          bool is_committed, bool as_json)
 {
     if (as_json) {
-        buf_printf(out,
-                   "{\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"committed\":%s,\"checked\":%s,\"user\":",
-                   entry->index, entry->term, is_committed ? "true" : "false",
-                   entry->is_sure ? "true" : "false");
-        text_json_quote(out, bytes_from_string(told->user), false);
-        buf_printf(out, ",\"kind\":\"%s\",\"request\":%s}\n", told->kind, buf_string(&told->json));
+        json_open(out, NULL, '{');
+        json_add_uint(out, "index", entry->index);
+        json_add_uint(out, "term", entry->term);
+        json_add_bool(out, "committed", is_committed);
+        json_add_bool(out, "checked", entry->is_sure);
+        json_add_string(out, "user", told->user);
+        json_add_string(out, "kind", told->kind);
+        buf_append_bytes(json_key(out, "request"), buf_bytes(&told->json));
+        json_close_line(out, '}');
         return;
     }
     buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, told->kind);

@@ -1,4 +1,5 @@
 /* snapshot status, snapshot restore. */
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
@@ -55,12 +56,13 @@ static void status_json(struct print_target *target, const void *response, const
 {
     const struct snapshot_status *status = response;
     (void)detail;
-    buf_printf(target->out,
-               "{\"hash\":%u,\"revision\":%" PRId64 ",\"totalKey\":%" PRIu64 ",\"totalSize\":%" PRIu64
-               ",\"version\":",
-               status->hash, status->revision, status->keys, status->size);
-    text_json_quote(target->out, bytes_from_string(status->version), true);
-    buf_append_string(target->out, "}\n");
+    json_open(target->out, NULL, '{');
+    json_add_uint(target->out, "hash", status->hash);
+    json_add_int(target->out, "revision", status->revision);
+    json_add_uint(target->out, "totalKey", status->keys);
+    json_add_uint(target->out, "totalSize", status->size);
+    json_add_go_string(target->out, "version", status->version);
+    json_close_line(target->out, '}');
 }
 
 static void status_fields(struct print_target *target, const void *response, const void *detail)

@@ -4,6 +4,7 @@
 #include "archive/ship/ship_command.h"
 #include "archive/ship/shipping.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/moment.h"
 #include "base/temporary.h"
 #include "member/backup.h"
@@ -141,10 +142,9 @@ static struct error *fetch(struct copy *copy, char *const *words, const char *fo
 {
     struct shipped *shipped = arena_zalloc(copy->arena, (originals->count + 1) * sizeof(*shipped));
     for (size_t i = 0; i < originals->count; i++) {
-        struct error *error = shipping_list_done(fs_real(), originals->directories[i], copy->arena,
-                                                 &shipped[i].names, &shipped[i].count);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-        error_free(error);
+        TRY(error_ignore(ERROR_NOT_FOUND,
+                         shipping_list_done(fs_real(), originals->directories[i], copy->arena,
+                                            &shipped[i].names, &shipped[i].count)));
     }
 
     TRY(run_command(words));

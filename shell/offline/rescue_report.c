@@ -1,6 +1,7 @@
 #include "shell/offline/rescue_report.h"
 
 #include "base/text.h"
+#include "base/wrap.h"
 
 #include <inttypes.h>
 
@@ -44,18 +45,9 @@ void rescue_report_paragraph(struct buf *out, const char *indent, const char *fo
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    size_t column = 0;
-    for (const char *word = buf_string(&text); *word != 0; word += strspn(word, " ")) {
-        size_t size = strcspn(word, " ");
-        if (column > 0 && column + 1 + size > LINE_WIDTH) {
-            buf_append_byte(out, '\n');
-            column = 0;
-        }
-        buf_append_string(out, column == 0 ? indent : " ");
-        buf_append(out, word, size);
-        column += (column == 0 ? strlen(indent) : 1) + size;
-        word += size;
-    }
+    int blanks = (int)strlen(indent);
+    if (text.size > 0) buf_append_string(out, indent);
+    wrap_append(out, buf_string(&text), blanks, (struct wrap){LINE_WIDTH - blanks, .keeps_long_words = true});
     buf_append_byte(out, '\n');
     buf_deinit(&text);
 }

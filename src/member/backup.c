@@ -1,12 +1,15 @@
 #include "member/backup.h"
 
 #include "backend/backend.h"
+#include "base/error_combine.h"
+#include "base/iso_time.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
 #include "fs/space.h"
 #include "member/datadir.h"
 #include "mvcc/revision.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -439,11 +442,7 @@ static struct error *write_digest(const struct backup_place *place, const char *
     if (error == NULL) {
         error = fs_file_pwrite(file, line.data, line.size, 0);
         if (error == NULL) error = fs_file_sync(file);
-        struct error *second = fs_file_close(file);
-        if (error == NULL)
-            error = second;
-        else
-            error_free(second);
+        error = error_first(error, fs_file_close(file));
     }
     buf_deinit(&line);
     free(path);
@@ -454,10 +453,9 @@ static struct error *write_digest(const struct backup_place *place, const char *
 static struct error *take_name(struct making *making, time_t seconds)
 {
     struct fs *fs = making->place->fs;
-    struct tm parts;
     bool exists = false;
-    gmtime_r(&seconds, &parts);
-    strftime(making->made->name, sizeof(making->made->name), TIME_FORMAT, &parts);
+    snprintf(making->made->name, sizeof(making->made->name), "etcd-%.16s.db",
+             iso_time_of_seconds(seconds, 0, ISO_BASIC).text);
     free(making->path);
     free(making->part);
     making->path = mem_printf("%s/%s", making->place->directory, making->made->name);

@@ -1,5 +1,6 @@
 #include "member/datadir.h"
 
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "wal/names.h"
 #include "wal/wal.h"
@@ -82,9 +83,8 @@ static struct error *probe(struct fs *fs, const char *directory)
     if (error == NULL) error = fs_file_close(file);
     if (error == NULL) error = fs_remove(fs, path);
     free(path);
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error); /* another process that makes the same check has removed it */
-    return NULL;
+    /* Another process that makes the same check may have removed the file. */
+    return error_ignore(ERROR_NOT_FOUND, error);
 }
 
 /* Formats permissions like `ls -l`, without the type. */
@@ -250,7 +250,5 @@ struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty
     for (size_t i = 0; i < count; i++)
         *empty = *empty && (strcmp(names[i], "lost+found") == 0 || strcmp(names[i], ".snapshot") == 0);
     fs_names_free(names, count);
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error);
-    return NULL;
+    return error_ignore(ERROR_NOT_FOUND, error);
 }

@@ -1,6 +1,7 @@
 #include "member/image.h"
 
 #include "backend/backend.h"
+#include "base/error_combine.h"
 #include "bolt/bolt.h"
 #include "member/membership.h"
 #include "mvcc/revision.h"
@@ -16,11 +17,7 @@ struct error *member_check_image(struct fs *fs, const char *path, const struct r
     TRY(backend_open(fs, path, &options, &backend));
     struct error *error = membership_correct(backend, &sources);
     if (error == NULL) error = backend_commit_active(backend);
-    struct error *second = backend_close(backend);
-    if (error == NULL)
-        error = second;
-    else
-        error_free(second);
+    error = error_first(error, backend_close(backend));
     return error == NULL ? NULL : error_wrap(error, "received database %s", path);
 }
 

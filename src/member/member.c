@@ -1,6 +1,7 @@
 #include "member/member.h"
 
 #include "api/message.h"
+#include "base/error_combine.h"
 #include "member/first_log.h"
 #include "member/force.h"
 #include "member/membership.h"
@@ -556,13 +557,7 @@ struct error *member_purge(const struct member *member, uint64_t max_wals, uint6
 struct error *member_close(struct member *member)
 {
     struct error *error = wal_close(member->wal);
-    if (member->backend != NULL) {
-        struct error *second = backend_close(member->backend);
-        if (error == NULL)
-            error = second;
-        else
-            error_free(second);
-    }
+    if (member->backend != NULL) error = error_first(error, backend_close(member->backend));
     if (member->recovery.log != NULL) raft_memory_storage_deinit(member->recovery.log);
     free(member->recovery.log);
     mvcc_stored_keys_free(member->recovery.keys);

@@ -3,6 +3,7 @@
 #include "api/release.h"
 #include "backend/backend.h"
 #include "base/buf.h"
+#include "base/error_combine.h"
 #include "base/wire.h"
 #include "cluster/cluster.h"
 #include "member/datadir.h"
@@ -191,11 +192,7 @@ struct error *member_migrate(struct fs *fs, const char *data_directory, struct v
     if (error == NULL) error = backend_open(fs, directory.database, &options, &backend);
     if (error == NULL) {
         error = change_version(backend, target, logged, force, logger);
-        struct error *second = backend_close(backend);
-        if (error == NULL)
-            error = second;
-        else
-            error_free(second);
+        error = error_first(error, backend_close(backend));
     }
     datadir_deinit(&directory);
     return error;

@@ -1,6 +1,7 @@
 #include "member/past.h"
 
 #include "base/buf.h"
+#include "base/error_combine.h"
 #include "member/image.h"
 #include "raft/memory_storage.h"
 
@@ -28,9 +29,7 @@ static struct error *load(const struct member *member, const char *name, struct 
     char *path = path_of(member, name);
     struct error *error = fs_read_file(member->wal_options.fs, path, FILE_MAX, content);
     free(path);
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error);
-    return NULL;
+    return error_ignore(ERROR_NOT_FOUND, error);
 }
 
 /* Takes over `text`. */

@@ -1,6 +1,7 @@
 #include "member/preload.h"
 
 #include "backend/backend.h"
+#include "base/thread.h"
 
 static void *read_keys(void *argument)
 {
@@ -13,7 +14,7 @@ void preload_begin(struct preload *preload, struct backend *backend)
 {
     *preload = (struct preload){.backend = backend};
     if (!backend_is_large(backend)) return;
-    preload->is_running = pthread_create(&preload->thread, NULL, read_keys, preload) == 0;
+    preload->is_running = thread_start(&preload->thread, "etcd-preload", read_keys, preload) == 0;
 }
 
 struct mvcc_stored_keys *preload_end(struct preload *preload)

@@ -3,6 +3,7 @@
 
 #include "backend/backend.h"
 #include "base/buf.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/wire.h"
@@ -175,10 +176,7 @@ static struct error *make_backend(struct restore *restore)
             : snapshot_file_copy(options->fs, options->snapshot, path, options->skip_hash_check));
     TRY(backend_open(options->fs, path, &open, &backend));
     struct error *error = change_backend(restore, backend);
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }
 
 /* ---- the log and the .snap file ---- */
@@ -213,9 +211,7 @@ static struct error *make_log(const struct restore *restore, const struct raft_s
     struct error *second = wal_close(wal);
     raft_entries_deinit(&entries);
     buf_deinit(&metadata);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, second);
 }
 
 /* Creates the log last, because a directory with a log counts as complete. */
@@ -292,8 +288,5 @@ struct error *member_verify_snapshot(struct fs *fs, const char *path, bool skip_
     TRY(backend_open(fs, path, &options, &backend));
     struct error *error = node_state_open(&config, backend, &state);
     node_state_free(state);
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/crc32c.h"
+#include "base/error_combine.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
@@ -65,10 +66,7 @@ static struct error *open_image(struct fs *fs, const char *path, struct bolt **b
 static struct error *close_image(struct bolt *bolt, struct bolt_tx *tx, struct error *error)
 {
     bolt_end_read(tx);
-    struct error *second = bolt_close(bolt);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, bolt_close(bolt));
 }
 
 /* ---- status ---- */
@@ -230,10 +228,7 @@ static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *t
     struct error *error = copy_pages(copy);
     if (error == NULL && !skip_digest) error = compare_digest(copy);
     EVP_MD_CTX_free(copy->digest);
-    struct error *second = copy->to.file == NULL ? NULL : fs_file_close(copy->to.file);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, copy->to.file == NULL ? NULL : fs_file_close(copy->to.file));
 }
 
 static struct error *copy_file(struct fs *fs, const char *from, const char *to, bool skip_digest)

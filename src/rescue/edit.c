@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "archive/write/member_archive.h"
 #include "auth/store.h"
+#include "base/error_combine.h"
 #include "base/text.h"
 #include "node/replay.h"
 #include "raft/codec.h"
@@ -94,10 +95,7 @@ struct error *edit_close(struct edit *edit, struct error *error)
 {
     if (error == NULL) error = save(edit);
     cluster_free(edit->cluster);
-    struct error *second = member_close(&edit->member);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, member_close(&edit->member));
 }
 
 /* ---- authentication ---- */

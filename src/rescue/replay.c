@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/list.h"
 #include "lease/lessor.h"
+#include "member/restore.h"
 #include "node/replay.h"
 
 #include "raft_internal.pb-c.h"
@@ -24,31 +25,11 @@ struct backend_options replay_backend_options(const struct rescue_options *optio
 
 /* ---- leases, users and alarms ---- */
 
-struct row_keys {
-    struct bytes *items;
-    size_t count;
-    struct arena *arena;
-};
-
-static bool collect_key(void *context, struct bytes key, struct bytes value)
+static bool count_row(void *count, struct bytes key, struct bytes value)
 {
-    struct row_keys *keys = context;
-    const struct bytes copy = arena_copy(keys->arena, key);
-    (void)value;
-    ARRAY_ADD(keys->items, keys->count, copy);
+    (void)key, (void)value;
+    ++*(size_t *)count;
     return true;
-}
-
-/* *count may be NULL. */
-static struct error *empty_bucket(struct backend *backend, enum backend_bucket bucket, size_t *count)
-{
-    struct row_keys keys = {.arena = arena_new()};
-    struct error *error = backend_scan(backend, bucket, BYTES_EMPTY, BYTES_EMPTY, collect_key, &keys);
-    for (size_t i = 0; i < keys.count; i++) backend_delete(backend, bucket, keys.items[i]);
-    if (count != NULL) *count = keys.count;
-    free(keys.items);
-    arena_free(keys.arena);
-    return error;
 }
 
 static struct error *drop_unreadable_users(struct backend *backend, struct doubts *doubts)
@@ -64,9 +45,9 @@ static struct error *drop_unreadable_users(struct backend *backend, struct doubt
         doubts->has_lost_rules = doubts->outcome->needs_consent = true;
     }
     error_free(error);
-    TRY(empty_bucket(backend, BUCKET_AUTH, NULL));
-    TRY(empty_bucket(backend, BUCKET_AUTH_USERS, NULL));
-    return empty_bucket(backend, BUCKET_AUTH_ROLES, NULL);
+    TRY(member_clear_bucket(backend, BUCKET_AUTH));
+    TRY(member_clear_bucket(backend, BUCKET_AUTH_USERS));
+    return member_clear_bucket(backend, BUCKET_AUTH_ROLES);
 }
 
 struct lease_ids {
@@ -82,7 +63,7 @@ static struct error *grant_leases(struct backend *backend, const struct lease_id
     struct error *error = lessor_open(backend, &options, &lessor);
     if (error != NULL) {
         error_free(error);
-        TRY(empty_bucket(backend, BUCKET_LEASE, NULL));
+        TRY(member_clear_bucket(backend, BUCKET_LEASE));
         TRY(lessor_open(backend, &options, &lessor));
     }
     for (size_t i = 0; i < ids->count; i++)
@@ -287,6 +268,8 @@ struct error *replay_drop_alarms(const struct rescue_options *options, const cha
     struct backend_options opening = replay_backend_options(options);
     struct backend *backend;
     TRY(backend_open(options->fs, path, &opening, &backend));
-    struct error *error = empty_bucket(backend, BUCKET_ALARM, count);
+    *count = 0;
+    struct error *error = backend_scan(backend, BUCKET_ALARM, BYTES_EMPTY, BYTES_EMPTY, count_row, count);
+    if (error == NULL) error = member_clear_bucket(backend, BUCKET_ALARM);
     return state_close_backend(backend, error == NULL ? backend_commit_active(backend) : error);
 }

@@ -1,6 +1,7 @@
 #include "rescue/resets.h"
 
 #include "auth/store.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
 
@@ -97,11 +98,7 @@ struct error *resets_repeat(struct fs *fs, const char *folder, const char *path,
     char *record = mem_printf("%s" NAME, folder);
     struct buf lines = {0};
     struct backend *backend = NULL;
-    struct error *error = fs_read_file(fs, record, FILE_SIZE_MAX, &lines);
-    if (error_is(error, ERROR_NOT_FOUND)) {
-        error_free(error);
-        error = NULL;
-    }
+    struct error *error = error_ignore(ERROR_NOT_FOUND, fs_read_file(fs, record, FILE_SIZE_MAX, &lines));
     if (error == NULL && lines.size > 0)
         error =
             backend_open(fs, path, &(const struct backend_options){.initial_map_size = map_size}, &backend);

@@ -1,6 +1,7 @@
 #include "rescue/state.h"
 
 #include "base/array.h"
+#include "base/error_combine.h"
 #include "bolt/bolt.h"
 #include "bolt/salvage.h"
 #include "member/snapshot_file.h"
@@ -391,10 +392,7 @@ struct state_difference state_compare(const struct state *a, const struct state 
 
 struct error *state_close_backend(struct backend *backend, struct error *error)
 {
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }
 
 static struct error *write_rows(const struct state *state, struct backend *backend)

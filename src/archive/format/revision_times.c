@@ -1,6 +1,7 @@
 #include "archive/format/revision_times.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -64,10 +65,8 @@ static void append(struct revision_times *times, struct revision_period period)
     }
     if (times->count > 0 && join(&times->periods[times->count - 1], period, JOINED_IN_MEMORY)) return;
     if (times->count == REVISION_TIMES_MAX) thin_out(times, period.latest);
-    if (times->count == times->capacity) {
-        times->capacity = times->capacity == 0 ? 64 : 2 * times->capacity;
-        times->periods = mem_realloc(times->periods, times->capacity * sizeof(*times->periods));
-    }
+    assert(times->count < REVISION_TIMES_MAX);
+    ARRAY_RESERVE(times->periods, times->capacity, times->count + 1);
     times->periods[times->count++] = period;
 }
 

@@ -1,6 +1,7 @@
 #include "archive/format/series.h"
 
 #include "base/duration.h"
+#include "base/iso_time.h"
 #include "base/memory.h"
 
 #include <ctype.h>
@@ -54,12 +55,10 @@ static bool parse_series(const char *name, struct archive_series *series)
 
 const char *series_path(const char *directory, const struct archive_series *series, struct arena *arena)
 {
-    char text[32];
-    struct tm parts;
-    time_t seconds = series->created / SECOND;
-    strftime(text, sizeof(text), TIME_FORMAT, gmtime_r(&seconds, &parts));
-    return arena_printf(arena, "%s/" SERIES_FOLDER "/%s-%" PRIx64 "-%08" PRIx64 "%s", directory, text,
-                        series->cluster, series->id, series->is_from_api ? FROM_API : "");
+
+    return arena_printf(arena, "%s/" SERIES_FOLDER "/%s-%" PRIx64 "-%08" PRIx64 "%s", directory,
+                        iso_time_of_seconds(series->created / SECOND, 0, ISO_BASIC).text, series->cluster,
+                        series->id, series->is_from_api ? FROM_API : "");
 }
 
 static bool take_signed(const char **at, int64_t *number)
@@ -438,6 +437,13 @@ static bool keep_mark(void *context, struct bytes entries, const struct changes_
     last->digest = mark->digest;
     if (mark->time != 0) *last = *mark;
     return true;
+}
+
+struct error *series_check_file(struct fs *fs, const struct archive_series *series,
+                                const struct series_file *file)
+{
+    struct series_end end = {0};
+    return series_read_file(fs, series, file, &end.at, keep_mark, &end.mark);
 }
 
 static struct error *read_on(struct fs *fs, const struct archive_series *series,

@@ -122,6 +122,9 @@ typedef bool series_visit_block(void *context, struct bytes entries, const struc
 struct error *series_read_file(struct fs *fs, const struct archive_series *series,
                                const struct series_file *file, struct changes_file *at,
                                series_visit_block *visit, void *context) __attribute__((warn_unused_result));
+/* Reads a whole change file, only to find damage. */
+struct error *series_check_file(struct fs *fs, const struct archive_series *series,
+                                const struct series_file *file) __attribute__((warn_unused_result));
 /* Appends its bytes from `offset` on, uncompressed. ERROR_TORN: it has fewer. */
 struct error *series_read_content(struct fs *fs, const struct series_file *file, uint64_t offset,
                                   struct buf *content) __attribute__((warn_unused_result));

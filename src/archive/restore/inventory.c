@@ -3,18 +3,13 @@
 #include "archive/format/backup_base.h"
 #include "archive/format/rows.h"
 #include "archive/restore/fork.h"
+#include "base/array.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "member/backup.h"
 
 #include <errno.h>
 #include <stdlib.h>
-
-static void *grown(struct arena *arena, const void *items, size_t count, size_t more, size_t size)
-{
-    void *larger = arena_alloc(arena, (count + more + 1) * size);
-    if (count > 0) memcpy(larger, items, count * size);
-    return larger;
-}
 
 /* Retention may be removing a series. */
 static struct error *add_series(struct inventory *inventory, const char *directory)
@@ -22,12 +17,8 @@ static struct error *add_series(struct inventory *inventory, const char *directo
     struct archive_series *all;
     size_t count;
     TRY(series_list(inventory->fs, directory, inventory->arena, &all, &count));
-    inventory->series =
-        grown(inventory->arena, inventory->series, inventory->count, count, sizeof(*inventory->series));
     for (struct archive_series *found = all; found < all + count; found++) {
-        struct error *error = series_list_files(inventory->fs, inventory->arena, found);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-        error_free(error);
+        TRY(error_ignore(ERROR_NOT_FOUND, series_list_files(inventory->fs, inventory->arena, found)));
         if (found->base_count + found->change_count == 0) continue;
         struct archive_series *same = inventory->series, *end = same + inventory->count;
         while (same < end &&
@@ -36,7 +27,7 @@ static struct error *add_series(struct inventory *inventory, const char *directo
         if (same < end)
             series_merge(same, found, inventory->arena);
         else
-            inventory->series[inventory->count++] = *found;
+            ARRAY_ADD_IN(inventory->arena, inventory->series, inventory->count, *found);
     }
     return NULL;
 }
@@ -44,12 +35,13 @@ static struct error *add_series(struct inventory *inventory, const char *directo
 static void split_forks(struct inventory *inventory)
 {
     size_t count = inventory->count;
-    inventory->series = grown(inventory->arena, inventory->series, count, count, sizeof(*inventory->series));
     inventory->forks = arena_alloc(inventory->arena, (2 * count + 1) * sizeof(*inventory->forks));
     for (size_t i = 0; i < count; i++) {
-        inventory->forks[i] = fork_split(inventory->fs, &inventory->series[i],
-                                         &inventory->series[inventory->count], inventory->arena);
-        if (inventory->forks[i] != NULL) inventory->forks[inventory->count++] = inventory->forks[i];
+        struct archive_series branch;
+        inventory->forks[i] = fork_split(inventory->fs, &inventory->series[i], &branch, inventory->arena);
+        if (inventory->forks[i] == NULL) continue;
+        inventory->forks[inventory->count] = inventory->forks[i];
+        ARRAY_ADD_IN(inventory->arena, inventory->series, inventory->count, branch);
     }
 }
 
@@ -83,14 +75,12 @@ static struct error *add_backups(struct inventory *inventory, const char *direct
     if (error != NULL && error->system == ENOTDIR)
         return error_wrap(error, "an archive is a directory; specify a snapshot file without --from");
     if (error != NULL) return error;
-    inventory->backups = grown(inventory->arena, inventory->backups, inventory->backup_count, count,
-                               sizeof(*inventory->backups));
     for (size_t i = 0; i < count; i++) {
         int64_t seconds = backup_time(names[i]);
         if (seconds > 0 && seconds < INT64_MAX / SECOND)
-            inventory->backups[inventory->backup_count++] =
-                snapshot_of(inventory, arena_printf(inventory->arena, "%s/%s", directory, names[i]),
-                            seconds * SECOND);
+            ARRAY_ADD_IN(inventory->arena, inventory->backups, inventory->backup_count,
+                         snapshot_of(inventory, arena_printf(inventory->arena, "%s/%s", directory, names[i]),
+                                     seconds * SECOND));
     }
     fs_names_free(names, count);
     return NULL;
@@ -101,13 +91,11 @@ static struct error *add_named_point(struct inventory *inventory, const char *di
     struct named_point *all;
     size_t count;
     TRY(named_point_list(inventory->fs, directory, inventory->arena, &all, &count));
-    inventory->named =
-        grown(inventory->arena, inventory->named, inventory->named_count, count, sizeof(*inventory->named));
-    inventory->named_files = grown(inventory->arena, inventory->named_files, inventory->named_count, count,
-                                   sizeof(*inventory->named_files));
     for (size_t i = 0; i < count; i++) {
-        inventory->named[inventory->named_count] = all[i];
-        inventory->named_files[inventory->named_count++] = snapshot_of(inventory, all[i].path, all[i].time);
+        size_t file_count = inventory->named_count;
+        ARRAY_ADD_IN(inventory->arena, inventory->named_files, file_count,
+                     snapshot_of(inventory, all[i].path, all[i].time));
+        ARRAY_ADD_IN(inventory->arena, inventory->named, inventory->named_count, all[i]);
     }
     return NULL;
 }
@@ -133,7 +121,8 @@ struct error *inventory_read(const struct archive_place *place, struct arena *ar
                          "%s has no archive: specify the --backup-dir of a member, or the directory of "
                          "\"etcdctl backup follow\"",
                          place->count > 0 ? place->directories[0] : "");
-    qsort(inventory->backups, inventory->backup_count, sizeof(*inventory->backups), compare_times);
+    if (inventory->backup_count > 0)
+        qsort(inventory->backups, inventory->backup_count, sizeof(*inventory->backups), compare_times);
     split_forks(inventory);
     for (size_t i = 0; i < inventory->count; i++)
         backup_base_add_all(inventory->fs, &inventory->series[i], inventory->backups, inventory->backup_count,
@@ -157,7 +146,8 @@ void inventory_drop(struct inventory *inventory, const struct series_file *file)
     /* A full backup that stands in for a base shares its path with it. */
     size_t backup = 0;
     while (backup < inventory->backup_count && inventory->backups[backup].path != file->path) backup++;
-    drop_from(inventory->backups, &inventory->backup_count, &inventory->backups[backup]);
+    if (backup < inventory->backup_count)
+        drop_from(inventory->backups, &inventory->backup_count, &inventory->backups[backup]);
 
     for (struct archive_series *series = inventory->series; series < inventory->series + inventory->count;
          series++)

@@ -2,7 +2,6 @@
 
 #include "archive/format/rows.h"
 #include "base/moment.h"
-#include "bolt/bolt.h"
 
 #include <inttypes.h>
 
@@ -51,23 +50,20 @@ static bool follows(const struct inventory *inventory, const struct copy *later,
 }
 
 /* 0: unknown. A compaction may have removed the last row of its own revision. */
+static struct error *read_digest(const struct backend_reader *reader, void *job)
+{
+    struct changes_mark *wanted = job, newest;
+    int64_t compacted;
+    TRY(rows_read_mark(reader, &newest, &compacted));
+    if (wanted->position.revision <= compacted) return NULL;
+    return rows_read_digest(reader, wanted->position.revision, &wanted->digest);
+}
+
 static uint32_t digest_in_backup(struct fs *fs, const char *path, int64_t revision)
 {
-    struct bolt *bolt = NULL;
-    struct backend_reader reader = {0};
-    struct changes_mark mark;
-    int64_t compacted = 0;
-    uint32_t digest = 0;
-
-    struct error *error = bolt_open(fs, path, &(const struct bolt_options){.read_only = true}, &bolt);
-    if (error == NULL) error = bolt_begin_read(bolt, &reader.tx);
-    if (error == NULL) error = rows_read_mark(&reader, &mark, &compacted);
-    if (error == NULL && revision > compacted) error = rows_read_digest(&reader, revision, &digest);
-    error_free(error);
-
-    if (reader.tx != NULL) bolt_end_read(reader.tx);
-    if (bolt != NULL) error_free(bolt_close(bolt));
-    return digest;
+    struct changes_mark wanted = {.position.revision = revision};
+    error_free(rows_read_file(fs, path, read_digest, &wanted));
+    return wanted.digest;
 }
 
 enum relation { UNKNOWN, CONTINUES, CONTRADICTS };

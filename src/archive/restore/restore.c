@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "archive/format/series_replay.h"
 #include "archive/restore/restore_plan.h"
+#include "base/error_combine.h"
 #include "lease/lessor.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
@@ -284,11 +285,7 @@ static struct error *open_base(struct restoring *restoring)
 
 static struct error *close_backend(struct restoring *restoring, struct error *error)
 {
-    struct error *second = restoring->backend == NULL ? NULL : backend_close(restoring->backend);
-    restoring->backend = NULL;
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return restoring->backend == NULL ? error : error_first(error, backend_close(restoring->backend));
 }
 
 static void describe(const struct restore_plan *plan, struct archive_restored *restored)

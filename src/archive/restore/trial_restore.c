@@ -3,6 +3,7 @@
 #include "archive/restore/restore.h"
 #include "base/background.h"
 #include "base/memory.h"
+#include "base/thread.h"
 #include "fs/space.h"
 #include "member/restore.h"
 
@@ -72,7 +73,6 @@ static struct error *prove(struct trial_restore *trial)
 static void *run(void *context)
 {
     struct trial_restore *trial = context;
-    pthread_setname_np(pthread_self(), "etcd-trial");
     background_thread();
     trial->result = prove(trial);
     if (atomic_exchange(&trial->state, ENDED) == ABANDONED) free_trial(trial);
@@ -87,7 +87,7 @@ struct trial_restore *trial_restore_begin(const struct trial_restore_config *con
     trial->arena = arena_new();
     trial->config.series = arena_printf(trial->arena, "%s", config->series);
     if (config->scratch != NULL) trial->config.scratch = arena_printf(trial->arena, "%s", config->scratch);
-    int failure = config->is_inline ? 0 : pthread_create(&thread, NULL, run, trial);
+    int failure = config->is_inline ? 0 : thread_start(&thread, "etcd-trial", run, trial);
     if (!config->is_inline && failure == 0) {
         pthread_detach(thread);
         return trial;

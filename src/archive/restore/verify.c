@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "archive/format/series_replay.h"
 #include "archive/restore/inventory.h"
+#include "base/array.h"
 #include "bolt/bolt.h"
 #include "member/restore.h"
 #include "mvcc/store.h"
@@ -26,13 +27,13 @@ struct verification {
 static bool check(struct verification *verification, struct error *error)
 {
     struct archive_report *report = verification->report;
+    struct arena *arena = verification->inventory.arena;
     if (error == NULL) return true;
     bool is_new = !error_is(error, ERROR_NOT_FOUND);
     for (size_t i = 0; i < report->problem_count; i++)
         is_new = is_new && strcmp(report->problems[i], error->text) != 0;
     if (is_new)
-        report->problems[report->problem_count++] =
-            arena_printf(verification->inventory.arena, "%s", error->text);
+        ARRAY_ADD_IN(arena, report->problems, report->problem_count, arena_printf(arena, "%s", error->text));
     error_free(error);
     return false;
 }
@@ -68,12 +69,6 @@ static struct error *read_base(struct fs *fs, const struct series_file *base, ui
     return error_new(ERROR_CORRUPT, "%s has revision %" PRId64, base->path, mark.position.revision);
 }
 
-static bool accept_block(void *context, struct bytes entries, const struct changes_mark *mark)
-{
-    (void)context, (void)entries, (void)mark;
-    return true;
-}
-
 /* Keeps only the bases that are intact. */
 static struct error *read_files(struct verification *verification, struct archive_series *series)
 {
@@ -92,10 +87,9 @@ static struct error *read_files(struct verification *verification, struct archiv
     }
 
     for (size_t i = 0; i < series->change_count; i++) {
-        struct changes_file at = {0};
         TRY(count_file(verification, &series->changes[i], &verification->report->change_files));
         if (!series_is_leftover(series, i))
-            check(verification, series_read_file(fs, series, &series->changes[i], &at, accept_block, NULL));
+            check(verification, series_check_file(fs, series, &series->changes[i]));
     }
     return NULL;
 }
@@ -144,7 +138,7 @@ static size_t find_span(struct verification *verification, const struct archive_
     if (verification->flaw != NULL)
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
-    verification->report->spans[verification->report->span_count++] = (struct archive_span){
+    const struct archive_span span = {
         .folder = series->path,
         .cluster = series->cluster,
         .first_revision = base->position.revision,
@@ -152,6 +146,8 @@ static size_t find_span(struct verification *verification, const struct archive_
         .first_time = base->time,
         .last_time = at->time,
     };
+    ARRAY_ADD_IN(verification->inventory.arena, verification->report->spans, verification->report->span_count,
+                 span);
     return series_replay_next_base(&verification->replay, first);
 }
 
@@ -178,6 +174,7 @@ static int compare_spans(const void *first, const void *second)
 
 static void find_gaps(struct archive_report *report)
 {
+    if (report->span_count == 0) return;
     qsort(report->spans, report->span_count, sizeof(*report->spans), compare_spans);
     const struct archive_span *furthest = report->spans;
     for (struct archive_span *span = report->spans; span < report->spans + report->span_count; span++) {
@@ -197,17 +194,12 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
     struct changes_mark mark;
     *report = (struct archive_report){0};
     TRY(inventory_read(place, arena, &verification.inventory));
-    size_t files = inventory->backup_count + inventory->named_count;
     verification.total = series_size_of(inventory->fs, inventory->backups, inventory->backup_count);
     for (const struct archive_series *series = inventory->series;
          series < inventory->series + inventory->count; series++) {
-        files += series->base_count + series->change_count + inventory->backup_count;
         verification.total += series_size_of(inventory->fs, series->bases, series->base_count) +
                               series_size_of(inventory->fs, series->changes, series->change_count);
     }
-    /* Each file has at most one problem of its own, and the replay from a base two more. */
-    report->problems = arena_alloc(arena, (3 * files + inventory->count + 1) * sizeof(*report->problems));
-    report->spans = arena_alloc(arena, (files + 1) * sizeof(*report->spans));
     for (size_t i = 0; i < inventory->backup_count; i++) {
         TRY(count_file(&verification, &inventory->backups[i], &report->backups));
         check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));

@@ -3,6 +3,8 @@
 #include "archive/retain/redundant_backups.h"
 #include "archive/retain/replaced_cluster.h"
 #include "archive/ship/shipping.h"
+#include "base/array.h"
+#include "base/error_combine.h"
 #include "base/moment.h"
 #include "base/text.h"
 #include "member/backup.h"
@@ -39,18 +41,14 @@ struct survey {
 
 static struct unit *add_unit(struct survey *survey, struct unit unit)
 {
-    struct unit *units = arena_alloc(survey->arena, (survey->count + 1) * sizeof(*units));
-    if (survey->count > 0) memcpy(units, survey->units, survey->count * sizeof(*units));
-    survey->units = units;
-    unit.files = arena_alloc(survey->arena, (unit.series->change_count + 2) * sizeof(*unit.files));
-    units[survey->count] = unit;
-    return &units[survey->count++];
+    ARRAY_ADD_IN(survey->arena, survey->units, survey->count, unit);
+    return &survey->units[survey->count - 1];
 }
 
 static void add_file(struct survey *survey, struct unit *unit, const struct series_file *file)
 {
     if (file->path == NULL) return;
-    unit->files[unit->count++] = *file;
+    ARRAY_ADD_IN(survey->arena, unit->files, unit->count, *file);
     unit->bytes += series_size_of(survey->place->fs, file, 1);
 }
 
@@ -217,8 +215,7 @@ static struct error *remove_unit(struct survey *survey, const struct unit *unit)
         struct fs_file *file;
         struct error *error = fs_open(fs, unit->files[i].path, FS_WRITE, &file);
         if (error == NULL) error = fs_remove_large(fs, unit->files[i].path, file);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-        error_free(error);
+        TRY(error_ignore(ERROR_NOT_FOUND, error));
     }
     return unit->next_base == NULL ? fs_remove_tree(fs, unit->series->path) : NULL;
 }

@@ -3,6 +3,7 @@
 #include "archive/ship/shipping.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -97,7 +98,6 @@ static struct error *run_round(struct shipper *shipper, bool is_last)
 static void *run(void *context)
 {
     struct shipper *shipper = context;
-    pthread_setname_np(pthread_self(), "etcd-ship");
     pthread_mutex_lock(&shipper->mutex);
     for (int64_t pause = 0; !shipper->has_ended;) {
         wait_for(shipper, &shipper->is_stopping, pause);
@@ -128,7 +128,7 @@ struct error *shipper_new(struct ship_command *command, const char *directory, s
     shipper->context = context;
     pthread_mutex_init(&shipper->mutex, NULL);
     pthread_cond_init(&shipper->has_changed, NULL);
-    int failure = pthread_create(&thread, NULL, run, shipper);
+    int failure = thread_start(&thread, "etcd-ship", run, shipper);
     if (failure != 0) {
         destroy(shipper);
         return error_system(failure, "start a thread");

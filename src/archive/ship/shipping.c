@@ -2,6 +2,8 @@
 
 #include "archive/format/named_point.h"
 #include "archive/format/series.h"
+#include "base/array.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "member/backup.h"
 #include "member/datadir.h"
@@ -151,9 +153,7 @@ static void offer_parcel(struct queue *queue, struct parcel parcel)
         queue->is_used[found - queue->marks] = true;
         return;
     }
-    if ((queue->count & (queue->count - 1)) == 0)
-        queue->parcels = mem_realloc(queue->parcels, (2 * queue->count + 1) * sizeof(parcel));
-    queue->parcels[queue->count++] = parcel;
+    ARRAY_ADD(queue->parcels, queue->count, parcel);
 }
 
 static void offer(struct queue *queue, const char *path)
@@ -198,9 +198,7 @@ static struct error *fill(struct queue *queue)
     queue->is_used = arena_zalloc(queue->arena, queue->mark_count + 1);
     TRY(series_list(round->fs, round->directory, queue->arena, &all, &count));
     for (size_t i = 0; i < count; i++) {
-        struct error *error = series_list_files(round->fs, queue->arena, &all[i]);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-        error_free(error);
+        TRY(error_ignore(ERROR_NOT_FOUND, series_list_files(round->fs, queue->arena, &all[i])));
         offer_series(queue, &all[i]);
     }
     TRY(offer_backups(queue));
@@ -211,19 +209,11 @@ static struct error *fill(struct queue *queue)
 
 /* ---- a round ---- */
 
-static bool accept_block(void *context, struct bytes entries, const struct changes_mark *mark)
-{
-    (void)context, (void)entries, (void)mark;
-    return true;
-}
-
 /* Somebody may still be copying it here, and half of it must not replace the whole at the other end. */
 static struct error *check_whole(struct fs *fs, const struct parcel *parcel)
 {
     const char *extension = strrchr(strrchr(parcel->path, '/'), '.');
-    if (parcel->file != NULL)
-        return series_read_file(fs, parcel->series, parcel->file, &(struct changes_file){0}, accept_block,
-                                NULL);
+    if (parcel->file != NULL) return series_check_file(fs, parcel->series, parcel->file);
     if (extension == NULL) return NULL;
     struct error *error = NULL;
     if (strcmp(extension, BACKUP_DIGEST) != 0)
@@ -275,9 +265,7 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
         else
             error_free(flaw);
     }
-    if (error == NULL) return damage;
-    error_free(damage);
-    return error;
+    return error_first(error, damage);
 }
 
 static bool may_have_changed(struct queue *queue)

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "archive/format/rows.h"
 #include "archive/write/live_keys.h"
+#include "base/error_combine.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/moment.h"
@@ -585,9 +586,7 @@ static struct error *open_series(struct follow *follow)
     struct error *error = writer_open(place, newest, follow->view.clock, &follow->writer);
     if (error == NULL) remember_series(follow);
     if (error == NULL && follow->writer->series.base_count > 0) follow->has_begun = true;
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error);
-    return NULL;
+    return error_ignore(ERROR_NOT_FOUND, error);
 }
 
 static struct error *create_series(struct follow *follow)

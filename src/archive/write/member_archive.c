@@ -2,6 +2,7 @@
 
 #include "archive/format/rows.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/rng.h"
 #include "bolt/bolt.h"
@@ -464,10 +465,7 @@ struct error *member_archive_step(struct member_archive *archive)
         error = end_reading(archive, begin_series(archive));
     if (archive->writer == NULL) return error;
     /* Also after an error, because old files may take the space. */
-    struct error *second = view->is_stopping ? writer_finish(archive->writer) : keep_series(archive);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, view->is_stopping ? writer_finish(archive->writer) : keep_series(archive));
 }
 
 struct member_archive *member_archive_new(const struct member_archive_config *config)

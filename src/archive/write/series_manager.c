@@ -2,6 +2,7 @@
 
 #include "archive/restore/trial_restore.h"
 #include "archive/retain/replaced_cluster.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "fs/space.h"
 
@@ -229,9 +230,7 @@ static struct error *tidy(struct series_manager *manager, struct writer *writer,
     metric_set(&manager->config.health->bytes, (int64_t)bytes);
     struct error *second =
         writer_refresh(writer, view->clock); /* its list still has the files that have gone */
-    if (error == NULL) return second;
-    error_free(second);
-    return error_wrap(error, "remove old files");
+    return error_first(error == NULL ? NULL : error_wrap(error, "remove old files"), second);
 }
 
 /* Changes that compress well take little room, but no less time to replay. */
