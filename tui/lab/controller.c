@@ -272,7 +272,7 @@ static struct error *run_questions(struct controller *controller, const struct l
     return NULL;
 }
 
-/* There is no shell that would remove quotes or expand "~/". */
+/* Removes quotes and expands "~/" in a file name, as a shell would. */
 static void expand_name(const char *typed, char path[PATH_MAX])
 {
     size_t size = strlen(typed);
@@ -384,7 +384,7 @@ static struct error *check_replacement(struct controller *controller, const char
     return error;
 }
 
-/* Says what the file lacks: it has the present branch up to the present moment. */
+/* Reports a save, and what the file lacks: it has only the current branch up to the current moment. */
 static void note_saved(struct controller *controller)
 {
     const struct history *history = session_history(controller->session);
@@ -458,7 +458,7 @@ static const struct screen_command {
     {"summary", run_summary},     {"questions", run_questions},
 };
 
-/* ---- any command ---- */
+/* ---- running a command line ---- */
 
 static struct error *do_on_screen(struct controller *controller, const struct lab_command *command,
                                   const char *line)
@@ -470,7 +470,7 @@ static struct error *do_on_screen(struct controller *controller, const struct la
     return screen_commands[i].run(controller, &words);
 }
 
-/* The words stay on the screen until it is drawn again, after the search. */
+/* Draws the notice that a search is running. It stays on the screen until the search has ended. */
 static void show_searching(struct controller *controller)
 {
     if (controller->draw == NULL) return;
@@ -484,7 +484,7 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    /* A lesson may make sure that no message is left. */
+    /* A lesson may use "drop all" as a precaution, even if no message is in flight. */
     if (controller->is_strict && command->kind == LAB_CHANGE && strcmp(line, "drop all") != 0)
         TRY(grammar_check_command(line, session_frame(controller->session)));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
@@ -539,7 +539,7 @@ static void tell_search(struct controller *controller)
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
-/* Whoever knows Raft from the paper expects an election. Lessons explain this themselves. */
+/* Explains why `timeout` has not started an election yet. Lessons explain this themselves. */
 static void tell_of_timeout(struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
@@ -555,7 +555,7 @@ static bool is_one_of(const struct lab_command *command, const char *const *name
     return *names != NULL;
 }
 
-/* After a command that is to move in time, the screen must not stand still without a word. */
+/* Tells the user why a command that should move in time has not moved. */
 static void tell_standstill(struct controller *controller, const char *line, uint64_t before)
 {
     const struct lab_frame *frame = session_frame(controller->session);
@@ -592,7 +592,7 @@ static struct error *do_line(struct controller *controller, char *line)
     TRY(lab_command_find(line, &command));
 
     struct lab_modes modes;
-    if (strcmp(command->name, "default") == 0) { /* it stands for another command */
+    if (strcmp(command->name, "default") == 0) { /* an alias for the command that undoes the first mode */
         TRY(grammar_check_command(line, NULL));
         lab_find_modes(session_frame(controller->session), &modes);
         if (modes.count == 0) return lab_error(ERROR_INVALID, SAY_NO_MODE);
@@ -601,7 +601,7 @@ static struct error *do_line(struct controller *controller, char *line)
     }
 
     controller->command = command;
-    /* Without a lesson, Enter only opens the list, from which the refused one is chosen again. */
+    /* Another command cancels a pending confirmation, except Enter when it only reopens the list of lessons. */
     bool opens_list = controller->lesson == NULL && strcmp(command->name, "go") == 0;
     if (command != controller->warned && !opens_list) controller->warned = NULL;
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
@@ -635,7 +635,7 @@ static struct error *do_line(struct controller *controller, char *line)
     }
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     if (error == NULL && strcmp(command->name, "timeout") == 0) tell_of_timeout(controller);
-    /* These stop at the goal, as playing does: the next page may rely on that moment. */
+    /* `run` and `until` stop at the goal, as playing does: the next page may rely on that moment. */
     bool runs = is_one_of(command, LAB_LIST("run", "until"));
     if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);

@@ -1,4 +1,4 @@
-/* controller: the laboratory's screen without its terminal: keys, selection, and progress of the lesson.
+/* controller: the laboratory's user interface, for terminal and browser: keys, selection, and progress of the lesson.
  *
  * Keys, clicks and `:` lines are all turned into commands (command.h). Those for the cluster are passed to
  * the session; the others are handled here. Time passes only in controller_advance. */
@@ -28,8 +28,8 @@ struct error *controller_do(struct controller *controller, const char *line)
 /* Opens a lesson (lesson_open) at its first page. */
 struct error *controller_open_lesson(struct controller *controller, const char *name)
     __attribute__((warn_unused_result));
-/* Opens a lesson after a file was read, and goes on where that run of it was saved. Without a name, it is the
- * installed lesson of the bookmark, if there is one; homework is only looked at then. */
+/* Continues a lesson at the bookmark of a saved run that was just read. An empty name means the bookmark's installed
+ * lesson, if there is one; homework is then only shown, not continued. */
 struct error *controller_resume(struct controller *controller, const char *name,
                                 const struct bookmark *bookmark) __attribute__((warn_unused_result));
 /* Appends the line by which controller_resume finds the present page; nothing without a lesson. */
@@ -57,34 +57,34 @@ enum controller_lesson {
     CONTROLLER_WAITS_FOR_ENTER,
     CONTROLLER_WAITS_FOR_TASK,
     CONTROLLER_PLAYS_SCENE,
-    CONTROLLER_ASTRAY, /* what the page relies on is not so, or its task cannot be done any more */
+    CONTROLLER_ASTRAY, /* the page's preconditions fail, or its task can no longer be done */
     CONTROLLER_LESSON_OVER,
 };
 enum controller_lesson controller_lesson(const struct controller *controller);
-/* NULL: there is no lesson. */
+/* Returns the open lesson, or NULL. */
 const struct lesson *controller_lesson_open(const struct controller *controller);
 /* Whether the command `behaviour` opens another edition of the lesson. */
 bool controller_has_editions(const struct controller *controller);
-/* NULL: there is no lesson, or it has ended. */
+/* Returns the current page, or NULL if there is no lesson or it has ended. */
 const struct lesson_page *controller_page_open(const struct controller *controller);
 /* The moment that the page's text is about: the present one, unless time alone has made the text untrue. */
 const struct lab_frame *controller_page_frame(const struct controller *controller);
-/* The condition that has made it CONTROLLER_ASTRAY; NULL: none, or a command has failed. */
+/* Returns the condition that has put the lesson off track; NULL if there is none, or a command has failed. */
 const char *controller_unmet(const struct controller *controller);
-/* The line of the lesson that has made it CONTROLLER_ASTRAY, or a part of that line; NULL: none. */
+/* Returns the lesson's line, or the part of it, that has put the lesson off track; NULL: none. */
 const char *controller_failed_line(const struct controller *controller);
-/* Says to its author why the lesson is CONTROLLER_ASTRAY on its own way. */
+/* Explains to a lesson's author why the lesson's own commands have put it off track. */
 void controller_detour_text(const struct controller *controller, struct buf *out);
-/* Whether the lesson's premises and these hold, and the members exist that the phrase names. */
+/* Whether a text may be shown: the lesson's preconditions and `premises` hold, and the members that it names exist. */
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
                         const struct lesson_lines *premises);
 /* Whether digits choose a prediction now. */
 bool controller_offers_choices(const struct controller *controller);
-/* Only while it does; `choice` is one of them, from 1. */
+/* Answers the page's question; `choice` counts from 1. Call this only if controller_offers_choices is true. */
 void controller_choose(struct controller *controller, size_t choice);
 /* Whether the page's first paragraph says if the prediction was right. */
 bool controller_shows_verdict(const struct controller *controller);
-/* Counted from 1. */
+/* Returns the number of the current page, from 1. */
 size_t controller_page(const struct controller *controller);
 /* Whether the last canvas had no room for all of the page's text. */
 bool controller_is_text_cut(const struct controller *controller);

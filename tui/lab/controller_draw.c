@@ -100,8 +100,7 @@ uint32_t controller_complaint(const struct controller *controller)
     return checksum;
 }
 
-/* The actions that have led to the detour or changed its reason, and the last ones if there is room. Dots stand for
- * the others. */
+/* Lists the actions that have put the lesson off track, and the latest ones if there is room. Dots replace the rest. */
 static void list_actions(const struct panel *panel, struct buf *out)
 {
     const struct controller *controller = panel->controller;
@@ -129,7 +128,7 @@ static void list_actions(const struct panel *panel, struct buf *out)
     free(listed);
 }
 
-/* What the page needs, what is so instead, and what the pupil has done. */
+/* Explains why the lesson is off track: what the page needs, the actual state, and what the student has done. */
 static void describe_detour(const struct panel *panel, struct detour detour)
 {
     const struct controller *controller = panel->controller;
@@ -143,7 +142,7 @@ static void describe_detour(const struct panel *panel, struct detour detour)
     if (actions.size > 0) lab_say(out, SAY_DETOUR_ACTIONS, buf_string(&actions));
     out = add_paragraph(panel, STYLE_ACCENT);
     lab_say(out, controller->is_own_way ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
-    /* One wrong key need not cost all the work on a task. */
+    /* Offer to step back, so that one wrong key does not cost all the work on a task. */
     bool is_in_task = controller->state == PAGE_TASK && controller->dead_end.reason == SAY_NOTHING;
     if (is_in_task && actions.size > 0 && panel->frame->event > controller->opened)
         lab_say(out, SAY_DETOUR_OR_BACK);
@@ -181,7 +180,7 @@ static void describe_answer(const struct panel *panel)
                    &page->choices.items[page->right - 1]);
 }
 
-/* The text about the result is only for those who have reached it as the lesson expects, and are still there. */
+/* Shows the page's `done` text if its conditions still hold, and otherwise a generic message of success. */
 static void describe_result(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
@@ -240,7 +239,7 @@ static bool waits_for_timeout(const struct lab_frame *frame)
     return frame->holds_timers && frame->message_count == 0 && condition_newest_leader(frame) == LAB_NOBODY;
 }
 
-/* A terminal needs these rows for the story once time has begun. */
+/* Writes the greeting or a figure's caption. Once time runs, a terminal needs these rows for the events. */
 static void describe_free_play(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
@@ -259,7 +258,7 @@ static void describe_free_play(const struct panel *panel)
                    lab_text(SAY_WHY_FIRST));
 }
 
-/* Without a page: why a typed state cannot occur, the first violations, and how to go on. */
+/* Fills the panel when no page is open: why a typed state cannot occur, the first violations, and how to go on. */
 static void describe_run(const struct panel *panel)
 {
     if (panel->frame->flaw_count > 0) {
@@ -365,7 +364,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
 }
 
-/* A long mistake covers the rows above, because its end says what to do. */
+/* Draws the status message. A long error covers the rows above, because its end says what to do. */
 static void draw_said(const struct controller *controller, struct canvas *canvas)
 {
     int rows = controller->said_is_bad ? paragraph_rows(canvas, controller->said) : 1;

@@ -58,7 +58,7 @@ static void handle_prompt(struct controller *controller, uint32_t key)
     error_free(controller_do(controller, line));
 }
 
-/* Pasted text is no series of keys. It waits on the : line for Enter. */
+/* Puts pasted text on the `:` line, where it waits for Enter, instead of treating it as keys. */
 static void handle_paste(struct controller *controller, const char *text)
 {
     struct bytes line;
@@ -70,7 +70,7 @@ static void handle_paste(struct controller *controller, const char *text)
     }
     controller->said[0] = 0;
     if (!controller->has_prompt) open_prompt(controller, "");
-    /* The guide writes commands with their colon. */
+    /* Drop a leading colon, which commands copied from the guide have. */
     size_t skipped = controller->prompt.text.size == 0 ? strspn((const char *)line.data, " \t:") : 0;
     /* A tab or a control character separates words, as a space does. */
     for (size_t i = skipped; i < line.size; i++)

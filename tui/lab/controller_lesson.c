@@ -1,4 +1,5 @@
-/* The lesson: its pages, scenes and tasks, and what to do if the pupil has gone another way. */
+/* Runs a lesson (lesson.h): turns its pages, plays their scenes, and checks their tasks. If the student's actions make
+ * a page untrue, the lesson is "off track" until the page is reset. */
 #include "base/memory.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
@@ -42,7 +43,7 @@ enum lab_part controller_missing_part(const struct controller *controller)
     return missing == 0 ? LAB_PARTS : (enum lab_part)__builtin_ctz(missing);
 }
 
-/* ---- what is true ---- */
+/* ---- checking a page's preconditions ---- */
 
 /* A lesson's conditions are valid. */
 static bool holds_in(const struct lab_frame *frame, const char *condition)
@@ -97,15 +98,15 @@ static const struct journal_action *beginning(const struct controller *controlle
     return NULL;
 }
 
-/* Whether the pupil has only gone back in time, into the setup of the homework. */
+/* Whether the student has only gone back in time, into the setup of the homework. */
 static bool is_before_start(const struct controller *controller)
 {
     return controller->lesson->is_homework && !session_frame(controller->session)->tally.has_begun &&
            beginning(controller) != NULL;
 }
 
-/* A task changes the cluster, so the premises of its page count only when it is opened. Those of other pages count
- * as long as they are shown. */
+/* Finds why the lesson is off track in this frame. A task changes the cluster, so its page's preconditions count only
+ * when it opens. Those of other pages count as long as they are shown. */
 static struct detour detour_in(const struct controller *controller, const struct lab_frame *frame)
 {
     const struct lesson_page *page = controller_page_open(controller);
@@ -119,13 +120,13 @@ static struct detour detour_in(const struct controller *controller, const struct
     if (unmet == NULL) unmet = unmet_by_names(frame, &page->ask);
     if (unmet == NULL && controller->state == PAGE_ANSWERED) unmet = unmet_by_names(frame, &page->answer);
     if (unmet != NULL) return (struct detour){SAY_DETOUR_PREMISE, unmet};
-    /* Before that, the actions that are counted are those of the setup. */
+    /* Before `begin`, the limits would count the actions of the homework's setup. */
     if (controller->lesson->is_homework && !frame->tally.has_begun)
         return (struct detour){SAY_DETOUR_PREMISE, "begun"};
     bool is_graded = controller->lesson->is_homework && page->check != NULL;
     unmet = is_graded ? lesson_broken_limit(controller->lesson, frame) : lesson_unmet(&page->limits, frame);
     if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
-    /* Its questions are about the cluster as it is handed out. */
+    /* The homework's questions are about the initial cluster, so no action may come before the task. */
     if (controller->lesson->is_homework && controller->state != PAGE_TASK && frame->tally.kinds > 0)
         return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
     for (size_t i = 0; i < controller->action_count; i++) {
@@ -314,7 +315,7 @@ static void show_on(struct controller *controller)
     if (!holds(controller, page->check)) give_up(controller, SAY_DETOUR_SOLUTION, page->check);
 }
 
-/* The page's scene is over. */
+/* Shows the page's text once its scene has played, and checks the preconditions of its task. */
 static void present(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
@@ -328,7 +329,7 @@ static void present(struct controller *controller)
     if (unmet != NULL) give_up(controller, SAY_DETOUR_PREMISE, unmet);
 }
 
-/* For homework, whose task is on its last page. */
+/* Reopens the task of homework, which is always on the last page. */
 static void return_to_task(struct controller *controller)
 {
     controller->page = controller->lesson->page_count - 1;
@@ -476,7 +477,7 @@ static void set_picture(struct controller *controller, size_t picture)
     controller->shows_variables = picture == LESSON_VARIABLES;
 }
 
-/* The picture that the pages before this one leave behind. */
+/* Selects the picture that would be in effect after the pages before `number`. */
 static void set_picture_before(struct controller *controller, size_t number)
 {
     set_picture(controller, LESSON_DETAILED);
@@ -484,7 +485,7 @@ static void set_picture_before(struct controller *controller, size_t number)
     for (size_t i = 0; i < number; i++) set_picture(controller, controller->lesson->pages[i].picture);
 }
 
-/* Leaves the cluster as it is. Returns NULL at the end of the lesson. */
+/* Resets the progress for a new page without touching the cluster. Returns NULL at the end of the lesson. */
 static const struct lesson_page *enter_page(struct controller *controller, size_t number)
 {
     controller->page = number;
@@ -504,12 +505,12 @@ static const struct lesson_page *enter_page(struct controller *controller, size_
 
 static void open_page(struct controller *controller, size_t number)
 {
-    /* The way that is kept for a reset leaves out the time that has passed since the last page was done. */
+    /* The run that is saved for resetting this page ends where the previous page was completed. */
     uint64_t arrival =
         (controller->anchor.is_set ? &controller->anchor.frame : session_frame(controller->session))->event;
     const struct lesson_page *page = enter_page(controller, number);
     if (page == NULL) {
-        /* What was done in a lesson has served its purpose. Homework is still to be handed in. */
+        /* A finished lecture needs no saving, but homework must still be handed in. */
         if (!controller->lesson->is_homework) controller->has_unsaved_run = false;
         return;
     }
@@ -541,7 +542,7 @@ static struct error *run_with(struct controller *controller, const char *command
     return error;
 }
 
-/* Opens the page as the pupil has come to it. If they have not, the cluster stands before the page `unsolved`. */
+/* Opens a page by replaying the student's run up to it. If there is no such run, opens the page `unsolved` instead. */
 static struct error *go_pupils_way(struct controller *controller, size_t number, size_t unsolved)
 {
     bool has_arrived = controller->arrivals[number].size > 0;
@@ -554,8 +555,7 @@ static struct error *go_pupils_way(struct controller *controller, size_t number,
     return NULL;
 }
 
-/* Goes the lesson's own way up to that page, and opens it. Past a task without a solution, only the pupil's way is
- * known. */
+/* Opens a page by replaying the lesson's solutions up to it. Past a task without one, it uses the student's run. */
 static struct error *go_own_way(struct controller *controller, size_t number, bool resets)
 {
     const struct lesson *lesson = controller->lesson;
@@ -566,7 +566,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     controller->warned = NULL;
     controller->action_count = 0;
     if (resets) TRY(controller_run(controller, "reset"));
-    /* It is graded from this start, whatever cluster the pupil has had before. */
+    /* Homework is graded from this start, whatever cluster the student has had before. */
     if (lesson->is_homework)
         TRY(run_all(controller, &(const struct lesson_lines){{"members 3", "seed 1"}, 2}));
     TRY(run_all(controller, &lesson->start));
@@ -607,8 +607,7 @@ static void skip_scene(struct controller *controller)
     controller_look_at_lesson(controller, true);
 }
 
-/* What was accepted on earlier pages is not held against the pupil: if it does not lead to this page, the lesson goes
- * its own way there. */
+/* If the student's accepted solutions of earlier pages do not fit this page, replays the lesson's own instead. */
 static void set_up_if_astray(struct controller *controller, bool skips_scene)
 {
     if (controller_lesson(controller) != CONTROLLER_ASTRAY || controller->has_acted || controller->is_own_way)
@@ -637,7 +636,7 @@ void controller_keep_on_lesson(struct controller *controller, enum controller_le
     controller_warn(controller, lab_text(SAY_TIME_WAITS));
 }
 
-/* A saved run does not name its anchor. It is the first moment since the last action at which the page is true. */
+/* Finds the anchor, which saved runs omit: the first moment since the last action at which the page is true. */
 static void recall_anchor(struct controller *controller, const struct lesson_page *page)
 {
     const struct journal *journal = session_journal(controller->session);
@@ -664,7 +663,7 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
     controller->action_count = 0;
     controller->solved.is_set = controller->has_unsaved_solution = false;
     if (lesson->warning != NULL) controller_warn(controller, lesson->warning->text);
-    enter_page(controller, lesson->page_count); /* none is open yet */
+    enter_page(controller, lesson->page_count); /* no page is open yet */
     set_picture_before(controller, 0);
 }
 
@@ -674,7 +673,7 @@ static bool needs_etcd(const struct controller *controller, const struct lesson 
     return lesson->format <= LESSON_ETCD_FORMAT && session_frame(controller->session)->behaviour != LAB_ETCD;
 }
 
-/* Takes ownership. */
+/* Starts the lesson at its first page, and takes ownership of it. */
 static struct error *begin_lesson(struct controller *controller, struct lesson *lesson)
 {
     take_lesson(controller, lesson);
@@ -720,7 +719,7 @@ static void match_edition(const struct controller *controller, struct lesson **l
     *lesson = matching;
 }
 
-/* Plays a saved run of homework again as grading does, to learn what the pupil has done and which limits were kept.
+/* Plays a saved run of homework again as grading does, to learn what the student has done and which limits were kept.
  * `replay` stands where the homework begins. */
 static struct error *recall_actions(struct controller *controller, struct session *replay)
 {
@@ -737,7 +736,7 @@ static struct error *recall_actions(struct controller *controller, struct sessio
     return NULL;
 }
 
-/* Takes ownership. */
+/* Continues saved homework, or restarts it if the run does not fit. Takes ownership of the lesson. */
 static struct error *resume_homework(struct controller *controller, struct lesson *lesson,
                                      const struct bookmark *bookmark, struct session *replay)
 {
@@ -804,7 +803,7 @@ void controller_read_arrivals(struct controller *controller, const char *text)
     }
 }
 
-/* Takes ownership. The lesson may have been edited or renamed since; its premises are checked as ever. */
+/* Continues at the bookmark, and takes ownership of the lesson, which may have been edited or renamed since. */
 static struct error *resume_lecture(struct controller *controller, struct lesson *lesson,
                                     const struct bookmark *bookmark)
 {
@@ -831,7 +830,7 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
 /* Whether the run is of this installed lesson, and not of a teacher's own with the same name. */
 static bool is_of_installed(const struct lesson *lesson, const struct bookmark *bookmark)
 {
-    /* Of lessons in earlier releases that had the same pages, with other premises. */
+    /* Checksums of lessons in earlier releases that had the same pages, with other preconditions. */
     static const uint32_t earlier[] = {0xd5c23821, 0xbf197821, 0xbf76d718, 0x13597b3f, 0xbb36971d};
     for (size_t i = 0; i < sizeof(earlier) / sizeof(earlier[0]); i++)
         if (bookmark->checksum == earlier[i]) return true;
@@ -871,11 +870,11 @@ struct error *controller_resume(struct controller *controller, const char *name,
 struct error *controller_lead_back(struct controller *controller)
 {
     if (controller->lesson == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
-    /* The screen itself offers to give up a run that has gone astray. */
+    /* A run that is off track is discarded without confirmation, because the screen has offered the reset. */
     enum lab_text detour = controller_detour(controller).reason;
     if (detour != SAY_NOTHING && detour != SAY_DETOUR_BEFORE_START) controller->has_unsaved_run = false;
     TRY(controller_check_saved(controller));
-    /* After the end of the lesson, it is the last page. */
+    /* After the end of the lesson, reset its last page. */
     return go_own_way(controller, controller->page - (controller_page_open(controller) == NULL), true);
 }
 
@@ -927,7 +926,7 @@ struct error *controller_go_on(struct controller *controller)
     const struct lesson_page *page = controller_page_open(controller);
     enum controller_lesson state = controller_lesson(controller);
     if (page == NULL) return open_next_lesson(controller);
-    /* If the lesson's own way leads astray, there is nothing to go back to. */
+    /* If the lesson's own commands have put it off track, a reset would not help. */
     if (state == CONTROLLER_ASTRAY && !controller->is_own_way) return controller_lead_back(controller);
 
     return_to_anchor(controller);
@@ -967,7 +966,7 @@ struct error *controller_show_task(struct controller *controller)
         return NULL;
     }
     bool counts = session_history(controller->session)->task[0] != 0;
-    /* Only a pupil is asked: exports and checks have no screen. */
+    /* Only a student is asked: exports and checks have no screen. */
     if (page->show.count > 0 && counts && controller->asks_before_showing)
         TRY(controller_confirm(controller, SAY_SHOWING_FORFEITS));
     struct buf lines = {0};

@@ -25,8 +25,8 @@ struct film {
     struct buf cast, story;
     struct canvas canvas, before;
     struct buf line;
-    int64_t time;    /* time in the film */
-    unsigned starts; /* of the cluster, when the story was last told */
+    int64_t time;    /* the position in the screencast */
+    unsigned starts; /* history.starts when the transcript was last extended */
     uint64_t noted;
     uint64_t end; /* the last event to show */
 };
@@ -83,7 +83,7 @@ static void take_picture(struct film *film)
     buf_deinit(&rows);
 }
 
-/* ---- the story ---- */
+/* ---- the transcript ---- */
 
 static void tell_news(struct film *film)
 {
@@ -124,7 +124,7 @@ static void tell_picture(struct film *film)
     }
 }
 
-/* ---- what is played ---- */
+/* ---- playing the session or lesson ---- */
 
 static void let_time_pass(struct film *film)
 {
@@ -204,7 +204,7 @@ static void open_film(struct film *film)
 
 /* ---- the files ---- */
 
-/* The mark is in the first bytes of every such export. */
+/* `mark` occurs in the first bytes of every export in that format, and identifies files that may be overwritten. */
 static const struct format {
     const char *ending, *mark;
 } formats[EXPORT_FORMATS] = {
@@ -244,7 +244,7 @@ static bool may_replace(const char *path, const char *mark)
 
 struct error *export_check_files(const struct export_files *files)
 {
-    /* Stories of earlier releases have no mark, but a film beside them. */
+    /* Transcripts of earlier releases have no mark; they are recognised by the screencast beside them. */
     bool has_film = files->paths[EXPORT_FILM] != NULL && access(files->paths[EXPORT_FILM], F_OK) == 0;
     for (size_t i = 0; i < EXPORT_FORMATS; i++)
         if (files->paths[i] != NULL &&

@@ -1,4 +1,4 @@
-/* export: writes a session or a lesson as a film, a story or a picture, without a terminal.
+/* export: writes a session or a lesson as a screencast, a transcript or a picture, without a terminal.
  *
  * NAME.cast is an asciicast (version 2) for asciinema and players in web pages. NAME.txt contains the events
  * line by line and the last picture. NAME.svg contains that picture for documents. */
@@ -14,9 +14,9 @@ struct export_files {
     const char *paths[EXPORT_FORMATS];
 };
 
-/* A name with the ending of a format is that file alone. Any other gets the endings of all but the page. */
+/* A name with a known extension selects that one format. Any other name yields NAME.cast, NAME.txt and NAME.svg. */
 struct export_files export_files_of(struct arena *arena, const char *name);
-/* Fails if a file is there that no export has written. */
+/* Fails if one of the files exists and is not an earlier export. */
 struct error *export_check_files(const struct export_files *files) __attribute__((warn_unused_result));
 /* Exports the lesson that is open in the controller, or else the session from its beginning to its present
  * event. The page is left to web/page.h. */

@@ -9,14 +9,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What a file has left in the session. */
+/* A student's saved run, as read from its file. */
 struct run {
     struct journal journal;
     char task[JOURNAL_LINE_MAX];
     uint8_t predictions[JOURNAL_PAGES_MAX];
-    uint64_t end; /* its last event */
+    uint64_t end; /* the run's last event */
     struct bookmark bookmark;
-    const char *forbidden; /* a rule that was off, in a format that is not failed for it; NULL: none */
+    const char *forbidden; /* a forbidden rule that was off, which old formats tolerate; NULL: none */
 };
 
 /* ---- one run ---- */
@@ -30,7 +30,7 @@ static bool is_lesson(const char *text)
     return error == NULL;
 }
 
-/* Pupils hand in all kinds of files. A run begins as history_write does, or names its homework. */
+/* Students hand in all kinds of files. A run begins as history_write does, or names its homework. */
 static struct error *read_text(const char *path, struct buf *text)
 {
     struct error *error = plain_text_read(path, text);
@@ -69,7 +69,7 @@ static struct error *missing(enum lab_text why, const char *condition, const str
     return error;
 }
 
-/* Judges the present moment. */
+/* Fails with the reason unless the homework's goal and limits hold in this frame. */
 static struct error *judge(const struct lesson *lesson, const struct lab_frame *frame)
 {
     const struct lesson_page *page = &lesson->pages[lesson->page_count - 1];
@@ -108,7 +108,7 @@ static struct error *go_on(struct session *session, const struct lesson *lesson,
     return has_passed_now(session, lesson) ? NULL : session_do(session, line);
 }
 
-/* A pupil may have played on after reaching the goal, so the first moment of success counts. */
+/* A student may have played on after reaching the goal, so the first moment of success counts. */
 static struct error *replay(struct session *session, const struct lesson *lesson, struct run *run)
 {
     const struct lab_frame *frame = session_frame(session);
@@ -271,7 +271,7 @@ void grade_file(const char *path, const char *name, const struct grade_lessons *
         const char *next = history_second_in(rest);
         struct bytes part = next != NULL ? bytes_of(rest, (size_t)(next - rest)) : bytes_from_string(rest);
         struct buf run = {0};
-        /* Errors name the lines of the file. */
+        /* Pad the run with empty lines, so that errors have the line numbers of the whole file. */
         for (size_t i = 0; i < lines; i++) buf_append_byte(&run, '\n');
         for (size_t i = 0; i < part.size; i++) lines += part.data[i] == '\n';
         buf_append_bytes(&run, part);

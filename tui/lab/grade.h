@@ -1,4 +1,4 @@
-/* grade: replays saved runs, and says for each whether it does its homework.
+/* grade: replays saved runs, and says for each whether it solves its homework.
  *
  * A run counts if it begins as the homework does, and reaches the goal within the limits. Nothing in its file is
  * taken on trust but the predictions. */
@@ -38,13 +38,13 @@ struct grade_lessons {
     const struct lesson *chosen; /* the homework that counts, whatever a run names; NULL: none */
 };
 
-/* NULL: there is none. */
+/* Finds a teacher's lesson by name. Returns NULL if there is none. */
 const struct lesson *grade_lesson_called(const struct grade_lessons *lessons, const char *name);
 /* Adds a row with this name for each piece of homework in the file, or one that says why there is none. */
 void grade_file(const char *path, const char *name, const struct grade_lessons *own,
                 struct grade_table *table);
 struct grade_row *grade_add_row(struct grade_table *table, const char *name);
-/* Takes ownership of the error; NULL: the run has passed. */
+/* Fills in the row's result and frees the error. A NULL error means that the run has passed. */
 void grade_write_result(struct error *error, struct grade_row *row);
 const char *grade_heading(enum grade_column column);
 void grade_table_deinit(struct grade_table *table);

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* It is drawn on a canvas, which measures wide characters and makes control characters harmless. */
+/* The table is drawn on a canvas, which measures wide characters and makes control characters harmless. */
 static void print_table(struct grade_row *rows, size_t count, FILE *out)
 {
     enum { CELL_MAX = 120, GAP = 2 };
@@ -42,13 +42,13 @@ static int is_visible(const struct dirent *entry)
     return entry->d_name[0] != '.' && strcmp(entry->d_name, "__MACOSX") != 0;
 }
 
-/* The paths of what is to be graded, each with a zero byte. */
+/* The files to grade. In `paths`, a zero byte ends each path. */
 struct listing {
     struct buf paths;
     size_t count;
-    const char *folder; /* the only one that was named, which the table leaves out of the paths; NULL: none */
-    struct buf places;  /* of the paths, without links and dots, each between zero bytes */
-    size_t earlier;     /* size of those that earlier names on the command line have brought */
+    const char *folder; /* the only folder given, which the table leaves out of the paths; NULL: none */
+    struct buf places;  /* the canonical paths, each between zero bytes, to detect duplicates */
+    size_t earlier;     /* the size of `places` before the current command-line argument */
     struct stat homework, table; /* the teacher's own files; zero: there is none */
 };
 
@@ -57,7 +57,7 @@ static bool is_same_file(const struct stat *one, const struct stat *other)
     return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
 }
 
-/* The homework and the table may lie among the runs. They are no pupil's work. */
+/* The homework and the table may lie among the runs. They are no student's work. */
 static bool is_teachers_own(const struct listing *listing, const char *path)
 {
     struct stat status;
@@ -65,7 +65,7 @@ static bool is_teachers_own(const struct listing *listing, const char *path)
            (is_same_file(&status, &listing->homework) || is_same_file(&status, &listing->table));
 }
 
-/* Names may overlap, as "class" and "class/ada" do. A link to another pupil's file keeps its own row. */
+/* Names may overlap, as "class" and "class/ada" do. A link to another student's file keeps its own row. */
 static void add_once(struct listing *listing, const char *path)
 {
     char *outer = mem_strdup(path), *inner = mem_strdup(path), *folder = realpath(dirname(outer), NULL);
@@ -83,7 +83,7 @@ static void add_once(struct listing *listing, const char *path)
     free(outer);
 }
 
-/* A folder and those around it, because links may form a circle. */
+/* The chain of folders that are being listed, to detect cycles of symbolic links. */
 struct visit {
     struct stat status;
     const struct visit *outer;
@@ -94,7 +94,7 @@ static const char *separator_after(const char *folder)
     return folder[0] != 0 && folder[strlen(folder) - 1] == '/' ? "" : "/";
 }
 
-/* Course platforms make a folder for each pupil. One that is empty is listed, too. */
+/* Lists files recursively. Course platforms make a folder for each student, so an empty folder gets a row, too. */
 static struct error *list_files(const char *path, const struct visit *outer, struct listing *listing)
 {
     struct visit visit = {.outer = outer};

@@ -1,5 +1,5 @@
-/* installed: the files that come with the laboratory. The program contains them. If an installation or a release
- * archive has a folder of lessons, that one counts instead, so that a teacher can change it. */
+/* installed: finds the lessons and the WebAssembly module that come with the laboratory. Both are embedded in the
+ * program. An installed folder of lessons takes precedence, so that a teacher can change them. */
 #ifndef TUI_LAB_INSTALLED_H
 #define TUI_LAB_INSTALLED_H
 

@@ -20,9 +20,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-enum { FIRST_CHINESE = 0x2E80 /* of the scripts and signs that need no spaces */ };
+enum { FIRST_CHINESE = 0x2E80 /* the first code point of the scripts that need no spaces */ };
 
-/* ---- reading one ---- */
+/* ---- parsing ---- */
 
 enum line_kind {
     LINE_PHRASE,
@@ -96,11 +96,11 @@ static struct error *check_condition(const char *text)
     return condition_test(text, &(const struct lab_frame){.members = 0}, &holds);
 }
 
-/* A text belongs to the last phrase. Earlier ones of its language move up to make room, so translations may follow
- * one by one or all together. If every phrase has that language, it begins a new one. */
+/* Adds a choice or hint in one language. It joins the last phrase and shifts earlier texts of its language up, so
+ * translations may alternate or come as a block. If every phrase has that language, it begins a new phrase. */
 static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_language language, const char *text)
 {
-    size_t gap = phrases->count; /* from 1 */
+    size_t gap = phrases->count; /* the last phrase that lacks this language, from 1 */
     while (gap > 0 && phrases->items[gap - 1].text[language] != NULL) gap--;
     if (gap == 0) {
         if (phrases->count == LESSON_PHRASES_MAX)
@@ -204,7 +204,7 @@ struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_p
     return error_at_line(lesson, line != 0 ? line : page->line, error);
 }
 
-/* Keeps the first, and takes ownership. `warning` may be NULL. */
+/* Stores the lesson's first warning, and frees later ones. `warning` may be NULL. */
 static void note_warning(struct lesson *lesson, unsigned line, struct error *warning)
 {
     if (lesson->warning == NULL && warning != NULL)
@@ -224,7 +224,7 @@ static struct error *no_such_part(const char *name)
     return error;
 }
 
-/* One word in braces is meant as a name; {S1, S2} is a set. */
+/* Checks a text's placeholders. One word in braces counts as a placeholder; a set such as {S1, S2} does not. */
 static struct error *check_names(const char *text, bool is_filled)
 {
     for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
@@ -285,7 +285,7 @@ static struct error *check_order(const struct lesson *lesson, const struct lesso
     return NULL;
 }
 
-/* What can be read, but probably not as it was meant. */
+/* Returns a warning for a line that is valid, but probably not what its author meant. */
 static struct error *find_warning(const struct lesson *lesson, const struct line_key *key, const void *place,
                                   enum lab_language language, const char *value)
 {
@@ -316,7 +316,7 @@ static struct error *begin_page(struct lesson *lesson, unsigned line, const char
     return NULL;
 }
 
-/* An exam is handed out without its solution, and texts may be translated. */
+/* The checksum leaves out solutions and texts, so that a handout or a translation still matches. */
 static void add_to_checksum(struct lesson *lesson, const struct line_key *key, const char *value)
 {
     static const char *const names[] = {"do", "play", "must", "right", "check", "limit", "lost"};
@@ -329,7 +329,7 @@ static void add_to_checksum(struct lesson *lesson, const struct line_key *key, c
 static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
 {
     enum lab_language language;
-    /* The dot in a sentence is not that of a language. */
+    /* A name with a space is a stray sentence, so a dot in it does not introduce a language. */
     if (strchr(name, ' ') != NULL) return no_such_key(name, lesson->page_count > 0);
     TRY(split_language(name, &language));
     bool has_page = lesson->page_count > 0;
@@ -363,13 +363,13 @@ static bool needs_space(struct bytes before, struct bytes after)
     return last < 0x80 || (last < FIRST_CHINESE && next < FIRST_CHINESE);
 }
 
-/* The line at which the reading stands. */
+/* The parser's position in the file. */
 struct reader {
-    const char *rest;  /* of the file */
-    struct bytes text; /* without its indentation; empty: the file has ended */
+    const char *rest;  /* the text after the current line */
+    struct bytes text; /* the current line without indentation; empty: end of file */
     size_t indent;
     unsigned line;
-    size_t comment_indent; /* of the most indented comment right before the line */
+    size_t comment_indent; /* the deepest indentation of the comments right before the line */
     unsigned comment_line;
     bool follows_empty_line;
 };
@@ -476,7 +476,7 @@ static bool looks_like_item(struct bytes line)
     return false;
 }
 
-/* A list begins only here. Elsewhere, "2. It" is the end of "in term". */
+/* A list may begin only after a sentence. Otherwise a line break in "in term 2. It" would start an item. */
 static bool ends_sentence(struct bytes text)
 {
     static const char *const marks[] = {".", ":", "?", "!", "。", "：", "？", "！", NULL};
@@ -540,7 +540,7 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     return error;
 }
 
-/* If a block of translations lacks one, nobody can tell which. */
+/* Whether a block of translations is incomplete, so that they cannot be matched to their originals. */
 static bool lacks_translation(const struct lesson_phrases *phrases)
 {
     for (size_t i = 0; i < phrases->count * LAB_LANGUAGES && phrases->is_in_blocks; i++)
@@ -582,7 +582,7 @@ static struct error *check_page(const struct lesson *lesson, const struct lesson
             ? page->right < 1 || page->right > page->choices.count || lesson_say(&page->ask) == NULL
             : page->right != 0)
         return lab_error(ERROR_INVALID, SAY_CHOICES_NEED);
-    /* A saved run does not say when a page was turned. */
+    /* The pages of homework must not move the cluster, because a saved run does not record when they were turned. */
     if (lesson->is_homework &&
         (page->start.count > 0 || page->play != NULL || (page->check != NULL) != is_last))
         return lab_error(ERROR_INVALID, SAY_HOMEWORK_NEEDS);
@@ -617,8 +617,8 @@ static bool any_names(const struct lesson_lines *lines, const char *word, const 
     return false;
 }
 
-/* Besides `allow`, homework allows what its setup switches or its goal asks for, and leaves rules to a limit that
- * counts them. Old homework whose solution switches a rule allows all, so that its handout does not tell which. */
+/* Forbids switching rules off in homework, except those that `allow`, the setup or the goal names, or if a limit counts
+ * such actions. Old homework whose solution switches a rule allows all, so the handout does not reveal which. */
 static void limit_rules(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
@@ -647,7 +647,7 @@ static bool has_word(const struct lesson_lines *lines, const char *word)
     return false;
 }
 
-/* These commands can stand in for others that a limit forbids: spoil for wipe, incr for put, latency for slow. */
+/* Forbids the commands that could bypass a limit: spoil for wipe, incr for put, latency for slow. */
 static void limit_commands(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
@@ -792,7 +792,7 @@ const char *lesson_say(const struct lab_phrase *phrase)
     return text;
 }
 
-/* ---- the installed ones ---- */
+/* ---- installed lessons ---- */
 
 /* The file "01-election.lesson" is the lesson "election", and number 1. */
 static struct bytes name_of(const char *file)

@@ -29,8 +29,8 @@
 
 enum {
     LESSON_FORMAT = 4,
-    LESSON_ETCD_FORMAT = 3, /* the last one that knew only etcd's behaviour */
-    LESSON_OLD_FORMAT = 2,  /* the last one in which `{a|b}` is plain text, and which knew no `allow` */
+    LESSON_ETCD_FORMAT = 3, /* the last format that knew only etcd's behaviour */
+    LESSON_OLD_FORMAT = 2,  /* the last format without `allow`, and with `{a|b}` as plain text */
     LESSON_PAGES_MAX = 64,
     LESSON_LINES_MAX = 32,
     LESSON_PHRASES_MAX = 4
@@ -44,7 +44,7 @@ struct lab_phrase {
 struct lesson_phrases {
     struct lab_phrase items[LESSON_PHRASES_MAX];
     size_t count;
-    bool is_in_blocks; /* several translations follow together */
+    bool is_in_blocks; /* the file groups the phrases by language instead of alternating */
 };
 
 /* Commands, or conditions of which all must hold. */
@@ -80,33 +80,33 @@ struct lesson_page {
 struct lesson {
     struct arena *arena;
     bool is_installed;
-    unsigned long number; /* among the installed lessons */
-    const char *text;     /* of its file */
+    unsigned long number; /* the number in an installed lesson's file name */
+    const char *text;     /* the content of the file */
     enum lab_behaviour edition;
     bool has_editions;
-    bool has_next;         /* the next number is installed, too, and this is no homework */
+    bool has_next;         /* an installed lesson follows this one; never set for homework */
     struct error *warning; /* the first line that is probably not read as it was meant; NULL: none */
-    const char *name;      /* of its file, without number and ending */
-    const char *path;      /* "": it is from no file */
-    uint32_t checksum;     /* of the lines that set the cluster up and judge a run */
+    const char *name;      /* the file name without number and extension */
+    const char *path;      /* "": the lesson was parsed from a string */
+    uint32_t checksum;     /* covers the lines that set the cluster up and judge a run */
     struct lesson_source {
         const char *value;
         unsigned line;
-    } * sources; /* of all values */
+    } * sources; /* the line number of each value, for error messages */
     size_t source_count;
-    struct buf handout; /* its text without solutions and comments */
+    struct buf handout; /* the text for students, without solutions and comments */
     struct lab_phrase title;
     size_t format, picture, is_homework;
     struct lesson_lines start, must;
     const char
-        *rule_limits[LAB_RULES]; /* of homework: the condition that keeps each rule on; NULL: it may be off */
-    const char *command_limits[LAB_COMMANDS_MAX]; /* of homework: those that it has without saying so */
+        *rule_limits[LAB_RULES]; /* homework's condition that keeps each rule on; NULL: it may be off */
+    const char *command_limits[LAB_COMMANDS_MAX]; /* homework's implicit limits on commands */
     size_t command_limit_count;
     struct lesson_page pages[LESSON_PAGES_MAX];
     size_t page_count;
 };
 
-/* Errors contain the line number. */
+/* Parses the text of a lesson. Errors contain the line number. */
 struct error *lesson_parse(const char *text, struct lesson **lesson) __attribute__((warn_unused_result));
 /* Reads the lesson anew, in that edition. */
 struct error *lesson_edition(const struct lesson *lesson, enum lab_behaviour edition, struct lesson **made)
@@ -116,7 +116,7 @@ void lesson_free(struct lesson *lesson); /* Accepts NULL. */
  * other, the line is that of the page. Both may be NULL. */
 struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_page *page, const char *text,
                               struct error *error) __attribute__((returns_nonnull, warn_unused_result));
-/* Whether it starts a cluster of its own. Otherwise it goes on with the one that is there. */
+/* Whether the lesson starts a cluster of its own. Otherwise it continues with the current one. */
 bool lesson_sets_up(const struct lesson *lesson);
 /* False for a page without a question, and for an open question: one with neither an answer nor choices. */
 bool lesson_has_answer(const struct lesson_page *page);
@@ -132,18 +132,18 @@ enum lab_rule lesson_forbidden_rule(const struct lesson *homework, const struct 
 /* The page's `lost` condition if it holds now; otherwise NULL. */
 const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *frame);
 /* Starts the homework anew in the session. Fails unless a saved run begins in the same way: that of the homework
- * `task`, with this journal, up to the event `end`. A teacher's own file may have had another name for the pupil. */
+ * `task`, with this journal, up to the event `end`. A teacher's own file may have had another name for the student. */
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
                                const struct journal *journal, uint64_t end)
     __attribute__((warn_unused_result));
-/* Returns the text in the spoken language, or in English if it is missing; NULL if both are. */
+/* Returns the text in the current language, or in English if it is missing; NULL if both are. */
 const char *lesson_say(const struct lab_phrase *phrase);
 
-/* ---- those that are installed ---- */
+/* ---- installed lessons ---- */
 
 /* Opens a lesson by its name or number ("election", "1"), or by the path of a file. */
 struct error *lesson_open(const char *name, struct lesson **lesson) __attribute__((warn_unused_result));
-/* The same for a name from a saved run, which must not make the program open other files. */
+/* Like lesson_open, but refuses paths: a name from a saved run must not make the program open other files. */
 struct error *lesson_open_installed(const char *name, struct lesson **lesson)
     __attribute__((warn_unused_result));
 /* Writes "1 election Leader election" for each lesson, and then for each piece of homework. */

@@ -170,7 +170,7 @@ static struct error *try_lesson(struct trial trial, const char *name)
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)
 {
     const struct stage_options *options = &session_journal(session)->options;
-    /* A lesson without do lines would go on where the last language has ended. */
+    /* Reset the cluster between languages: a lesson without `do` lines would continue from its previous end. */
     char *start = mem_printf("reset\nmembers %zu\nseed %s", options->members, LAB_NUMBER(options->seed));
     struct error *error = NULL;
     enum lab_language spoken = lab_spoken();

@@ -10,7 +10,7 @@
 /* An error names the file, the line and the problem. `out` (may be NULL) receives every frame as text. */
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)
     __attribute__((warn_unused_result));
-/* Fails only for what keeps a class from going on. It draws nothing, and ends at a task without a solution. */
+/* A lenient check that fails only if a page cannot be played. It draws nothing, and ends at a task without a solution. */
 struct error *lesson_rehearse(struct session *session, const char *name) __attribute__((warn_unused_result));
 
 #endif

@@ -18,7 +18,7 @@ static unsigned voters_of(const struct lab_frame *frame, int member)
     return own != 0 ? own : all;
 }
 
-/* In the configuration of that member. */
+/* Whether `servers` are a majority in the configuration that `member` uses. */
 static bool is_majority(const struct lab_frame *frame, int member, unsigned servers)
 {
     const unsigned *own = frame->member[member].quorums, others[2] = {voters_of(frame, member), 0};
@@ -141,7 +141,7 @@ void lab_say_winners(const struct lab_frame *frame, struct buf *out)
  * log is the beginning of a log of the present. */
 
 struct prefix {
-    uint32_t source, length; /* the first entries of that member's log */
+    uint32_t source, length; /* the first `length` entries of the log of the member `source` */
 };
 
 struct future {
@@ -152,7 +152,7 @@ struct search {
     const struct lab_frame *frame;
     int members;
     uint64_t shared[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
-    unsigned leaders; /* they need no new election, and can add an entry of their term */
+    unsigned leaders; /* a bit for each member that can add an entry without a new election */
     struct future *futures;
     size_t count;
     struct lab_safe safe;
@@ -168,7 +168,7 @@ static struct prefix whole_log(const struct search *search, int member)
     return (struct prefix){(uint32_t)member, (uint32_t)search->frame->member[member].last};
 }
 
-/* With the entry that a leader can add. */
+/* Returns the member's log, plus one new entry if it is a leader. */
 static struct prefix longest_log(const struct search *search, int member)
 {
     struct prefix log = whole_log(search, member);
@@ -208,7 +208,7 @@ static bool can_win_in(const struct search *search, const struct future *future,
            is_majority(search->frame, (int)future->logs[member].source, votes);
 }
 
-/* What a possible leader lacks is not safe. */
+/* Records that a leader can be elected with this log: entries that it lacks are not safe. */
 static void note_winner(struct search *search, struct prefix log)
 {
     for (int i = 0; i < search->members; i++) {
@@ -258,7 +258,7 @@ static void add_repairs(struct search *search, const struct future *future, stru
     }
 }
 
-/* Entries that can still be accepted, although their sender no longer leads that term. */
+/* Whether the message has entries that can still be accepted, although its sender no longer leads that term. */
 static bool is_late_append(const struct lab_frame *frame, const struct lab_message *message)
 {
     const struct lab_member *sender = &frame->member[message->from];
@@ -326,7 +326,7 @@ static bool shows_enough(const struct lab_frame *frame)
     return frame->message_count <= LAB_MESSAGES_MAX;
 }
 
-/* What is safe without any search. */
+/* The fallback when a search is impossible: only committed entries count as safe. */
 static struct lab_safe committed_entries(const struct lab_frame *frame)
 {
     struct lab_safe safe = {.last = 0};
@@ -364,7 +364,7 @@ struct lab_safe lab_safe_entries(const struct lab_frame *frame)
     while (explored < search.count && !search.safe.is_uncertain && is_any_threatened(&search));
     free(search.futures);
 
-    /* What cannot be decided is not called safe. */
+    /* After an incomplete search, entries that might still be overwritten do not count as safe. */
     search.safe.is_uncertain &= is_any_threatened(&search);
     while (search.safe.is_uncertain && is_any_threatened(&search))
         for (int i = 0; i < search.members; i++) search.safe.up_to[i] -= search.safe.up_to[i] > 0;
@@ -374,7 +374,7 @@ struct lab_safe lab_safe_entries(const struct lab_frame *frame)
     return search.safe;
 }
 
-/* The others lack some of the safe entries, or have different ones in their place. */
+/* Returns a bit for each member that has all safe entries. */
 static unsigned holders_of_safe(const struct lab_frame *frame, const struct lab_safe *safe)
 {
     unsigned holders = 0;

@@ -172,7 +172,7 @@ struct error *lab_parse_get(struct lab_words *words, struct lab_request *request
     return lab_error(ERROR_INVALID, SAY_NO_WAY_TO_READ, how);
 }
 
-/* ---- actions in the story ---- */
+/* ---- actions in the list of events ---- */
 
 static bool is_command(const char *line, const char *name)
 {
@@ -188,7 +188,7 @@ static bool is_about_message(const char *line)
 
 bool lab_action_needs_frame(const char *line)
 {
-    if (is_command(line, "state")) return false; /* its "leader" is a role, not a member */
+    if (is_command(line, "state")) return false; /* here "leader" is a role, not a member */
     return is_command(line, "rule") || is_about_message(line) || strstr(line, "leader") != NULL ||
            strstr(line, "follower") != NULL || strstr(line, "down") != NULL;
 }

@@ -1,5 +1,5 @@
-/* A search with backtracking. What is still open has a value to which no check objects: a vote is for anybody, and a
- * member without a term follows in a far future. So a flaw that shows early stays, whatever is chosen later. */
+/* A backtracking search. An unassigned variable has a wildcard value that passes every check: LAB_ANYBODY for a vote,
+ * FAR_FUTURE for a term. So no later choice can cure a flaw, and the search can prune at once. */
 #include "tui/lab/frame/completion.h"
 
 #include "tui/lab/frame/analysis.h"
@@ -26,7 +26,7 @@ struct completion {
         int vote;
     } typed[LAB_MEMBERS_MAX];
     unsigned others;    /* followers of which neither term nor vote was typed */
-    bool have_moved_on; /* they have seen elections that left no entry */
+    bool have_moved_on; /* assume that `others` have seen elections that left no entry */
     struct choice choices[2 * LAB_MEMBERS_MAX + 1];
     size_t count, checks;
     bool has_backtracked, is_cut_short;
@@ -74,7 +74,7 @@ static void offer_terms(const struct completion *search, int member, struct valu
     if (lab_chance_of(frame, (size_t)member).can_win) offer(values, newest + 1);
     offer(values, least);
 
-    /* Terms far from all known ones are alike. */
+    /* Try only terms close to a known one; those further away would all give the same result. */
     for (int distance = 0; distance <= search->members; distance++)
         for (int i = 0; i < search->members; i++)
             for (uint64_t index = 0, last = frame->member[i].last; index <= last + 1; index++) {
@@ -173,7 +173,7 @@ static void derive_commits(struct completion *search)
         }
 }
 
-/* 0: there is no flaw. Those of single members and of logs hide the others, so they weigh more. */
+/* Scores the flaws of the state; 0: it has none. Flaws within logs hide further ones, so they weigh more. */
 static size_t weigh_flaws(struct completion *search)
 {
     struct lab_flaw flaws[LAB_FLAWS_MAX];

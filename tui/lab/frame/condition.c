@@ -70,7 +70,7 @@ static int numbered_member(const char *name)
     return name[0] < '1' || name[0] > '0' + LAB_MEMBERS_MAX || name[1] != 0 ? LAB_NOBODY : name[0] - '1';
 }
 
-/* The first that does not lead. One that is outside the cluster is taken only if there is no other. */
+/* Returns the first member in this state that is not the leader. A removed member is the last resort. */
 static int first_member(const struct lab_frame *frame, enum lab_life life)
 {
     int leader = condition_newest_leader(frame), outsider = LAB_NOBODY;
@@ -107,7 +107,7 @@ struct question {
     const char *text;
 };
 
-/* For conditions with an optional member. */
+/* Whether the condition's optional member argument covers this member. */
 static bool concerns(const struct question *question, size_t member)
 {
     if (question->any_follower) return (int)member != condition_newest_leader(question->frame);
@@ -121,7 +121,7 @@ static bool has_checksums(const char *wanted, struct lab_checksums checksums)
     return own.key == checksums.key && (takes_any_value || own.value == checksums.value);
 }
 
-/* "x=" matches every value of x. Of a long text, a frame has only the beginning and the checksums. */
+/* "x=" matches every value of x. A frame truncates long texts, so those are compared by checksum. */
 static bool is_text(const struct question *question, const char *text, struct lab_checksums checksums)
 {
     const char *wanted = question->text;
@@ -144,8 +144,8 @@ static bool has_majority(const struct question *question)
     return false;
 }
 
-/* A leader of the paper neither commits old entries nor removes a follower's extra ones before it has an entry of its
- * own. So it may have done all that it can, and yet the logs differ. */
+/* Whether the leader has nothing left to replicate. In the Raft paper, logs may still differ then: a leader neither
+ * commits old entries nor removes a follower's extra ones before it has an entry of its own. */
 static bool has_caught_up(const struct lab_frame *frame, bool needs_equal_logs)
 {
     int number = condition_leader(frame);
@@ -272,7 +272,7 @@ static bool is_alone(const struct question *question)
     return false;
 }
 
-/* "x=1" matches the put of a client. */
+/* Whether the member's key space has the pair, such as "x=1". */
 static bool has_applied(const struct question *question)
 {
     const struct lab_member *member = &question->frame->member[question->member];
@@ -348,7 +348,7 @@ static bool has_told(const struct question *question)
     return false;
 }
 
-/* "2 3" is entry 2 of term 3. */
+/* The argument "2 3" means the entry with index 2 and term 3. */
 static bool has_entry(const struct question *question)
 {
     char *rest;
@@ -410,7 +410,7 @@ static bool has_uncommitted(const struct question *question)
     return false;
 }
 
-/* The candidates of one term share all votes, and none of them has a majority. */
+/* Whether the candidates of one term share all votes, and none of them has a majority. */
 static bool is_split(const struct question *question)
 {
     const struct lab_frame *frame = question->frame;
@@ -491,7 +491,7 @@ static bool is_impossible(const struct question *question)
     return question->frame->flaw_count > 0;
 }
 
-/* LAB_STEPS: there is none of that name. */
+/* Finds a rule of figure 2 by its name. Returns LAB_STEPS if there is none. */
 static enum lab_step step_called(const char *name)
 {
     enum lab_step step = 0;
@@ -583,7 +583,7 @@ static uint64_t seconds(const struct question *question)
     {                                                                                                        \
         name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_NOTHING, SAY_ABOUT_##text, SAY_NOTHING      \
     }
-/* A quantity with words of its own for 0. */
+/* A quantity that has a separate text for the value 0. */
 #define TALLY(name, arguments, measure, text)                                                                \
     {                                                                                                        \
         name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_IF_NO_##text, SAY_ABOUT_##text, SAY_NOTHING \
@@ -606,7 +606,7 @@ static const struct condition {
     bool (*test)(const struct question *question);
     uint64_t (*measure)(const struct question *question);
     enum lab_text is, is_not, help;
-    enum lab_text are; /* about several members; SAY_NOTHING: it cannot be counted */
+    enum lab_text are; /* the plural text; SAY_NOTHING: `count` does not accept the condition */
 } conditions[] = {
     COUNTABLE("leader", "m", leads, LEADER),
     COUNTABLE("leading", "m", believes_to_lead, LEADING),
@@ -695,17 +695,17 @@ void condition_help(struct buf *out)
     buf_deinit(&form);
 }
 
-/* ---- reading them ---- */
+/* ---- parsing ---- */
 
-/* A condition between `and` and `or`. Its strings are part of the text that was read. */
+/* One operand of `and` or `or`. Its strings point into the parsed text. */
 struct part {
     const struct condition *condition;
     bool is_negated, counts;
-    const struct comparison *comparison; /* NULL: none */
+    const struct comparison *comparison; /* NULL: the part compares no number */
     uint64_t number;
     struct question question;
-    const char *member, *other; /* as they were written; NULL: not given */
-    bool is_about_nobody;       /* it names a member that there is not at present */
+    const char *member, *other; /* the members' names as typed; NULL: not given */
+    bool is_about_nobody;       /* the part names a member that does not exist at present */
 };
 
 static char *next_word(char **rest)
@@ -724,7 +724,7 @@ static bool begins_with_member(const char *text)
     return condition_is_member_name(word);
 }
 
-/* Takes "<= 3" off the end. */
+/* Parses and removes a trailing comparison such as "<= 3". */
 static struct error *read_comparison(struct part *part, char *rest, const char *name)
 {
     char *sign = rest + strlen(rest);
@@ -827,7 +827,7 @@ static const char *said_member(const char *name, enum lab_text otherwise)
     return lab_text(name[0] == 'l' ? SAY_THE_LEADER : name[0] == 'f' ? SAY_A_FOLLOWER : SAY_THE_ONE_DOWN);
 }
 
-/* "x=" stands for any value. An optional text is a comment in brackets. */
+/* Puts a condition's text argument into words: "x=" becomes any value of x, and an optional text gets brackets. */
 static void say_text(const struct part *part, struct buf *out)
 {
     const char *text = part->question.text;
@@ -892,7 +892,7 @@ static char *split_at(char *text, const char *word)
     return next + strlen(word);
 }
 
-/* Writes the parts to `out` (may be NULL): all of them, or those that do not hold. */
+/* Evaluates a condition. Describes its parts in `out` (may be NULL): all of them, or those that do not hold. */
 static struct error *go_through(const char *text, const struct lab_frame *frame, bool *holds, struct buf *out,
                                 bool says_all)
 {
@@ -942,7 +942,7 @@ static bool is_pair(const char *text)
     return *text != '=' && strchr(text, '=') != NULL && strchr(text, ' ') == NULL;
 }
 
-/* Whether something may have the text of an argument of this kind. */
+/* Whether an argument of this kind (see argument_names) could ever match with this text. */
 static bool is_possible(char kind, const char *text)
 {
     if (kind == 'N' || kind == 'I') return is_numbers(text, kind == 'I' ? 2 : 1);
@@ -951,7 +951,7 @@ static bool is_possible(char kind, const char *text)
     return kind != 'K' || is_pair(text);
 }
 
-/* "leader" and "follower" name members that run. */
+/* Detects a contradiction such as "down leader": "leader" and "follower" name only running members. */
 static bool is_about_stopped_role(const struct part *part)
 {
     bool (*test)(const struct question *question) = part->condition->test;
@@ -1010,7 +1010,7 @@ struct error *condition_check(const char *text, size_t most, struct error *(*che
     return NULL;
 }
 
-/* ---- in words ---- */
+/* ---- describing a condition in words ---- */
 
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out)
 {

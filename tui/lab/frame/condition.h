@@ -1,4 +1,4 @@
-/* condition: conditions on a frame, written as text, for `until` and for the checks of lessons.
+/* condition: a small language of predicates on the cluster's state (frame.h), for `until` and for the checks of lessons.
  *
  *     leader                     a leader exists that a majority can reach
  *     not majority and down S2   `not` negates one condition; `and` binds more tightly than `or`
@@ -16,18 +16,18 @@
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
     __attribute__((warn_unused_result));
 
-/* Fails, too, if a part can never change: it names none of the `most` members, or a text that nothing has.
- * `check_action` is given each kind of action that is counted. */
+/* Validates a condition, and also fails if a part can never change: it names none of the `most` members, or a text that
+ * nothing has. `check_action` is given each kind of action that is counted. */
 struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))
     __attribute__((warn_unused_result));
 
-/* Appends in words what is wanted, but not so, of a condition that does not hold. */
+/* Appends, in plain words, the parts of the condition that do not hold. */
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out);
 /* Appends the condition in words: the first alternative that holds, or else all of it. */
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out);
 
-/* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one, of the
- * cluster if possible. LAB_NOBODY: there is none at present. */
+/* Resolves "S1" to "S7", "1" to "7", "leader", "follower" or "down". The last two mean the first such member,
+ * preferably one that was not removed. Returns LAB_NOBODY if there is none at present. */
 int condition_member(const char *name, const struct lab_frame *frame);
 /* Whether the text may name a member, even if there is none by that name now. */
 bool condition_is_member_name(const char *name);
@@ -37,7 +37,7 @@ int condition_leader(const struct lab_frame *frame);
 int condition_newest_leader(const struct lab_frame *frame);
 
 struct candidates;
-/* Offers the names of all conditions. */
+/* Offers the names of all conditions for tab completion. */
 void condition_offer(struct candidates *candidates);
 /* Writes a line of help for each condition. */
 void condition_help(struct buf *out);

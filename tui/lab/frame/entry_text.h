@@ -7,7 +7,7 @@
 /* `ids` are the raft ids of S1, S2, ... */
 struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *ids, size_t count);
 struct lab_key lab_key_of(struct bytes key, struct bytes value);
-/* Of "KEY=VALUE". */
+/* Returns the checksums of the key and the value in "KEY=VALUE". */
 struct lab_checksums lab_checksums_of(const char *pair);
 /* Copies a key, a value or a request. One that is too long ends with whole characters and "...". */
 void lab_shorten(char *text, size_t size, struct bytes whole);

@@ -49,7 +49,7 @@ size_t lab_member_fields(const struct lab_frame *frame, size_t member,
     return count;
 }
 
-/* The terms of the entries. */
+/* Lists the terms of a message's entries, such as "[1 1 2]". */
 static struct lab_field entries_field(const struct lab_message *message)
 {
     struct buf list = {0};

@@ -1,4 +1,5 @@
-/* figure2: a frame in the terms of figure 2 of the Raft paper: its variables, the fields of its calls, and its rules. */
+/* figure2: presents the cluster's state with the names of figure 2 in the Raft paper: variables such as currentTerm,
+ * the fields of the RPCs, and the rules for servers, which the code calls steps. */
 #ifndef TUI_LAB_FRAME_FIGURE2_H
 #define TUI_LAB_FRAME_FIGURE2_H
 
@@ -7,7 +8,7 @@
 enum { LAB_FIELDS_MAX = 6 };
 
 struct lab_field {
-    const char *name; /* the paper's, in every language */
+    const char *name; /* as in the Raft paper; never translated */
     char value[2 * LAB_TEXT];
 };
 
@@ -21,9 +22,9 @@ size_t lab_message_fields(const struct lab_message *message, struct lab_field fi
 const char *lab_step_heading(enum lab_step step);
 const char *lab_step_text(enum lab_step step);
 const char *lab_step_source(enum lab_step step);
-const char *lab_step_name(enum lab_step step); /* for conditions */
+const char *lab_step_name(enum lab_step step); /* the name that the condition `fired` takes */
 
-/* "the paper", "etcd", or etcd with the extensions that are off. */
+/* Returns the label of the Raft implementation in use, such as "the paper" or "etcd". */
 const char *lab_behaviour_name(const struct lab_frame *frame);
 
 #endif

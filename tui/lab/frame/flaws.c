@@ -1,4 +1,4 @@
-/* The reasons why a state cannot occur. */
+/* Finds flaws in a state that the user has typed: reasons why Raft could never reach it. */
 #include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/logs.h"
 #include "tui/lab/words/words.h"
@@ -85,7 +85,7 @@ static void check_against_leader(struct findings *findings, int number, int lead
             report(findings, LAB_FLAW_LEADER_LACKS, number, leader, index, term);
 }
 
-/* A member whose log contradicts the leader's, or an earlier one, is blamed. It is no witness against others. */
+/* Compares all logs, leaders first. A log that contradicts an accepted one is reported, and not compared further. */
 static void check_pairs(struct findings *findings)
 {
     const struct lab_frame *frame = findings->frame;
@@ -115,7 +115,8 @@ static bool has_majority_after(const struct lab_frame *frame, int member, uint64
     return lab_is_majority(frame->member[member].quorums, later);
 }
 
-/* Whether a leader after `term` can have sent the member this entry. It still has it, unless one more has followed. */
+/* Whether a leader after `term` can have sent the member this entry. That leader still has the entry, unless yet
+ * another leader has followed. */
 static bool could_get_later(const struct lab_frame *frame, int member, uint64_t index, uint64_t term)
 {
     if (frame->member[member].term <= term || !has_majority_after(frame, member, term)) return false;
@@ -126,7 +127,8 @@ static bool could_get_later(const struct lab_frame *frame, int member, uint64_t 
     return false;
 }
 
-/* `end` is that of the winner's log at the election. A member in a later term may have voted for anybody. */
+/* Whether `winner` can have won `term` with a log that ended at `end`. A member in a later term may have voted for
+ * anybody. */
 static bool could_be_elected(const struct lab_frame *frame, int winner, struct log_end end, uint64_t term)
 {
     unsigned votes = 0;
@@ -170,8 +172,8 @@ static void check_vote(struct findings *findings, int number)
         report(findings, LAB_FLAW_VOTE_FOR_OLDER, number, voter->vote, 0, voter->term);
 }
 
-/* The leader that wrote this entry was elected with the log before it. Each earlier leader that wrote at the same place
- * was a different member, and had to refuse its vote. Only a leader without that log can have made it forget. */
+/* Whether too many voters must have refused the leader that wrote this entry. Each earlier leader that wrote at the
+ * same index was a different member with a newer log, unless a leader with another log has overwritten it since. */
 static bool has_too_many_forks(const struct lab_frame *frame, int member, uint64_t index)
 {
     unsigned refusals = 0, forks = 0;
@@ -216,7 +218,7 @@ static void check_elections(struct findings *findings, int number)
     }
 }
 
-/* Whether the leader that wrote this entry can have committed it. If it still leads, it knows. */
+/* Whether the leader that wrote this entry can have committed it. If it still leads, its commitIndex tells. */
 static bool could_be_counted(const struct lab_frame *frame, int holder, uint64_t index)
 {
     uint64_t term = log_term(frame, holder, index);

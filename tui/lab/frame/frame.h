@@ -1,8 +1,8 @@
-/* frame: the visible state of the laboratory's cluster at one moment.
+/* frame: the visible state of the laboratory's cluster at one moment, as plain data without pointers.
  *
- * It is plain data without pointers. The stage fills it in (stage.h). A face
- * draws it (draw.h), evaluates conditions on it (condition.h) and explains its messages
- * (narration.h). Indexes are counted as enum lab_log says. Members are S1 to S7 on the screen and 0 to 6 here. Times are nanoseconds of simulated time. */
+ * The simulated cluster (stage.h) or real processes (live.h) fill it in. Other modules draw it (draw.h), evaluate
+ * conditions on it (condition.h) and explain its messages (narration.h). Members are S1 to S7 on the screen and 0 to 6
+ * here. Indexes leave out the entries that enum lab_log hides. Times are nanoseconds of simulated time. */
 #ifndef TUI_LAB_FRAME_FRAME_H
 #define TUI_LAB_FRAME_FRAME_H
 
@@ -12,14 +12,14 @@ enum {
     LAB_MEMBERS_MAX = 7,
     LAB_NOBODY = -1,
     LAB_ENTRIES_MAX = 48, /* visible entries of each log, beginning with lab_frame.first_entry */
-    LAB_EARLIER_MAX = 32, /* terms of each log before those entries */
+    LAB_EARLIER_MAX = 32, /* terms that are remembered from before the visible entries */
     LAB_MESSAGES_MAX = 48,
     LAB_OLDER_MAX = 200, /* committed entries that are remembered beyond the logs */
     LAB_KEYS_MAX = 32,
     LAB_NOTES_MAX = 24,
     LAB_FLAWS_MAX = 12,
     LAB_BATCH_MAX = 16,    /* entries in one message of the paper's behaviour */
-    LAB_CALLS_MAX = 50,    /* the help of the conditions names this number */
+    LAB_CALLS_MAX = 50,    /* recent client requests; the help of the conditions quotes this number */
     LAB_COMMANDS_MAX = 40, /* kinds of actions */
     LAB_TEXT = 32,         /* length of a key, a value or an entry */
     LAB_ANSWER = 256,      /* length of a note, with room for any action and its answer */
@@ -27,12 +27,12 @@ enum {
 
 enum lab_behaviour {
     LAB_ETCD,  /* the members run the server's code */
-    LAB_PAPER, /* they do what figure 2 of the Raft paper says */
+    LAB_PAPER, /* the members do what figure 2 of the Raft paper says */
 };
 
-/* What can be set while the paper's behaviour runs. */
+/* The settings of the Raft paper's model, which the user can change during a run. */
 struct lab_settings {
-    int64_t timeout_min, timeout_max; /* of elections */
+    int64_t timeout_min, timeout_max; /* the range of the election timeout */
     int64_t heartbeat;
     int64_t latency;       /* a message takes this long, and up to half as long again */
     bool has_no_op;        /* a new leader adds an empty entry (§8) */
@@ -68,14 +68,14 @@ struct lab_flaw {
     uint64_t index, term; /* index 0: it is not about an entry of the member */
 };
 
-/* What the logs contain. */
+/* Whether the logs show etcd's bookkeeping entries. */
 enum lab_log {
-    LAB_LOG_FULL,  /* all that a server writes: the founding members, their names, the cluster's version */
-    LAB_LOG_PLAIN, /* none of that: entry 1 is the first that a leader adds */
-    LAB_LOG_PAPER, /* as in the paper's figures: the founding is entry 1, of term 1 */
+    LAB_LOG_FULL,  /* all entries: the initial members, their names, the cluster's version */
+    LAB_LOG_PLAIN, /* no bookkeeping: entry 1 is the first that a leader adds */
+    LAB_LOG_PAPER, /* as in the paper's figures: the initial configuration is entry 1, of term 1 */
 };
 
-/* Figure 3 of the Raft paper, and what clients rely on. */
+/* The safety properties of figure 3 in the Raft paper, and linearizability. */
 enum lab_property {
     LAB_ELECTION_SAFETY,
     LAB_APPEND_ONLY,
@@ -104,7 +104,7 @@ enum lab_call_state {
     LAB_CALL_NO_LEADER,
 };
 
-/* Of a whole key and its value. They tell texts apart that are shortened to the same beginning. */
+/* Checksums of a complete key and value. They distinguish texts that are truncated to the same beginning. */
 struct lab_checksums {
     uint32_t key, value;
 };
@@ -114,7 +114,7 @@ struct lab_call {
     int member;
     enum lab_call_state state;
     char asked[2 * LAB_TEXT], value[LAB_TEXT];
-    struct lab_checksums checksums; /* of a put */
+    struct lab_checksums checksums; /* set only for a put */
 };
 
 enum lab_life {
@@ -126,9 +126,9 @@ enum lab_life {
 
 struct lab_entry {
     uint64_t term;                  /* 0: the member does not have this entry */
-    char text[LAB_TEXT];            /* its content */
-    bool is_committed;              /* a leader has committed it; this member knows so up to its `commit` */
-    struct lab_checksums checksums; /* of a put */
+    char text[LAB_TEXT];            /* a short form of the content, such as "x=1" */
+    bool is_committed;              /* a leader has committed it, though this member may not know yet */
+    struct lab_checksums checksums; /* set only for a put */
 };
 
 struct lab_key {
@@ -138,21 +138,21 @@ struct lab_key {
 
 struct lab_member {
     enum lab_life life;
-    bool is_fenced; /* down for good, because it does not share the past of the others */
-    /* in the newest applied configuration; neither: the member is not part of the cluster */
+    bool is_fenced; /* stopped for good, because its data contradicts what its peers know */
+    /* The role in the newest applied configuration. With neither set, the member is not part of the cluster. */
     bool is_learner, is_voter;
-    bool is_outside;    /* a member that runs has applied its removal, of which it may know nothing itself */
-    bool is_leaving;    /* a client waits for its removal */
-    bool is_prompted;   /* it has not yet acted on a request or on the command `timeout` */
-    bool is_timing_out; /* the latter */
+    bool is_outside;    /* a running peer has applied this member's removal */
+    bool is_leaving;    /* a request to remove the member is pending */
+    bool is_prompted;   /* the member has not yet acted on a request or on the command `timeout` */
+    bool is_timing_out; /* the member has not yet acted on the command `timeout` */
     enum raft_role role;
     uint64_t term;
     int vote, leader;                      /* a member, or LAB_NOBODY */
     int transfer_to;                       /* the member that it transfers leadership to */
-    int64_t waits, has_waited;             /* until it starts an election or sends heartbeats */
-    enum raft_vote votes[LAB_MEMBERS_MAX]; /* of a candidate */
-    bool voters[LAB_MEMBERS_MAX];          /* of its own configuration, which may be out of date */
-    unsigned quorums[2]; /* its voters as bits, and the old ones during a joint change; 0: not known, none */
+    int64_t waits, has_waited;             /* length and elapsed part of the election or heartbeat timer */
+    enum raft_vote votes[LAB_MEMBERS_MAX]; /* the answers that a candidate has received */
+    bool voters[LAB_MEMBERS_MAX];          /* by the member's own configuration, which may be out of date */
+    unsigned quorums[2]; /* the voters as bits, and the old ones in a joint change; 0: unknown or none */
     uint64_t first, last, last_term, commit, applied;
     uint64_t stored_term; /* with etcd's behaviour, a member that is down has its term and vote only here */
     int stored_vote;
@@ -164,7 +164,7 @@ struct lab_member {
     struct {
         uint64_t first, term;
     } earlier[LAB_EARLIER_MAX]; /* where the terms before `entries` begin, newest first; term 0: not known */
-    struct lab_key keys[LAB_KEYS_MAX]; /* the first keys */
+    struct lab_key keys[LAB_KEYS_MAX]; /* the first keys of the member's key space */
     size_t key_count;                  /* number of all keys */
 };
 
@@ -174,15 +174,15 @@ struct lab_message {
     enum raft_message_type type;
     bool reject;
     enum lab_behaviour behaviour;
-    bool is_routine; /* a heartbeat or an answer that was no news when it was sent */
+    bool is_routine; /* a heartbeat or reply that tells its receiver nothing new */
     uint64_t term, log_term, index, commit;
     size_t entries;                /* number of entries after `index` */
-    char text[LAB_TEXT];           /* content of the last of them */
-    uint64_t terms[LAB_BATCH_MAX]; /* of the first of them */
+    char text[LAB_TEXT];           /* the content of the last entry */
+    uint64_t terms[LAB_BATCH_MAX]; /* the terms of the first entries */
     int64_t sent_at, arrives;
-    int row; /* on the screen, constant during the flight */
+    int row; /* the screen row, constant during the flight */
     struct lab_outcome outcome;
-    uint64_t receiver_term; /* at present, which may be before the outcome's */
+    uint64_t receiver_term; /* the receiver's term now; it may rise before the arrival */
 };
 
 enum lab_note_kind {
@@ -205,7 +205,7 @@ enum lab_note_kind {
     LAB_NOTE_FENCED,
     LAB_NOTE_REMOVED,  /* the member has learnt that it was removed */
     LAB_NOTE_SNAPSHOT, /* the member sends a snapshot to `peer` */
-    LAB_NOTE_INSTALLS, /* the member takes a snapshot that ends with `index` */
+    LAB_NOTE_INSTALLS, /* the member installs a snapshot that ends with `index` */
     LAB_NOTE_JOINT,    /* the member has entered a joint configuration */
     LAB_NOTE_LEFT_JOINT,
     LAB_NOTE_REDIRECT, /* the member sends a client to `peer` */
@@ -222,11 +222,11 @@ struct lab_note {
     uint64_t term, index;
     enum raft_message_type type;
     enum lab_property property;
-    struct lab_call call; /* of an answer, if it is known */
+    struct lab_call call; /* for LAB_NOTE_ANSWER: the request, if it is known */
     char text[LAB_ANSWER];
 };
 
-/* What was done since the command `begin`, or else since the start. */
+/* Counts the user's actions by command, since `begin` or else since the start. */
 struct lab_tally {
     bool has_begun;
     int64_t since;
@@ -243,27 +243,27 @@ struct lab_frame {
     uint64_t event, seed;
     size_t members;
     struct lab_member member[LAB_MEMBERS_MAX];
-    bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
-    bool has_slow_link, has_fast_link;          /* `slow` may also set less than the usual time */
+    bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* cut[from][to]: the link loses all messages */
+    bool has_slow_link, has_fast_link;          /* `slow` has set a delay above or below the default */
     bool pre_vote, check_quorum;
     bool holds_timers;                                          /* elections begin only on command */
-    bool has_old_commands, has_old_conditions, has_old_grading; /* see stage_options */
-    bool one_by_one;                                            /* likewise */
-    uint64_t snapshot_count;                                    /* likewise */
+    bool has_old_commands, has_old_conditions, has_old_grading; /* for old files; see stage_options */
+    bool one_by_one;                                            /* each message carries only one entry */
+    uint64_t snapshot_count; /* entries between snapshots; 0: etcd's default */
     bool is_joint;
     enum lab_behaviour behaviour;
     struct lab_settings settings;
     unsigned fired; /* a bit for each enum lab_step in the last event in which a member acted */
-    int fired_by;   /* that member */
-    struct lab_flaw flaws[LAB_FLAWS_MAX]; /* of the state that was last typed */
+    int fired_by;   /* the member that applied the rules in `fired` */
+    struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why the last typed state cannot occur */
     size_t flaw_count;
     bool is_typed;    /* nothing has happened since a state was typed */
-    bool was_spoiled; /* a rule was off, or a disk or a matchIndex was spoiled */
+    bool was_spoiled; /* a rule was off, or a disk or a matchIndex was corrupted */
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */
-    bool is_checked;    /* the properties are */
+    bool is_checked;    /* the safety properties are checked in this run */
     struct lab_violation violations[LAB_PROPERTIES];
-    struct lab_call calls[LAB_CALLS_MAX]; /* newest first */
+    struct lab_call calls[LAB_CALLS_MAX]; /* client requests, newest first */
     size_t call_count;
     struct lab_tally tally;
     uint64_t first_entry;                  /* index of entries[0] for every member */
@@ -272,14 +272,14 @@ struct lab_frame {
     size_t older_count;
     struct lab_message messages[LAB_MESSAGES_MAX]; /* sorted by arrival */
     size_t message_count;                          /* number of all messages in flight */
-    struct lab_note notes[LAB_NOTES_MAX];          /* newest first */
+    struct lab_note notes[LAB_NOTES_MAX];          /* recent events, newest first */
     size_t note_count;
     uint64_t notes_in_all;
     struct lab_note last_event;
     uint64_t trace; /* digest of all events */
 };
 
-/* A set of members has a bit for each. */
+/* Tests one bit in a set of members, rules or steps. */
 static inline bool lab_has(unsigned set, int member)
 {
     return (set >> member & 1) != 0;
@@ -290,7 +290,7 @@ static inline unsigned lab_count(unsigned set)
     return (unsigned)__builtin_popcount(set);
 }
 
-/* `quorums` is as in struct lab_member. */
+/* Whether `set` is a majority of quorums[0], and during a joint change also of quorums[1]. */
 static inline bool lab_is_majority(const unsigned quorums[2], unsigned set)
 {
     return 2 * lab_count(set & quorums[0]) > lab_count(quorums[0]) &&

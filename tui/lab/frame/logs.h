@@ -1,4 +1,4 @@
-/* logs: compares the logs of a frame, for the files of analysis.h. */
+/* log_compare: reads and compares the members' logs in a frame, for the analysis of states (analysis.h). */
 #ifndef TUI_LAB_FRAME_LOGS_H
 #define TUI_LAB_FRAME_LOGS_H
 
@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* A vote that completion.h has not chosen yet. */
+/* A wildcard for a vote that inference.h has not chosen yet. */
 enum { LAB_ANYBODY = -2 };
 
 static inline bool may_have_voted_for(const struct lab_member *voter, int candidate)
@@ -14,7 +14,7 @@ static inline bool may_have_voted_for(const struct lab_member *voter, int candid
     return voter->vote == candidate || voter->vote == LAB_ANYBODY;
 }
 
-/* By this, a voter compares logs (§5.4.1). */
+/* The last entry of a log, by which a voter decides which log is more up to date (§5.4.1). */
 struct log_end {
     uint64_t term, index;
 };
@@ -24,7 +24,7 @@ static inline bool log_is_ahead(struct log_end one, struct log_end other)
     return one.term != other.term ? one.term > other.term : one.index > other.index;
 }
 
-/* NULL: the member lacks it, or the frame does not show it. */
+/* Returns NULL if the member lacks the entry, or the frame does not include it. */
 static inline const struct lab_entry *log_entry(const struct lab_frame *frame, int member, uint64_t index)
 {
     const struct lab_member *shown = &frame->member[member];
@@ -32,7 +32,7 @@ static inline const struct lab_entry *log_entry(const struct lab_frame *frame, i
     return index - frame->first_entry < LAB_ENTRIES_MAX ? &shown->entries[index - frame->first_entry] : NULL;
 }
 
-/* 0: the member lacks the entry, or its term is not known. */
+/* Returns 0 if the member lacks the entry, or its term is not known. */
 static inline uint64_t log_term(const struct lab_frame *frame, int member, uint64_t index)
 {
     const struct lab_entry *entry = log_entry(frame, member, index);

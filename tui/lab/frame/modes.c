@@ -13,7 +13,7 @@ const struct lab_settings lab_usual_settings = {.timeout_min = SECOND,
                                                 .heartbeat = 100 * MILLISECOND,
                                                 .latency = 20 * MILLISECOND};
 
-/* `value` is for the text, and `undo` has the words of the command. */
+/* Adds a mode. `value` fills the placeholder in `text`; `undo` lists the words of the command that ends the mode. */
 static void add(struct lab_modes *modes, enum lab_text text, const char *value, const char *const *undo)
 {
     struct lab_mode *mode = &modes->items[modes->count++];
@@ -48,7 +48,7 @@ static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes
         add(modes, SAY_MODE_LATENCY, IN_MS(set->latency), LAB_LIST("latency", IN_MS(usual->latency)));
 }
 
-/* A member reads these settings when it starts, so the way back starts all of them over. */
+/* A member reads these settings when it starts, so undoing them restarts the cluster. */
 static void add_of_etcd(const struct lab_frame *frame, struct lab_modes *modes)
 {
     if (!frame->pre_vote && !frame->check_quorum)
@@ -72,7 +72,7 @@ void lab_find_modes(const struct lab_frame *frame, struct lab_modes *modes)
         add(modes, SAY_RULE_IS_OFF, lab_rule_name(i), LAB_LIST("rule", lab_rule_name(i), "on"));
         modes->items[modes->count - 1].rule = lab_rule_name(i);
     }
-    if (!frame->is_checked) return; /* the other settings of a foreign cluster are unknown */
+    if (!frame->is_checked) return; /* the other settings of an external cluster are unknown */
 
     if (frame->has_fast_link) add(modes, SAY_MODE_FAST_LINKS, NULL, LAB_LIST("heal"));
     if (is_paper)

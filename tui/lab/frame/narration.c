@@ -4,7 +4,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* One that still leads or campaigns is called so: that is how a removed member disturbs the others. */
+/* A removed member that still leads or campaigns is shown in that role, because that is how it disturbs the others. */
 bool lab_is_called_outside(const struct lab_member *member)
 {
     bool is_quiet = member->role == RAFT_FOLLOWER || member->role == RAFT_PRE_CANDIDATE;
@@ -72,7 +72,7 @@ struct error *lab_no_rule(const char *word, const char *phrase)
             return lab_error(ERROR_INVALID, SAY_IS_SETTING, settings[i]);
     struct lab_guess guess = {.word = word, .phrase = phrase};
     for (enum lab_rule i = 0; i < LAB_RULES; i++) lab_guess_offer(&guess, rules[i].name);
-    /* X lists them with numbers. */
+    /* The list of rules (key X) numbers them, so the user may have typed a number. */
     if (word[0] >= '1' && word[0] < '1' + LAB_RULES && word[1] == 0)
         guess.nearest = rules[word[0] - '1'].name;
     return lab_guess_error(&guess, SAY_NO_RULE);
@@ -131,7 +131,7 @@ void lab_violation_text(const struct lab_frame *frame, enum lab_property propert
 /* ---- messages ---- */
 
 static const struct {
-    enum lab_text name, label, word; /* of an answer: those of a yes */
+    enum lab_text name, label, word; /* for a reply, these are the texts of an acceptance */
     enum lab_text no_label, no_word;
 } kinds[RAFT_MESSAGE_TYPES] = {
     [RAFT_PROP] = {SAY_PROPOSAL, SAY_LABEL_REQUEST, SAY_LABEL_REQUEST},
@@ -179,7 +179,7 @@ static bool is_paper_heartbeat(const struct lab_message *message)
     return message->behaviour == LAB_PAPER && message->type == RAFT_APP && message->entries == 0;
 }
 
-/* Members without Raft send these. */
+/* Whether the message is a write that members pass on directly while Raft is switched off. */
 static bool is_copy(const struct lab_message *message)
 {
     return message->behaviour == LAB_PAPER && message->type == RAFT_PROP;
@@ -221,7 +221,7 @@ void lab_message_heading(const struct lab_message *message, const char *arrow, s
         fill_message(out, message->index == 0 ? SAY_CARRIES_EMPTY_LOG : SAY_CARRIES_LAST_ENTRY, message);
 }
 
-/* What the paper does instead; SAY_NOTHING: the same, or it does not say. */
+/* Returns a remark on how the Raft paper handles this message differently; SAY_NOTHING if there is no difference. */
 static enum lab_text difference_of(const struct lab_message *message)
 {
     static const enum lab_text of_etcd[LAB_VERDICTS] = {
@@ -266,7 +266,7 @@ void lab_explain(const struct lab_message *message, struct buf *out)
                      : outcome->was == RAFT_FOLLOWER ? SAY_TAKES_TERM
                                                      : SAY_GIVES_UP,
                      message);
-    /* The usual reason would not be true. */
+    /* If a rule that is off has changed the outcome, explain that instead of the verdict. */
     for (unsigned rule = 0; rule < LAB_RULES; rule++) {
         if ((outcome->rules_missed >> rule & 1) == 0) continue;
         fill_message(out, rules[rule].missed, message);
@@ -365,7 +365,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
                                        {"asked", buf_string(&asked)},
                                        {"answer", buf_string(&answer)},
                                        {"message", lab_text(kinds[note->type].name)}};
-    /* The server's own words are English. */
+    /* The server answers in English, so other languages get a short translated form where there is one. */
     bool is_quoted = lab_spoken() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
                      note->call.state == LAB_CALL_FAILED;
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
@@ -376,14 +376,14 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
     buf_deinit(&answer);
 }
 
-/* ---- the whole ---- */
+/* ---- summary of the cluster ---- */
 
 static bool are_linked(const struct lab_frame *frame, size_t a, size_t b)
 {
     return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
 }
 
-/* The first member that this one reaches. */
+/* Identifies a member's network partition by the lowest member that it can reach. */
 static size_t part_of(const struct lab_frame *frame, size_t member)
 {
     size_t first = 0;

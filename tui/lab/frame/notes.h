@@ -1,4 +1,4 @@
-/* notes: the events of a cluster. A frame has only the most recent of them. */
+/* notes: a ring buffer of what has happened in a cluster, such as votes, commits and the user's actions. */
 #ifndef TUI_LAB_FRAME_NOTES_H
 #define TUI_LAB_FRAME_NOTES_H
 
@@ -11,7 +11,7 @@ enum { LAB_NOTES_KEPT = 1 << 14 };
 
 /* Zero-initialised is empty. */
 struct lab_notes {
-    struct lab_note *ring; /* it grows up to LAB_NOTES_KEPT */
+    struct lab_note *ring; /* grows up to LAB_NOTES_KEPT notes */
     uint64_t count;        /* number of all notes so far */
 };
 
@@ -21,7 +21,7 @@ static inline void lab_notes_deinit(struct lab_notes *notes)
     *notes = (struct lab_notes){.count = 0};
 }
 
-/* They are numbered from 0. NULL: it is not kept, or not there yet. */
+/* Returns a note by its number from 0, or NULL if it was overwritten or does not exist yet. */
 static inline struct lab_note *lab_notes_at(const struct lab_notes *notes, uint64_t number)
 {
     bool is_kept = number < notes->count && notes->count - number <= LAB_NOTES_KEPT;
@@ -39,7 +39,7 @@ static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab
     return place;
 }
 
-/* Puts the newest note before all that were added since `count` was `earlier`. */
+/* Moves the newest note back to the position `earlier`. */
 static inline void lab_notes_move_back(struct lab_notes *notes, uint64_t earlier)
 {
     for (uint64_t i = notes->count - 1; i > earlier && i + LAB_NOTES_KEPT > notes->count; i--) {

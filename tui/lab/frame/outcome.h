@@ -34,20 +34,20 @@ enum lab_verdict {
     LAB_VERDICTS
 };
 
-/* "The receiver" is as it was when the message arrived. */
+/* What the receiver did with a message, and the facts needed to explain it. */
 struct lab_outcome {
     enum lab_verdict verdict;
     bool raises_term;       /* the receiver takes the message's term, and so is a follower */
-    enum raft_role was;     /* its role before */
-    bool is_joint;          /* it needs two majorities */
-    bool has_learners;      /* it knows members that are no voters */
+    enum raft_role was;     /* the receiver's role before the message */
+    bool is_joint;          /* the receiver is in a joint configuration */
+    bool has_learners;      /* the receiver's configuration has learners */
     unsigned rules_missed;  /* a bit for each rule that is off and would have decided otherwise */
     unsigned fired;         /* a bit for each enum lab_step */
-    uint64_t term;          /* its term before */
-    int other;              /* the member that it has voted for, or follows */
+    uint64_t term;          /* the receiver's term before the message */
+    int other;              /* the member that the receiver has voted for, or follows */
     uint64_t index;         /* the entry that the verdict is about */
     uint64_t index_term;    /* the term of the receiver's entry there; 0: it has none */
-    unsigned count, voters; /* votes or copies, this one included */
+    unsigned count, voters; /* votes or copies so far, this one included, out of so many voters */
 };
 
 #endif

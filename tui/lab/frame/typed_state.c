@@ -197,7 +197,7 @@ static struct error *take_change(struct reader *reader, uint64_t first)
     return is_at_entry(reader->at) ? take_entries(reader, first, false) : not_understood(reader);
 }
 
-/* ---- the whole ---- */
+/* ---- a whole line ---- */
 
 static struct error *take_vote(struct reader *reader)
 {
@@ -260,7 +260,7 @@ static struct error *take_part(struct reader *reader, enum keyword keyword)
     }
 }
 
-/* No replacement is longer than what it replaces. */
+/* Replaces typographic and Chinese signs with ASCII. No replacement makes the text longer. */
 static void normalise(const char *text, char plain[LAB_LINE_MAX])
 {
     static const char *const forms[][2] = {{"←", "="},   {"<-", "="}, {"，", ","}, {"、", ","},

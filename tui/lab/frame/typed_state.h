@@ -17,12 +17,12 @@ enum { TYPED_NUMBER_MAX = 9999 };
 
 struct typed_state {
     size_t member;
-    uint64_t keep;  /* so many of its entries stay */
+    uint64_t keep;  /* how many of the member's present entries are retained */
     uint64_t first; /* the index of entries[0] */
     struct lab_entry entries[LAB_ENTRIES_MAX];
     size_t count;
     size_t digits_at; /* where a log with a digit for each entry begins; 0: there is none */
-    bool has_term, has_vote, has_commit, has_role, has_life; /* what is not given stays */
+    bool has_term, has_vote, has_commit, has_role, has_life; /* which variables the text has set */
     uint64_t term, commit;
     int vote;
     enum raft_role role;

@@ -24,7 +24,7 @@ struct sockets {
     size_t count;
 };
 
-/* ---- which there are ---- */
+/* ---- finding the members' sockets ---- */
 
 /* Reads all sockets of the system. Their owners are determined later. */
 static void read_table(pid_t pid, const char *name, struct sockets *sockets)
@@ -83,7 +83,7 @@ static struct error *set_filter(const struct process *process, int fd, bool drop
     int own = member < 0 ? -1 : (int)syscall(__NR_pidfd_getfd, member, fd, 0);
     int reason = errno;
     if (member >= 0) close(member);
-    /* The process may have closed it meanwhile. */
+    /* The process may have closed the socket meanwhile. */
     if (own < 0 && (reason == EBADF || reason == ESRCH)) return NULL;
     if (own < 0)
         return error_system(reason,

@@ -22,20 +22,20 @@
 
 #define LOOK_INTERVAL (300 * MILLISECOND)
 #define TURN          (5 * MILLISECOND)
-#define ANSWER_TIME   (2 * SECOND)  /* for reading the state; after that, the member counts as silent */
-#define CLIENT_TIME   (10 * SECOND) /* for requests of the class */
+#define ANSWER_TIME   (2 * SECOND)  /* the timeout for polling a member's state */
+#define CLIENT_TIME   (10 * SECOND) /* the timeout for the user's requests */
 
 struct live;
 
 struct live_member {
     struct live *live;
     struct process *process;
-    uint64_t id; /* 0: not yet known */
+    uint64_t id; /* the member's raft id; 0: not yet known */
     struct lab_member shown;
     uint64_t first_entry;   /* index of shown.entries[0] */
-    uint64_t answered_term; /* of shown.role and shown.leader; shown.term and shown.vote are from the log */
+    uint64_t answered_term; /* the term in the last status, which also gave shown.role and shown.leader */
     bool asks_status, asks_keys;
-    bool is_frozen; /* by the laboratory */
+    bool is_frozen; /* the laboratory has sent it SIGSTOP */
 };
 
 struct live {
@@ -61,7 +61,7 @@ static struct lab_note *note(struct live *live, enum lab_note_kind kind, int mem
                                                          .peer = LAB_NOBODY});
 }
 
-/* ---- what they have on disk ---- */
+/* ---- reading the members' logs from disk ---- */
 
 static int place_of(const struct live *live, uint64_t id)
 {
@@ -97,7 +97,7 @@ static void read_log(struct live_member *member)
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
     struct wal_snapshots snapshots = {0};
     struct wal_content content = {0};
-    /* the member has not run since the laboratory started */
+    /* The directory is unknown if the member has not run since the laboratory started. */
     if (member->process->data_directory[0] == 0) return;
     char *directory = mem_printf("%s/member/wal", member->process->data_directory);
     struct error *error = wal_valid_snapshots(&options, directory, 0, &snapshots);
@@ -114,7 +114,7 @@ static void read_log(struct live_member *member)
     free(directory);
 }
 
-/* ---- what they answer ---- */
+/* ---- polling the members ---- */
 
 static struct client_call_options bounded(const struct live_member *member, int64_t time)
 {
@@ -206,7 +206,7 @@ static void let_pass(struct live *live)
     for (int64_t end = now + TURN; now < end; now = clock_monotonic()) loop_run_once(live->loop, end - now);
 }
 
-/* ---- life ---- */
+/* ---- attaching and detaching ---- */
 
 struct error *live_new(const char *folder, struct live **made)
 {
@@ -248,7 +248,7 @@ void live_free(struct live *live)
     free(live);
 }
 
-/* The log and the last answer are from different moments. What the one with the older term says is over. */
+/* The log and the status were read at different moments. Discard the facts from whichever has the older term. */
 static void show_newest_term(struct lab_member *shown, uint64_t answered_term)
 {
     if (answered_term > shown->term) {
@@ -364,7 +364,7 @@ static struct error *run_restart(struct live *live, struct lab_words *words)
     return life == LAB_FROZEN ? process_signal(member->process, SIGCONT) : process_start(member->process);
 }
 
-/* A request of the class that has no answer yet. */
+/* A request of the user that has no answer yet. */
 struct question {
     struct live *live;
     int member;

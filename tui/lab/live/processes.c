@@ -14,7 +14,7 @@
 
 enum { ARGUMENTS_MAX = 256 };
 
-/* ---- finding them ---- */
+/* ---- finding the processes ---- */
 
 static size_t read_proc(pid_t pid, const char *what, char *text, size_t size)
 {
@@ -114,14 +114,14 @@ struct error *processes_find(const char *folder, struct process *processes, size
     return lab_error(ERROR_NOT_FOUND, SAY_NO_PROCESSES, folder);
 }
 
-/* ---- what is done to them ---- */
+/* ---- signalling and restarting ---- */
 
 enum lab_life process_life(const struct process *process)
 {
     char text[512];
     if (process->pid <= 0) return LAB_DOWN;
     read_proc(process->pid, "stat", text, sizeof(text));
-    /* The state follows the name, which can contain any character. */
+    /* In /proc/PID/stat, the state follows the name, which can contain any character. */
     const char *name_end = strrchr(text, ')');
     char state = name_end == NULL || name_end[1] == 0 ? 'X' : name_end[2];
     if (state == 'T' || state == 't') return LAB_FROZEN;

@@ -17,11 +17,11 @@ struct process {
     pid_t pid;
     char name[LAB_TEXT];
     char client_url[PROCESS_TEXT];
-    unsigned peer_port;            /* 0: unknown */
+    unsigned peer_port;            /* 0: the port is unknown */
     char data_directory[PATH_MAX]; /* absolute path */
-    /* Needed to start it again. */
+    /* These fields are needed to restart the process. */
     char program[PATH_MAX], working_directory[PATH_MAX], log[PATH_MAX];
-    char arguments[PROCESS_ARGUMENTS_MAX]; /* each with its final zero byte */
+    char arguments[PROCESS_ARGUMENTS_MAX]; /* the command line, with a zero byte after each argument */
     size_t arguments_size;
 };
 
@@ -31,7 +31,7 @@ struct error *processes_find(const char *folder, struct process *processes, size
 /* Returns LAB_UP, LAB_FROZEN or LAB_DOWN. */
 enum lab_life process_life(const struct process *process);
 struct error *process_signal(const struct process *process, int number) __attribute__((warn_unused_result));
-/* The process must be down. It ends when the process that has started it ends. */
+/* Restarts a member that is down. The new process ends when the calling process does. */
 struct error *process_start(struct process *process) __attribute__((warn_unused_result));
 
 #endif

@@ -25,7 +25,7 @@ struct paper_command *paper_command_new(enum paper_operation operation, const ch
     return command;
 }
 
-/* Where the key is, or belongs. */
+/* Returns the key's position in the sorted array, or where to insert it. */
 static size_t place_of(const struct paper_machine *machine, const char *key)
 {
     size_t place = 0;

@@ -1,4 +1,5 @@
-/* machine: the state machine of a server of the paper: keys with values, and the writes that it has applied. */
+/* state_machine: the key-value store of a server in the model of the Raft paper (server.h). It remembers which requests
+ * it has applied, so that it can skip a retry that has a serial number (§8). */
 #ifndef TUI_LAB_PAPER_MACHINE_H
 #define TUI_LAB_PAPER_MACHINE_H
 
@@ -7,12 +8,12 @@
 struct paper_key {
     const char *key;
     char *value;
-    const struct paper_command *writer; /* the last one */
+    const struct paper_command *writer; /* the command that last wrote the key */
 };
 
 /* Zero-initialised is empty. */
 struct paper_machine {
-    struct paper_key *keys; /* sorted */
+    struct paper_key *keys; /* sorted by key */
     size_t key_count;
     size_t *requests;
     size_t request_count;
@@ -20,16 +21,16 @@ struct paper_machine {
 
 enum paper_effect {
     PAPER_APPLIED,
-    PAPER_APPLIED_AGAIN, /* it is a retry, which the machine cannot tell without a serial number */
-    PAPER_SKIPPED,       /* its serial number is known */
+    PAPER_APPLIED_AGAIN, /* a retry without a serial number has taken effect twice */
+    PAPER_SKIPPED,       /* a retry was recognised by its serial number */
 };
 
-/* Makes the command that does this; `value` is for a put. The strings are copied. */
+/* Creates a command for the log; `value` is for a put. The strings are copied. */
 struct paper_command *paper_command_new(enum paper_operation operation, const char *key, const char *value)
     __attribute__((returns_nonnull));
 
 enum paper_effect paper_machine_apply(struct paper_machine *machine, const struct paper_command *command);
-/* NULL: there is no such key. */
+/* Returns NULL if there is no such key. */
 const struct paper_key *paper_machine_find(const struct paper_machine *machine, const char *key);
 void paper_machine_clear(struct paper_machine *machine);
 

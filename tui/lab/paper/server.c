@@ -12,7 +12,7 @@ static bool is_off(const struct paper_server *server, enum lab_rule rule)
     return (server->world->rules_off >> rule & 1) != 0;
 }
 
-/* The rule is off, and would have decided otherwise. */
+/* Records that a rule which is switched off would have changed the outcome. */
 static void miss(struct paper_server *server, enum lab_rule rule)
 {
     server->outcome.rules_missed |= 1u << rule;
@@ -83,7 +83,7 @@ bool paper_server_may_campaign(const struct paper_server *server)
     return lab_has(paper_voters(paper_server_config(server, index - 1)), server->id);
 }
 
-/* Without the rule, one voter less is enough. */
+/* Whether the servers are a quorum. With the rule majority off, one voter less is enough. */
 static bool are_enough(struct paper_server *server, unsigned servers)
 {
     const unsigned *quorums = newest_config(server)->quorums;
@@ -302,7 +302,7 @@ static enum lab_verdict on_vote_reply(struct paper_server *server, const struct 
     return win_if_elected(server) ? LAB_WINS : LAB_COUNTS_YES;
 }
 
-/* ---- the receivers of the two calls ---- */
+/* ---- handlers of RequestVote and AppendEntries ---- */
 
 static enum lab_verdict on_request_vote(struct paper_server *server, const struct paper_message *message)
 {
@@ -415,7 +415,7 @@ static void begin_event(struct paper_server *server)
         (struct lab_outcome){.was = server->role, .term = server->current_term, .other = server->leader};
 }
 
-/* The rules that depend on the state alone. */
+/* Applies the rules that need no trigger: committing, leaving a joint configuration, and applying entries. */
 static void end_event(struct paper_server *server)
 {
     if (server->role == RAFT_LEADER) {

@@ -22,8 +22,8 @@ struct paper_command {
     const char *key, *value;
     struct paper_config config;
     size_t call;     /* the client's call that has sent it, from 1; 0: none */
-    size_t request;  /* the same for a write and its retries, from 1; 0: none */
-    bool has_serial; /* the servers may look at `request` */
+    size_t request;  /* a number that a write shares with its retries, from 1; 0: none */
+    bool has_serial; /* servers may use `request` to detect a retry */
     char text[LAB_TEXT];
     struct lab_checksums checksums;
 };
@@ -42,7 +42,7 @@ struct paper_message {
     uint64_t leader_commit;
     size_t count;
     struct paper_entry entries[LAB_BATCH_MAX];
-    bool success; /* or voteGranted */
+    bool success; /* the paper's `success` or `voteGranted` */
     uint64_t request_term;
 };
 
@@ -63,47 +63,47 @@ struct paper_server {
     struct paper_world *world;
     int id;
 
-    /* Persistent. */
+    /* Persistent state, which survives a crash. */
     uint64_t current_term;
-    int voted_for;           /* or LAB_NOBODY */
+    int voted_for;           /* a server, or LAB_NOBODY */
     struct paper_entry *log; /* entry i is at i - 1 */
     uint64_t last;
 
-    /* Volatile. */
+    /* Volatile state, which a crash resets. */
     uint64_t commit_index, last_applied;
     uint64_t next_index[LAB_MEMBERS_MAX], match_index[LAB_MEMBERS_MAX];
     enum raft_role role;
-    int leader;                /* or LAB_NOBODY */
+    int leader;                /* the known leader, or LAB_NOBODY */
     unsigned granted, refused; /* the answers to a candidate */
     int64_t timer_began, timer_ends;
 
-    struct lab_outcome outcome; /* of the last of the three events below */
+    struct lab_outcome outcome; /* what the server did at its last timeout, message or proposal */
 };
 
-/* Also after a crash. */
+/* Starts or restarts the server as a follower. */
 void paper_server_start(struct paper_server *server);
 
 /* ---- events ---- */
 
-/* Call this at timer_ends. */
+/* Fires the election or heartbeat timer. Call this at timer_ends. */
 void paper_server_time_out(struct paper_server *server);
 void paper_server_receive(struct paper_server *server, const struct paper_message *message);
-/* Only for a leader. */
+/* Appends a command and replicates it. The server must be a leader. */
 void paper_server_propose(struct paper_server *server, const struct paper_command *command);
-/* For a candidate that was made by hand. */
+/* Sends the vote requests of a server that the user has made a candidate. */
 void paper_server_ask_for_votes(struct paper_server *server);
 
-/* ---- its state ---- */
+/* ---- reading the state ---- */
 
-/* 0: it has no such entry. */
+/* Returns 0 if the log has no such entry. */
 uint64_t paper_server_term_at(const struct paper_server *server, uint64_t index);
 /* The newest configuration among the entries up to `index`. */
 const struct paper_config *paper_server_config(const struct paper_server *server, uint64_t index);
-/* Whether its newest configuration is joint, or not known to be committed. */
+/* Whether the server's newest configuration is joint, or not known to be committed. */
 bool paper_server_is_changing(const struct paper_server *server);
 bool paper_server_may_campaign(const struct paper_server *server);
 
-/* ---- changing it by hand; these send nothing ---- */
+/* ---- editing the state; these send no messages ---- */
 
 void paper_server_append(struct paper_server *server, struct paper_entry entry);
 void paper_server_take_role(struct paper_server *server, enum raft_role role);

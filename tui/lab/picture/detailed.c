@@ -31,7 +31,7 @@ static void append_votes(const struct lab_frame *frame, const struct lab_member 
     }
 }
 
-/* For real processes, only the last answer is known. */
+/* The timers of real processes are unknown, so draw whom the member follows instead. */
 static void draw_live(const struct lab_member *member, struct canvas *canvas, int x, int columns, int y)
 {
     struct buf text = {0};
@@ -242,7 +242,7 @@ static void draw_log_numbers(const struct lab_frame *frame, size_t number, struc
     }
 }
 
-/* ---- the whole ---- */
+/* ---- layout ---- */
 
 int detailed_rows(const struct lab_frame *frame, int rows, int text)
 {

@@ -78,7 +78,7 @@ int draw_property(const struct lab_frame *frame, enum lab_property property, con
     return width + canvas_printf(canvas, x + width, y, is_broken ? STYLE_BAD : STYLE_DIM, " %s ", name);
 }
 
-/* ---- the top ---- */
+/* ---- title and time line ---- */
 
 static void draw_title(const struct lab_picture *picture, struct canvas *canvas)
 {
@@ -119,11 +119,11 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
     if (out->size < NOTICES_SHORT) lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
 }
 
-/* The past is bold. The part of the future that was already seen is thin; the user can return to it. Other branches
- * are marked where they leave. Returns its width. */
+/* Draws the time line. The past is bold. The part of the future that was already seen is thin; the user can return to
+ * it. Other branches are marked where they leave. Returns its width. */
 static int draw_time_line(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
-    struct buf notices = {0}, behaviour = {0}; /* the latter is never cut */
+    struct buf notices = {0}, behaviour = {0}; /* only the notices may be truncated */
     write_notices(picture, &notices);
     if (!picture->frame->is_live) buf_printf(&behaviour, " [%s] ", lab_behaviour_name(picture->frame));
     int kept = canvas_text_width(canvas, buf_bytes(&behaviour));
@@ -133,7 +133,7 @@ static int draw_time_line(const struct lab_picture *picture, struct canvas *canv
     int past = picture->frame->event >= end ? width : (int)((uint64_t)width * picture->frame->event / end);
     canvas_fill(canvas, 0, y, width, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_fill(canvas, 0, y, past, STYLE_GRAPH, signs_of(canvas)->past);
-    uint64_t taken = 0; /* up to here */
+    uint64_t taken = 0; /* the column after the last branch mark */
     for (size_t i = 0; i < picture->branch_count && width > 2; i++) {
         if (i == picture->branch) continue;
         uint64_t x = (uint64_t)(width - 2) * (picture->partings[i] < end ? picture->partings[i] : end) / end;
@@ -151,7 +151,7 @@ static int draw_time_line(const struct lab_picture *picture, struct canvas *canv
     return width;
 }
 
-/* ---- the lower part ---- */
+/* ---- explanation and text panel ---- */
 
 bool lab_is_shown(const struct lab_picture *picture, const struct lab_message *message)
 {
@@ -258,7 +258,7 @@ static void draw_properties(const struct lab_frame *frame, struct canvas *canvas
                            canvas, x, y);
 }
 
-/* A terminal has one size of letters, so the sentence stands out by the room around it. */
+/* Draws the beginners' picture. A terminal has one font size, so the sentence stands out by the space around it. */
 static void draw_large(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
 {
     int text = panel_rows(picture, canvas), rows = canvas->height - TOP_ROWS - 3;

@@ -22,41 +22,41 @@ struct lab_picture {
     uint64_t end;     /* the last event of this time line that was seen */
     int member;       /* selected member */
     uint64_t message; /* the explained message; 0: the next one to arrive */
-    bool is_plain, shows_heartbeats; /* the detailed picture always shows them */
+    bool is_plain, shows_heartbeats; /* the detailed picture always shows heartbeats */
     bool is_large; /* only servers, their values and one sentence, for people who do not know Raft yet */
     bool shows_variables; /* whole logs with the variables of figure 2, in place of either picture */
     bool has_letters;     /* the logs from S2 on are also called (a), (b), ... */
-    unsigned scrolled;    /* so many of the newest entries are out of sight */
+    unsigned scrolled;    /* how many of the newest entries are scrolled off the screen */
     size_t branch, branch_count;
     uint64_t partings[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
     const char *title;
     bool plays;
     double speed;
-    struct lab_paragraph panel[LAB_PARAGRAPHS_MAX]; /* empty: the notes are shown */
-    bool is_welcome; /* the panel only greets: commands are the user's own, and set no scene */
+    struct lab_paragraph panel[LAB_PARAGRAPHS_MAX]; /* the lesson's text; empty: events are shown */
+    bool is_welcome;                                /* the panel shows the greeting, not a lesson */
     size_t panel_count;
     const char *aside; /* a remark on the panel; NULL: none */
     unsigned pointed;  /* a bit for each enum lab_part to which the panel points */
 };
 
-/* Positions of the parts, for the mouse. */
+/* Where members and messages were drawn, for resolving mouse clicks. */
 struct lab_places {
     int width, time_line, bottom;
     struct lab_place {
         int x, y, width, height;
-        int member; /* LAB_NOBODY: it is a message */
+        int member; /* LAB_NOBODY: a message was drawn here */
         uint64_t message;
     } items[LAB_MESSAGES_MAX + 2 * LAB_MEMBERS_MAX];
     size_t count;
     bool is_text_cut;         /* there was no room for the whole text */
-    bool has_earlier_entries; /* to which the logs can be scrolled */
-    unsigned pointed, parts;  /* those of the picture, and a bit for each part that was drawn */
+    bool has_earlier_entries; /* the logs can be scrolled further left */
+    unsigned pointed, parts;  /* bit sets of enum lab_part: mentioned by the text, and drawn */
 };
 
 void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places);
-/* The time for which a timer is drawn full. */
+/* Returns the time that a full timer bar stands for. */
 int64_t lab_longest_timeout(const struct lab_frame *frame);
-/* Routine messages are folded away in the plain picture. */
+/* Whether the message is drawn. The plain picture hides heartbeats by default. */
 bool lab_is_shown(const struct lab_picture *picture, const struct lab_message *message);
 /* The message that is explained; NULL: none is shown. */
 const struct lab_message *lab_explained(const struct lab_picture *picture);

@@ -1,4 +1,4 @@
-/* draw_internal: what the pictures share. */
+/* draw_internal: the helpers that the terminal's three pictures share: plain.c, detailed.c and variables.c. */
 #ifndef TUI_LAB_PICTURE_DRAW_INTERNAL_H
 #define TUI_LAB_PICTURE_DRAW_INTERNAL_H
 
@@ -19,35 +19,35 @@ struct signs {
 const struct signs *signs_of(const struct canvas *canvas);
 
 enum style draw_role_style(const struct lab_member *member);
-/* At most nine columns. */
+/* Returns the name of the member's role in at most nine columns. */
 const char *draw_short_role(const struct lab_member *member);
-/* The time that it still waits, as a part of the longest election timeout: so the shortest bar runs out first.
- * Negative: no timer runs. */
+/* draw_time_left returns the rest of a member's election timer as a fraction of the longest timeout, or a negative
+ * number if no timer runs. Below TIMER_SHORT, the bar is drawn as a warning. */
 #define TIMER_SHORT 0.15
 double draw_time_left(const struct lab_frame *frame, const struct lab_member *member);
-/* The part of its way that lies behind it. */
+/* Returns the fraction of its path that the message has travelled. */
 double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message);
 /* Writes a sign for each voter's answer to this candidate. */
 void draw_votes(const struct lab_frame *frame, const struct lab_member *member, const struct signs *signs,
                 struct buf *out);
 void draw_add_place(struct lab_places *places, struct lab_place place);
-/* A row of indexes, and one for each member. `cell_width` is the least for an entry with its content. */
+/* Draws a row of indexes and each member's log. `cell_width` is the minimum for an entry that shows its content. */
 void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct area area, int cell_width,
                struct lab_places *places);
-/* Returns its width. */
+/* Draws a safety property with a tick or a cross, and returns the width used. */
 int draw_property(const struct lab_frame *frame, enum lab_property property, const char *name,
                   struct canvas *canvas, int x, int y);
 
-/* The selected member's variables, and the rules that have fired, as far as they fit. */
+/* Draws the selected member's variables, and the rules that have fired, as far as they fit. */
 void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area);
 
-/* How many of the rows the cluster takes, if the panel's text needs so many. */
+/* These return how many of the `rows` a picture takes if the panel needs `text` rows. */
 int plain_rows(const struct lab_frame *frame, int rows, int text);
 int detailed_rows(const struct lab_frame *frame, int rows, int text);
 int variables_rows(const struct lab_frame *frame, int rows, int text);
 void variables_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                     struct lab_places *places);
-/* Returns whether it had room for the properties. */
+/* Returns whether the safety properties fitted into the picture. */
 bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                 struct lab_places *places);
 void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,

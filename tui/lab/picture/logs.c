@@ -1,16 +1,16 @@
-/* The logs, one row for each member. Where room is short, older entries show only their term. */
+/* Draws the logs, one row for each member. Where room is short, older entries show only their term. */
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/screen/log_cell.h"
 
-/* If the logs cannot be seen whole anyway, so many of the newest entries keep their content beside the ring. */
+/* When the logs do not fit, this many of the newest entries still show their content. */
 enum { ALWAYS_WIDE = 3 };
 
-/* The indexes on the screen. */
+/* The range of log indexes on the screen. */
 struct columns {
     uint64_t first, last;
     uint64_t first_wide; /* from here on, entries show their content */
-    int wide;            /* the least width of those */
+    int wide;            /* the minimum width of a cell that shows content */
 };
 
 static const struct lab_entry *entry_at(const struct lab_frame *frame, size_t member, uint64_t index)
@@ -73,7 +73,7 @@ static struct columns choose_columns(const struct lab_picture *picture, const st
     return columns;
 }
 
-/* The leader's view of a log stands in the gap between an entry's term and its content. Returns the part. */
+/* Marks the leader's nextIndex or matchIndex in a cell. Returns the bit of the enum lab_part that was drawn. */
 static unsigned draw_progress(const struct lab_frame *frame, size_t member, uint64_t index,
                               struct canvas *canvas, struct area cell)
 {
@@ -89,7 +89,7 @@ static unsigned draw_progress(const struct lab_frame *frame, size_t member, uint
     return 1U << (is_next ? LAB_PART_NEXT : LAB_PART_MATCH);
 }
 
-/* Returns the parts that it has drawn. */
+/* Draws one log entry. Returns a bit for each enum lab_part that was drawn. */
 static unsigned draw_cell(const struct lab_member *member, const struct lab_entry *entry, uint64_t index,
                           bool is_wide, struct canvas *canvas, struct area cell)
 {
@@ -140,7 +140,7 @@ static void draw_short_log(const struct lab_member *member, struct canvas *canva
     buf_deinit(&text);
 }
 
-/* Without the ring, the name also tells who is selected and who is down. */
+/* Draws the name before a log. In the picture of variables, it also shows who is selected and who is down. */
 static void draw_name(const struct lab_picture *picture, int number, struct canvas *canvas, int x, int y)
 {
     const struct lab_member *member = &picture->frame->member[number];

@@ -11,7 +11,7 @@ size_t lab_wrap(const struct canvas *canvas, const char *text, int columns, cons
 /* Paragraphs have the width of the canvas, less a column on each side. Both return the number of rows. */
 int paragraph_rows(const struct canvas *canvas, const char *text);
 int paragraph_draw(struct canvas *canvas, int y, int rows, enum style style, const char *text);
-/* For help, in a line that has `indent` columns already. With the margin of the pager, all lines fit into 80. */
+/* Wraps help text after `indent` columns that are already written. With the pager's margin, lines fit into 80. */
 void paragraph_append(struct buf *out, int indent, const char *text);
 
 #endif

@@ -1,6 +1,6 @@
 /* parts: the things in the picture to which a lesson can point.
  *
- * "{@commit}" in a text becomes the words for what the present face draws there. Both faces say which parts they have
+ * "{@commit}" in a text becomes the words for what the present frontend draws there. Both frontends say which parts they have
  * drawn (lab_places.parts, and the attribute data-part in a browser), so a text that points to nothing is found. */
 #ifndef TUI_LAB_PICTURE_PARTS_H
 #define TUI_LAB_PICTURE_PARTS_H
@@ -12,7 +12,7 @@ enum lab_part {
     LAB_PART_LEADER,
     LAB_PART_CLIENT,
     LAB_PART_COMMIT,    /* a member's commitIndex */
-    LAB_PART_KNOWN,     /* an entry up to there */
+    LAB_PART_KNOWN,     /* an entry up to the member's commitIndex */
     LAB_PART_COMMITTED, /* an index that is committed, whoever knows it */
     LAB_PART_MATCH,
     LAB_PART_NEXT,
@@ -20,7 +20,7 @@ enum lab_part {
     LAB_PARTS
 };
 
-/* Its name, such as "@commit", and its words. */
+/* Returns the part's placeholder, such as "@commit", and the words that replace it. */
 struct lab_value lab_part_value(enum lab_part part);
 /* A bit for each part to which the text points. */
 unsigned lab_parts_in(const char *text);

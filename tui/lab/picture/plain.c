@@ -97,7 +97,7 @@ static void place_members(struct ring *ring)
     }
 }
 
-/* After the term: a candidate's votes, else the first key, else whom it has voted for. */
+/* Writes what a member's box shows after the term: a candidate's votes, else the first key, else whom it has voted for. */
 static enum style write_state(const struct ring *ring, const struct lab_member *member, struct buf *out)
 {
     if (member->role == RAFT_CANDIDATE || member->role == RAFT_PRE_CANDIDATE) {
@@ -113,7 +113,7 @@ static enum style write_state(const struct ring *ring, const struct lab_member *
     return STYLE_DIM;
 }
 
-/* A member as its clients see it, without a term or a timer. */
+/* Draws a member as its clients see it, without a term or a timer. */
 static void draw_server(struct ring *ring, int number)
 {
     const struct lab_key *key = &ring->picture->frame->member[number].keys[0];
@@ -129,7 +129,7 @@ static void draw_server(struct ring *ring, int number)
     buf_deinit(&text);
 }
 
-/* The lower edge of the box is the election timer. */
+/* Draws a member as a box whose lower edge is its election timer. */
 static void draw_member(struct ring *ring, int number)
 {
     struct canvas *canvas = ring->canvas;
@@ -168,7 +168,7 @@ static void draw_member(struct ring *ring, int number)
     buf_deinit(&state);
 }
 
-/* ---- the corners ---- */
+/* ---- the client and the list of cut links, in the upper corners ---- */
 
 /* The upper corners are free down to the first member at the side. */
 static int corner_rows(const struct ring *ring)
@@ -357,12 +357,12 @@ static void draw_ring(struct ring *ring, struct lab_places *places)
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         if (lab_is_shown(ring->picture, &frame->messages[i]))
             hidden += !draw_message(ring, &frame->messages[i], places);
-    /* Only in small rings does a member stand in the corner. */
+    /* Count the hidden messages in the lower left corner. With up to five members, a box is there, so go above it. */
     int row = ring->area.y + ring->area.height - 1 - (frame->members > 5 ? 0 : BOX_HEIGHT);
     if (hidden > 0) canvas_printf(ring->canvas, ring->area.x, row, STYLE_DIM, "+%zu", hidden);
 }
 
-/* ---- the whole ---- */
+/* ---- layout ---- */
 
 /* The ring keeps its size from page to page, unless a text is very long. */
 int plain_rows(const struct lab_frame *frame, int rows, int text)
@@ -387,7 +387,7 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
     draw_ring(&ring, places);
     if (picture->is_large) return false;
 
-    /* With room for only one of them, the paper's behaviour shows figure 2 until the properties are at stake. */
+    /* If only one fits, the paper's model shows figure 2 rather than the safety properties, until those are at risk. */
     int logs = 1 + (int)frame->members, spare = area.height - logs;
     bool prefers_figure = frame->behaviour == LAB_PAPER && frame->rules_off == 0 && lab_is_safe(frame);
     bool has_properties = frame->is_checked && spare >= LAB_PROPERTIES + (prefers_figure ? FIGURE_ROWS : 0);

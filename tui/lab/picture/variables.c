@@ -14,13 +14,13 @@ static const struct {
 } variables[LAB_FIELDS_MAX] = {{"current", "Term", 7}, {"voted", "For", 6},  {"commit", "Index", 7},
                                {"last", "Applied", 8}, {"next", "Index", 6}, {"match", "Index", 6}};
 
-/* Fills the area from the top, takes the rows that were used from it, and frees the text. */
+/* Wraps the text into the area, shrinks the area by the rows used, and frees the text. */
 static void pour(struct canvas *canvas, struct area *area, enum style style, struct buf *text)
 {
     for (const char *line = buf_string(text), *next; *line != 0 && area->height > 0 && area->width > 1;
          line = next) {
         size_t size = lab_wrap(canvas, line, area->width, &next);
-        if (--area->height == 0) size = strlen(line); /* so that it is seen to be cut */
+        if (--area->height == 0) size = strlen(line); /* overflow the last row, to show the truncation */
         canvas_put(canvas, area->x, area->y++, area->width, style, bytes_of(line, size));
     }
     buf_deinit(text);
@@ -91,7 +91,7 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     if (cuts.size > 0) canvas_text(canvas, 0, area.y, STYLE_BAD, signs->wall);
     pour(canvas, &(struct area){2, area.y, table - 3, 1}, STYLE_BAD, &cuts);
 
-    /* The logs do without their left margin. */
+    /* Starting at column -1 drops the left margin of the logs. */
     draw_logs(picture, canvas, (struct area){.x = -1, .y = area.y + 1, .width = table + 1}, CELL_MIN, places);
     for (int i = 0, x = table; i < LAB_FIELDS_MAX; x += variables[i++].width) {
         canvas_right(canvas, x, area.y, variables[i].width, STYLE_DIM, variables[i].above);

@@ -22,14 +22,14 @@
 
 enum { EXIT_USAGE = 2, TYPED_AHEAD_MAX = 256 };
 
-/* Takes ownership. */
+/* Prints the error and frees it. */
 static void print_error(struct error *error)
 {
     fprintf(stderr, "etcdtop lab: %s\n", error->text);
     error_free(error);
 }
 
-/* ---- to begin with ---- */
+/* ---- setting up the run ---- */
 
 static struct error *do_with_number(struct session *session, const char *command, uint64_t number)
 {
@@ -69,11 +69,11 @@ static struct error *open_file(struct session *session, const char *path, struct
     return lab_error(ERROR_INVALID, is_page ? SAY_IS_A_PAGE : SAY_IS_A_LESSON, path);
 }
 
-/* Brings the cluster to where a lesson would take it over. *warning is to be freed, also after an error. */
+/* Sets the cluster up from the options and the file. *warning is to be freed, also after an error. */
 static struct error *begin_run(struct session *session, const struct lab_options *options,
                                struct bookmark *bookmark, struct error **warning)
 {
-    /* A foreign run is played to its end, where a failure would be. */
+    /* An external run is played to its end, where a failure would be. */
     bool is_guest = session_journal(session)->options.guest != NULL;
     if (session_frame(session)->is_live) return NULL;
     if (!is_guest) {
@@ -85,13 +85,13 @@ static struct error *begin_run(struct session *session, const struct lab_options
                           : options->lesson[0] == 0 ? session_do(session, "behaviour paper")
                                                     : NULL;
     if (!error_is(error, ERROR_CORRUPT)) return error;
-    /* The moment before the process ended is worth seeing. */
+    /* The run has failed an assertion. Show the moment before, with the failure as a warning. */
     error_free(*warning);
     *warning = error;
     return NULL;
 }
 
-/* Fails if the lesson or the file has put an option aside. */
+/* Fails if the lesson or the file has overridden a command-line option. */
 static struct error *check_effect(const struct session *session, const struct controller *controller,
                                   const struct lab_options *options)
 {
@@ -108,7 +108,7 @@ static struct error *check_effect(const struct session *session, const struct co
     return NULL;
 }
 
-/* Warnings are left in the controller. */
+/* Sets up the run and opens the lesson. Warnings go to the controller's status line. */
 static struct error *begin(struct session *session, struct controller *controller,
                            const struct lab_options *options)
 {
@@ -134,7 +134,7 @@ static struct error *try_lesson(const struct lab_options *options)
     struct bookmark bookmark = {.page = 0};
     TRY(session_new(NULL, &session));
     struct error *error = begin_run(session, options, &bookmark, &warning);
-    /* A run that was saved in the lesson is not the one that it begins with. */
+    /* A run with a bookmark was saved in the middle of the lesson, so the lesson cannot start from it. */
     if (error == NULL && bookmark.page != 0 && lab_options_have_screen(options))
         error = session_do(session, "reset");
     if (error == NULL)
@@ -156,7 +156,7 @@ struct program {
     struct loop_timer frame_timer;
     int64_t last; /* time of the last update */
     int status;
-    struct input typed_ahead[TYPED_AHEAD_MAX]; /* during a search */
+    struct input typed_ahead[TYPED_AHEAD_MAX]; /* keys pressed during a search */
     size_t typed_count;
 };
 
@@ -205,8 +205,8 @@ static bool is_search_stopped(void *context)
     return true;
 }
 
-/* Warns of a page that cannot be played, as at the start. A lesson that does not set the cluster up goes on from
- * the present run, so it cannot be tried apart from it. */
+/* Dry-runs a teacher's lesson that was just opened, and warns of a page that cannot be played. A lesson without its own
+ * setup is skipped, because it depends on the current run. */
 static void try_opened_lesson(struct program *program)
 {
     const struct lesson *lesson = controller_lesson_open(program->controller);
@@ -276,7 +276,7 @@ static bool is_same_file(const char *one, const char *other)
     return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-/* The first lesson has been tried already. */
+/* Dry-runs the remaining lessons (the caller has tried the first), and writes the page. */
 static struct error *export_live_page(struct session *session, struct controller *controller,
                                       const struct lab_options *options)
 {

@@ -80,7 +80,7 @@ static void complete_attach(struct words *words)
     }
 }
 
-/* Of two values, the parser would keep the last. */
+/* Refuses a repeated option, of which the flag parser would silently keep the last value. */
 static struct error *check_once(const struct words *words, const char *name)
 {
     size_t count = 0, size = strlen(name);

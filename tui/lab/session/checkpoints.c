@@ -10,7 +10,7 @@ void checkpoints_deinit(struct checkpoints *checkpoints)
     while (checkpoints->count > 0) buf_deinit(&checkpoints->items[--checkpoints->count].image);
 }
 
-/* A checkpoint of this course at the event, without an image. */
+/* Returns what identifies the journal's checkpoint at this event, without the memory image. */
 static struct checkpoint describe(const struct journal *journal, uint64_t event)
 {
     struct checkpoint point = {.event = event,
@@ -38,7 +38,7 @@ const struct checkpoint *checkpoints_find(const struct checkpoints *checkpoints,
     return NULL;
 }
 
-/* One of another course, or else the one that leaves the smallest gap. The last always stays. */
+/* Chooses a checkpoint to evict: one from another branch, or else the one that leaves the smallest gap. */
 static size_t least_useful(const struct checkpoints *checkpoints, const struct journal *journal)
 {
     const struct checkpoint *items = checkpoints->items;
@@ -62,7 +62,7 @@ static bool is_full(const struct checkpoints *checkpoints)
     return checkpoints->count == CHECKPOINTS_MAX || bytes > BYTES_MAX;
 }
 
-/* They are sorted by their events. */
+/* The checkpoints are kept sorted by event. */
 void checkpoints_add(struct checkpoints *checkpoints, const struct journal *journal, uint64_t event)
 {
     struct checkpoint *items = checkpoints->items;

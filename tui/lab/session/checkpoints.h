@@ -1,5 +1,5 @@
-/* checkpoints: copies of a stage (stage/memory.h) at earlier events, from which a player goes on instead of from the
- * seed. Each knows which options and actions have led to it, so it serves every branch that has the same past. */
+/* checkpoints: copies of the simulated cluster (stage/region.h) at earlier events, so that a rewind need not replay
+ * from the start. Each records the options and actions that led to it, so it serves every branch with the same past. */
 #ifndef TUI_LAB_SESSION_CHECKPOINTS_H
 #define TUI_LAB_SESSION_CHECKPOINTS_H
 
@@ -10,8 +10,8 @@ enum { CHECKPOINT_EVERY = 2048 /* events */, CHECKPOINTS_MAX = 48 };
 /* The stage right after an event, before the actions that follow it. */
 struct checkpoint {
     uint64_t event;
-    size_t actions; /* how many were done before */
-    uint32_t past;  /* a checksum of them and of the options */
+    size_t actions; /* the number of actions before the event */
+    uint32_t past;  /* a checksum of those actions and of the options */
     struct buf image;
 };
 
@@ -22,10 +22,10 @@ struct checkpoints {
 };
 
 void checkpoints_deinit(struct checkpoints *checkpoints);
-/* The last one of this course up to the event; NULL: there is none. */
+/* Returns the journal's latest checkpoint at or before the event, or NULL. */
 const struct checkpoint *checkpoints_find(const struct checkpoints *checkpoints,
                                           const struct journal *journal, uint64_t event);
-/* Copies the stage, which stands at this event, unless that was done before. Others may make room for it. */
+/* Saves the cluster, which must be at this event, unless that checkpoint exists. It may evict other checkpoints. */
 void checkpoints_add(struct checkpoints *checkpoints, const struct journal *journal, uint64_t event);
 
 #endif

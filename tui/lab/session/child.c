@@ -28,7 +28,7 @@ void child_unshare(void *memory, size_t size)
     munmap(memory, size);
 }
 
-/* One byte comes in for each call, and goes back after it. */
+/* The child's main loop. The parent sends one byte to request a call, and gets it back when the call has returned. */
 static void become_child(const struct child *child, int channel, int errors)
 {
     static const int signals[] = {SIGTERM, SIGHUP, SIGWINCH, SIGCONT, SIGTSTP, SIGABRT};
@@ -80,7 +80,7 @@ static struct error *start(struct child *child)
     return NULL;
 }
 
-/* The last line of its output, where a failed assertion would be. */
+/* Makes an error from the last line on the child's stderr, where a failed assertion would be. */
 static struct error *last_words(const struct child *child)
 {
     static char said[1 << 16];
@@ -105,7 +105,7 @@ struct error *child_call(struct child *child, int64_t patience)
     return read(child->channel, &byte, 1) == 1 ? NULL : last_words(child);
 }
 
-/* Waits up to two seconds. */
+/* Waits up to two seconds for the process to exit. */
 static bool has_ended(pid_t process)
 {
     const struct timespec pause = {.tv_nsec = 10 * MILLISECOND};

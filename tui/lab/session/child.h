@@ -1,7 +1,7 @@
-/* child: calls a function in a child process, again and again.
+/* subprocess: calls a function repeatedly in one forked process, which exchanges data through shared memory.
  *
- * A session needs one only for what it cannot undo by itself: real processes, which must be released even if the
- * laboratory is killed, and a foreign run, which has threads. */
+ * A session needs this only for what it cannot undo by itself: real members, which must be released even if the
+ * laboratory is killed, and a run of the simulator's tests, which has threads. */
 #ifndef TUI_LAB_SESSION_CHILD_H
 #define TUI_LAB_SESSION_CHILD_H
 
@@ -13,12 +13,11 @@
 
 struct child {
     void (*run)(void *context);
-    void (*end)(
-        void *context); /* called there when the parent stops it or dies; NULL: it is killed instead */
+    void (*end)(void *context); /* cleans up when the parent stops it or dies; NULL: just kill it */
     void *context;
-    pid_t process; /* 0: there is none */
+    pid_t process; /* 0: the process is not running */
     int channel;
-    int errors; /* its stderr, which contains the text of a failed assertion */
+    int errors; /* the process's stderr, for the text of a failed assertion */
 };
 
 /* Zeroed memory that later children share with this process. */

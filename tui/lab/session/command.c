@@ -19,7 +19,7 @@
 
 #define PATIENCE (60000 * MILLISECOND)
 
-/* Hours of five members, and about as much as is played before a session loses its patience. */
+/* The limit of one jump: hours of simulated time for five members, about as much as fits into a session's timeout. */
 enum { EVENTS_AHEAD_MAX = 5000000 };
 
 /* Columns of the list of commands: the keys, and where the explanation begins. */
@@ -31,7 +31,7 @@ static struct lab_frame *look(struct player *player, struct lab_frame *frame)
     return frame;
 }
 
-/* ---- to begin with ---- */
+/* ---- commands that restart the cluster ---- */
 
 static bool is_paper(struct player *player)
 {
@@ -159,7 +159,7 @@ static struct error *run_task(struct player *player, struct lab_words *words)
     return NULL;
 }
 
-/* The first prediction counts. */
+/* Records a student's answer to a page's question. Only the first answer counts. */
 static struct error *run_predicted(struct player *player, struct lab_words *words)
 {
     uint64_t page, choice;
@@ -205,8 +205,7 @@ static struct error *run_find(struct player *player, struct lab_words *words)
 
 /* ---- time ---- */
 
-/* The request had a minute to succeed. For the user, that minute has not passed, but messages in flight
- * arrive. */
+/* After a step that found nothing, rewinds to `event` and only delivers the messages in flight. */
 static struct error *end_in_peace(struct player *player, uint64_t event)
 {
     TRY(player_go(player, event));
@@ -224,7 +223,7 @@ static struct error *repeat(struct player *player, struct lab_words *words, bool
     for (uint64_t i = 0; i < count; i++) {
         uint64_t before = stage_event(player_stage(player));
         if (step(player_stage(player))) continue;
-        /* What it has waited for will not come, but something else may be worth seeing. */
+        /* The awaited event never came. Go to the next highlight instead, if there is one. */
         TRY(player_go(player, before));
         if (step != stage_step_sight && stage_step_sight(player_stage(player))) return NULL;
         error_free(end_in_peace(player, before));
@@ -314,7 +313,7 @@ static struct error *run_run(struct player *player, struct lab_words *words)
     return go_on(player, stage_now(player_stage(player)) + time, "", &holds);
 }
 
-/* Advances the screen's clock; this is what playing consists of. */
+/* Runs up to an absolute time. The screen sends this command repeatedly while it plays. */
 static struct error *run_time(struct player *player, struct lab_words *words)
 {
     uint64_t until;
@@ -533,7 +532,7 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
 
 /* ---- the table ---- */
 
-/* Only for the `:` line and for files. */
+/* A command without a key, for the `:` line and for files. */
 #define LINE(name, arguments, kind, run, help)                                                               \
     {                                                                                                        \
         name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false                                \
@@ -543,13 +542,13 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
     {                                                                                                        \
         name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true                                 \
     }
-/* With a key that types a line. With a label, the key is listed in the bottom line. */
+/* A command with a key that types a line. With a label, the key is listed in the bottom line. */
 #define KEY(name, arguments, kind, run, first, second, shown, typed, label, help)                            \
     {                                                                                                        \
         name, arguments, kind, {first, second}, shown, typed, label, help, run, false                        \
     }
 
-/* In the order of the bottom line and of the help page. */
+/* The bottom line and the help page list the commands in this order. */
 static const struct lab_command commands[] = {
     KEY("play", "", LAB_SCREEN, NULL, ' ', 0, "Space", "play", SAY_KEY_PLAY, SAY_HELP_PLAY),
     KEY("step", "[N]", LAB_TIME, run_step, INPUT_RIGHT, 's', "→ s", "%s", SAY_KEY_STEP, SAY_HELP_STEP),
@@ -665,7 +664,7 @@ static const struct lab_command commands[] = {
 
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 
-/* What people type who know other programs, and what they are offered. */
+/* Names that users know from other programs, each with the command to suggest instead. */
 static const char *const other_names[][2] = {{"q", "quit"},        {"exit", "quit"},     {"kill", "crash"},
                                              {"stop", "crash"},    {"start", "restart"}, {"wake", "restart"},
                                              {"partition", "cut"}, {"isolate", "cut"},   {"set", "put"},

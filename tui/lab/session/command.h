@@ -16,9 +16,9 @@ struct player;
 enum lab_command_kind {
     LAB_SETUP,  /* starts the cluster anew */
     LAB_TIME,   /* moves in time; not written to the journal */
-    LAB_OTHER,  /* changes neither the cluster nor the course of events that is played */
-    LAB_CHANGE, /* changes the course of events */
-    LAB_SCREEN, /* is carried out by the terminal (lab.c) */
+    LAB_OTHER,  /* changes neither the cluster nor its timeline */
+    LAB_CHANGE, /* an action on the cluster; it is written to the journal */
+    LAB_SCREEN, /* handled by the user interface (controller.c) */
 };
 
 enum { LAB_BINDING_KEYS = 2 };
@@ -29,7 +29,7 @@ struct lab_command {
     enum lab_command_kind kind;
     uint32_t keys[LAB_BINDING_KEYS];
     const char *shown;   /* the keys as text; NULL: none */
-    const char *typed;   /* the line that they type */
+    const char *typed;   /* the command line that the keys enter */
     enum lab_text label; /* for the bottom line; SAY_NOTHING: not listed */
     enum lab_text help;
     struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
@@ -41,7 +41,7 @@ const struct lab_command *lab_command_at(size_t position);
 /* Finds the command by the first word of the line. Fails if there is none. */
 struct error *lab_command_find(const char *line, const struct lab_command **command)
     __attribute__((warn_unused_result));
-/* NULL: the key has no command. */
+/* Returns NULL if the key has no command. */
 const struct lab_command *lab_command_of_key(uint32_t key);
 /* Runs a line that is not for the screen, without writing it to the journal. */
 struct error *lab_command_act(struct player *player, const char *line) __attribute__((warn_unused_result));

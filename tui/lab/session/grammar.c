@@ -135,7 +135,7 @@ static bool is_about_links(const struct lab_command *command)
 
 static struct error *check_words(const struct lab_command *command, struct lab_words *words)
 {
-    if (is_called(command, "state")) return NULL; /* its parser reads all words, which need no spaces */
+    if (is_called(command, "state")) return NULL; /* it has its own parser (typed_state.h) */
     if (is_called(command, "put")) {
         struct lab_request request;
         TRY(lab_parse_put(words, &request));
@@ -153,7 +153,7 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
     return check_count(command, words);
 }
 
-/* ---- what is possible at present ---- */
+/* ---- checks against the current state ---- */
 
 static struct error *check_links(const struct lab_command *command, const struct lab_words *words,
                                  const struct lab_frame *frame)
@@ -181,7 +181,7 @@ static struct error *check_damage(const struct lab_frame *frame)
     return is_changed || frame->is_live ? NULL : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
 }
 
-/* A frame has only the first keys of each member, and the last calls. */
+/* Whether the key may exist. That is not certain, because a frame has only the first keys and the last requests. */
 static bool may_have_key(const struct lab_frame *frame, const char *key)
 {
     char put[LAB_LINE_MAX + sizeof("put =")];
@@ -205,7 +205,7 @@ static struct error *check_key(const char *key, const struct lab_frame *frame)
     return lab_error(ERROR_INVALID, SAY_GET_NEEDS, key);
 }
 
-/* With the rule one-change on, the cluster itself drops all changes but the first. */
+/* Whether all other voters are being removed. With the rule one-change on, only the first removal takes effect. */
 static bool do_other_voters_leave(const struct lab_frame *frame, size_t member)
 {
     for (size_t i = 0; i < frame->members; i++)
@@ -218,7 +218,7 @@ static bool is_request_about_member(const struct lab_command *command)
     return is_called(command, "remove") || is_called(command, "promote") || is_called(command, "transfer");
 }
 
-/* `down` names no frozen member. One is meant if it was frozen in that role, or if nobody is down. */
+/* Explains why "restart leader" or "restart follower" fails, and names the frozen member that was probably meant. */
 static struct error *refuse_to_restart(const char *role, const struct lab_frame *frame)
 {
     int meant = LAB_NOBODY;
@@ -309,7 +309,7 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;
 }
 
-/* ---- what has had no effect ---- */
+/* ---- warnings about commands that had no effect ---- */
 
 struct error *grammar_check_time(const char *line, uint64_t before, const struct lab_frame *frame)
 {

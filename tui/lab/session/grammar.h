@@ -1,7 +1,7 @@
-/* grammar: decides whether a line will be understood as it is written, before it runs.
+/* grammar: checks a command line before it runs, for missing or ignored words and for actions without effect.
  *
- * The `:` line, sessions and lessons all use it. The `:` line refuses a line that fails here. Files report it and go
- * on, because those of earlier releases must still open. */
+ * The `:` prompt refuses a line that fails these checks. Saved runs and lessons only get a warning, because files of
+ * earlier releases must still open. */
 #ifndef TUI_LAB_SESSION_GRAMMAR_H
 #define TUI_LAB_SESSION_GRAMMAR_H
 
@@ -11,10 +11,10 @@
 /* A Chinese input method types wide forms of ASCII, such as ： and １. Returns the ASCII character for these, and
  * any other as it is. */
 uint32_t grammar_narrow_key(uint32_t key);
-/* Does that to a command or a condition, and removes spaces before it. Names of files stay as they are, and so does
- * the rest of a word after a = or a Chinese character. */
+/* Converts the wide characters in a command or a condition, and removes spaces before it. Names of files stay as they
+ * are, and so does the rest of a word after a = or a Chinese character. */
 void grammar_narrow(char *line);
-/* Ends the line before a word that begins with #. A key, or a text in a condition, may begin so, as the second word. */
+/* Cuts off a comment, which starts at a word that begins with #. The second word is exempt if it may be a key. */
 void grammar_strip_comment(char *line);
 /* Ends the line after the last word that its command reads. */
 void grammar_strip_ignored(char *line);

@@ -1,7 +1,7 @@
 /* guard: runs a function that may fail an assertion, or may never end.
  *
  * With a rule of Raft switched off, the production code can reach states that it asserts to be impossible. The
- * function is then abandoned where it stands. That is safe because all its state is in one region (stage/memory.h),
+ * function is then abandoned where it stands. That is safe because all its state is in one region (stage/region.h),
  * which the caller replaces. Guards may be nested. For one thread only. */
 #ifndef TUI_LAB_SESSION_GUARD_H
 #define TUI_LAB_SESSION_GUARD_H
@@ -13,14 +13,14 @@
 /* Fails with ERROR_CORRUPT and the text of the assertion, or with ERROR_TIMEOUT. */
 struct error *guard_run(void (*run)(void *context), void *context, int64_t patience)
     __attribute__((warn_unused_result));
-/* Abandons the function if its patience has run out. Long loops call this now and then. */
+/* Abandons the guarded function if its timeout has passed. Long loops call this now and then. */
 void guard_check_patience(void);
 /* Limits the work of all guarded functions from now on, counted in events; 0: no limit. The function that exceeds the
- * budget is abandoned, which lifts the limit. Unlike patience, this is the same on every machine. */
+ * budget is abandoned, which lifts the limit. Unlike a timeout, this is the same on every machine. */
 void guard_set_budget(uint64_t events);
 void guard_spend(uint64_t events);
 bool guard_is_over_budget(void);
-/* Monotonic, in nanoseconds. */
+/* Returns the monotonic time in nanoseconds. */
 int64_t guard_clock(void);
 
 #endif

@@ -16,20 +16,20 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 6,    /* saved runs that name none have format 1 */
-    JOURNAL_ONLY_ETCD = 5, /* the last one without the paper's behaviour; etcd's runs are still saved in it */
+    JOURNAL_FORMAT = 6,         /* the newest file format; a file that names none has format 1 */
+    JOURNAL_ONLY_ETCD = 5,      /* the last format without the paper's model; etcd's runs still use it */
     JOURNAL_OLD_COMMANDS = 2,   /* the last format with stage_options.has_old_commands */
-    JOURNAL_OLD_CONDITIONS = 3, /* and with has_old_conditions */
-    JOURNAL_OLD_GRADING = 4,    /* and with has_old_grading */
+    JOURNAL_OLD_CONDITIONS = 3, /* the last format with has_old_conditions */
+    JOURNAL_OLD_GRADING = 4,    /* the last format with has_old_grading */
     JOURNAL_ACTIONS_MAX = 2000,
     JOURNAL_LINE_MAX = 160,
     JOURNAL_BRANCHES_MAX = 9,
     JOURNAL_PAGES_MAX = 64,
 };
 
-/* One course of events. */
+/* One timeline: the options and actions from which a run can be replayed. */
 struct journal {
-    struct stage_options options; /* except for the callback and the outcomes */
+    struct stage_options options; /* the callback and `outcomes` are not set here */
     uint64_t end;                 /* the last event that was seen */
     size_t count;
     struct journal_action {
@@ -40,30 +40,30 @@ struct journal {
 
 /* What a search for a violation has done (search.h). */
 struct search_progress {
-    bool (*is_stopped)(void *context); /* asked twenty times a second; NULL: never */
+    bool (*is_stopped)(void *context); /* polled twenty times a second; NULL: never stop */
     void *context;
     bool has_found, was_stopped;
     enum lab_behaviour behaviour;
     unsigned rules_off, runs, moves;
-    struct search_state *states; /* those that one which was stopped has reached; the history owns them */
+    struct search_state *states; /* the states found so far, for resuming; the history owns them */
     size_t count, followed;
 };
 
-/* All that a session knows. It outlives the stage that plays it. */
+/* All branches of a session, and its homework. The history outlives the simulated cluster that plays it. */
 struct history {
     struct journal journal;
-    /* The courses of events, the oldest first. The place of the present one, `branch`, is not up to date. */
+    /* All timelines, oldest first. branches[branch] is stale, because the current timeline is in `journal`. */
     struct journal branches[JOURNAL_BRANCHES_MAX];
     size_t branch, branch_count;
     unsigned starts;                        /* counts the calls of history_begin */
     char task[JOURNAL_LINE_MAX];            /* the homework that is being done; "": none */
-    uint8_t predictions[JOURNAL_PAGES_MAX]; /* for each of its pages the choice, from 1; 0: none */
+    uint8_t predictions[JOURNAL_PAGES_MAX]; /* the student's answer on each page, from 1; 0: none */
     uint64_t reached;                       /* the last event of the current run */
-    bool wants_process; /* `reached` is in the past of a foreign run, so a new process must start */
-    struct search_progress search; /* the last one */
-    bool is_replay;                /* nobody rewinds it, so it needs no checkpoints */
+    bool wants_process; /* an external run must be rewound to `reached`, which takes a new process */
+    struct search_progress search; /* the most recent search for a violation */
+    bool is_replay;                /* the run is never rewound, so it needs no checkpoints */
     bool has_outcomes;
-    struct stage_outcomes outcomes; /* of `journal` */
+    struct stage_outcomes outcomes; /* what became of the messages in the current timeline */
 };
 
 /* The options of a file that names none. */
@@ -72,45 +72,45 @@ struct stage_options journal_defaults(void);
 int journal_format(const struct stage_options *options);
 /* The values of the command `log`, in the order of enum lab_log, and NULL. */
 extern const char *const journal_logs[];
-/* The same for `behaviour`. */
+/* The values of the command `behaviour`, in the order of enum lab_behaviour, and NULL. */
 extern const char *const journal_behaviours[];
-/* Also sets the options that go with it. */
+/* Selects etcd's code or the paper's model, and adjusts the options that depend on that choice. */
 void journal_set_behaviour(struct stage_options *options, enum lab_behaviour behaviour);
-/* The event after which two courses differ. */
+/* The event after which two timelines differ. */
 uint64_t journal_parting(const struct journal *one, const struct journal *other);
 
-/* Whether the course has the same options as `start`, and begins with all its actions. */
+/* Whether the timeline has the same options as `start`, and begins with all its actions. */
 bool journal_begins_with(const struct journal *journal, const struct journal *start);
 
 /* The history must be zero-initialised. */
 void history_init(struct history *history);
 void history_deinit(struct history *history);
-/* Begins a course without actions, and forgets all others. */
+/* Begins a timeline without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
-/* Keeps the present course, and goes on in a copy of it. With too many, the oldest but the first is forgotten. */
+/* Forks the current timeline. At the limit of branches, the oldest one except the first is dropped. */
 void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);
-/* Writes the present course up to `event` as text. */
+/* Writes the present timeline up to `event` as text. */
 void history_write(const struct history *history, uint64_t event, struct buf *out);
-/* Whether the present course up to `event` has all of a text that history_write has made. */
+/* Whether the current timeline up to `event` continues the saved run `text`. */
 bool history_continues(const struct history *history, uint64_t event, const char *text);
 /* The line at which the text of history_write begins; NULL: the file was written by hand. Of several runs
  * in one file, the last one counts. */
 const char *history_start_in(const char *text);
 /* Whether the text was saved before runs named their format. */
 bool history_has_first_format(const char *text);
-/* The line at which a second such text begins, or NULL. */
+/* Returns the line at which a second saved run begins in the text, or NULL. */
 const char *history_second_in(const char *text);
 
 /* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases pass over it. */
 struct bookmark {
     unsigned page;     /* from 1; 0: there is no bookmark */
-    unsigned part;     /* of the page */
-    unsigned checksum; /* of the lesson */
+    unsigned part;     /* how far the student has got within the page */
+    unsigned checksum; /* the lesson's checksum, to detect that it was edited */
     char lesson[JOURNAL_LINE_MAX];
 };
 void bookmark_write(const struct bookmark *bookmark, struct buf *out);
-/* Returns its line; NULL: the text has none. */
+/* Parses the bookmark of a saved run. Returns its line, or NULL if there is none. */
 const char *bookmark_read(const char *text, struct bookmark *bookmark);
 
 #endif

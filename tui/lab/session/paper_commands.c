@@ -19,7 +19,7 @@ static struct error *parse_member(struct player *player, const char *name, size_
     return lab_parse_member(&frame, *name != 0 ? name : "leader", member);
 }
 
-/* ---- to begin with ---- */
+/* ---- commands that restart the cluster ---- */
 
 static const char *const figure_names[] = {"6", "7", "8a", "8b", "8c", "8d", "8e", NULL};
 static const struct paper_figure figures[] = {
@@ -78,7 +78,7 @@ struct error *paper_run_behaviour(struct player *player, struct lab_words *words
     return player_begin(player, &options);
 }
 
-/* Beside a log with a term of two digits, "11" is such a term too, and not two entries. */
+/* If any log has a two-digit term, reads "11" in the other logs as one term too, not as two entries. */
 static struct error *read_alike(const struct lab_frame *frame, char lines[][JOURNAL_LINE_MAX])
 {
     const size_t start = strlen("state ");
@@ -156,9 +156,9 @@ struct error *paper_run_figure(struct player *player, struct lab_words *words)
     return begin_with(player, figures[figure].logs, name[0] == '8');
 }
 
-/* ---- by hand ---- */
+/* ---- editing a member's state ---- */
 
-/* With these commands, any goal could be reached. */
+/* Homework forbids editing the state, because that would reach any goal. */
 static struct error *check_no_homework(struct player *player)
 {
     struct lab_frame frame;
@@ -179,7 +179,7 @@ struct error *paper_run_state(struct player *player, struct lab_words *words)
 
 struct error *paper_run_spoil(struct player *player, struct lab_words *words)
 {
-    /* In the order of enum stage_variable. */
+    /* These names are in the order of enum stage_variable. */
     static const char *const names[] = {"next", "match", "term", "vote", "log", NULL};
     static const char *const in_paper[] = {"nextIndex", "matchIndex", "currentTerm", "votedFor"};
     const char *name = lab_word(words, 1);

@@ -1,4 +1,5 @@
-/* paper_commands: the commands that choose the paper's behaviour, and those that only it has (command.h). */
+/* paper_commands: the commands (command.h) for the model of the Raft paper. They select the model, set up the paper's
+ * figures or a typed state, corrupt variables, and change the timing. */
 #ifndef TUI_LAB_SESSION_PAPER_COMMANDS_H
 #define TUI_LAB_SESSION_PAPER_COMMANDS_H
 
@@ -14,9 +15,9 @@ struct paper_figure {
     bool has_letters; /* the paper calls its followers (a), (b), ... */
 };
 
-/* The figure from which the run starts; NULL: none. It is known by its state, so a link or a file has it, too. */
+/* Returns the paper's figure from which the run starts, or NULL. It is recognised by the initial logs. */
 const struct paper_figure *paper_figure_of(const struct journal *journal);
-/* For a new start that drops a typed state or a figure: the options that came with it go, too. */
+/* Returns the journal's options without those that a typed state or a figure has switched on. */
 struct stage_options paper_options_without_state(const struct journal *journal);
 
 struct error *paper_run_behaviour(struct player *player, struct lab_words *words);

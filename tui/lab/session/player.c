@@ -16,16 +16,16 @@
 
 #define LOOK_AHEAD_PATIENCE (30 * SECOND)
 
-/* What these cost, in events (guard.h). */
+/* What a command and a restart are charged against the work budget (guard.h), in events. */
 enum { COST_OF_COMMAND = 20, COST_OF_RESTART = 200 };
 
 struct player {
     struct history *history;
-    struct journal *journal; /* the history's */
-    struct stage *stage;     /* only valid while it is the resident; use player_stage */
-    struct buf parked;       /* the stage, while another player is the resident */
+    struct journal *journal; /* points to history->journal */
+    struct stage *stage;     /* valid only while this player is active; use player_stage */
+    struct buf parked;       /* a copy of the region while another player is active */
     struct checkpoints checkpoints;
-    bool looks_ahead; /* what happens now will be undone: it changes nothing but the outcomes */
+    bool looks_ahead; /* the current events will be undone; only the messages' outcomes stay */
     size_t done;      /* number of journal actions that were carried out */
 };
 
@@ -53,7 +53,7 @@ struct stage *player_stage(struct player *player)
 
 /* ---- the journal ---- */
 
-/* Checked first, because every action must be in the journal. */
+/* Fails if the journal cannot record the action. Call this first, because no action may run unrecorded. */
 static struct error *check_room(const struct player *player, const char *line)
 {
     if (strlen(line) >= JOURNAL_LINE_MAX)
@@ -74,9 +74,9 @@ static void add_action(struct player *player, const char *line)
     journal->end = action->event;
 }
 
-/* ---- playing it ---- */
+/* ---- replaying the journal ---- */
 
-/* Carries an action out, and tells it in the story unless it fails. */
+/* Carries an action out, and adds it to the list of events unless it fails. */
 static struct error *act(struct player *player, const char *line)
 {
     char obeyed[JOURNAL_LINE_MAX], text[LAB_ANSWER];
@@ -96,8 +96,8 @@ static struct error *act(struct player *player, const char *line)
     return stage_memory_take_error(error);
 }
 
-/* An action that had failed when it was entered is not in the journal. One that had succeeded succeeds
- * again. */
+/* Runs before each event: takes a checkpoint if one is due, and replays the journal's actions. They cannot fail,
+ * because only successful actions are recorded. */
 static void do_what_is_due(void *context)
 {
     struct player *player = context;
@@ -210,7 +210,7 @@ static struct error *change(struct player *player, const char *typed)
     return NULL;
 }
 
-/* A run in which nothing has happened takes the behaviour that its first action needs. */
+/* Switches to the paper's model for a command that needs it, provided that nothing has happened in the run yet. */
 static struct error *change_to_paper(struct player *player, const struct lab_command *command,
                                      const char *line)
 {
@@ -240,7 +240,7 @@ struct error *player_do(struct player *player, const char *line)
         bool switches = command->needs_paper && player->journal->options.behaviour != LAB_PAPER;
         TRY(switches ? change_to_paper(player, command, line) : change(player, line));
     } else {
-        error = lab_command_act(player, line); /* time may have passed in vain */
+        error = lab_command_act(player, line); /* time may advance even if this fails */
     }
     if (error != NULL && command->kind != LAB_TIME) return error;
     uint64_t event = stage_event(player_stage(player));
@@ -256,7 +256,7 @@ struct attempt {
     bool has_succeeded;
 };
 
-/* Undoes what the function does, even if it fails an assertion. A foreign run cannot be copied. */
+/* Undoes what the function does, even if it fails an assertion. An external run cannot be copied. */
 static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
 {
     struct player *player = attempt->player;
@@ -273,7 +273,7 @@ static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
     buf_deinit(&present);
 }
 
-/* It goes on for a while, so that the next messages are known, too. */
+/* Runs until a second after the last message in flight has arrived, so that the next messages get outcomes too. */
 static void let_arrive(void *attempt)
 {
     struct stage *stage = player_stage(((struct attempt *)attempt)->player);

@@ -1,7 +1,7 @@
-/* player: a stage with its history (journal.h), which allows moving back and forth in time.
+/* player: moves a simulated cluster (stage.h) back and forth in time, by means of its recorded actions (journal.h).
  *
  * Going back means running again from a checkpoint. Going forward repeats the actions in the journal. A new action in
- * the past begins another branch; the first future is kept. */
+ * the past begins another branch; the old future is kept. */
 #ifndef TUI_LAB_SESSION_PLAYER_H
 #define TUI_LAB_SESSION_PLAYER_H
 
@@ -12,11 +12,11 @@ struct player;
 /* The history is borrowed. Its present content is the beginning of the session. */
 struct error *player_new(struct history *history, struct player **player) __attribute__((warn_unused_result));
 void player_free(struct player *player); /* Accepts NULL. */
-/* Valid until another player is used. */
+/* Returns the player's cluster. The pointer is valid until another player is used. */
 struct stage *player_stage(struct player *player);
-/* Starts again after the history was changed by others. */
+/* Restarts the cluster at event 0. Call this after changing the history directly. */
 struct error *player_restart(struct player *player) __attribute__((warn_unused_result));
-/* Starts a new course with these options, and forgets all others. */
+/* Starts a new timeline with these options, and forgets all others. */
 struct error *player_begin(struct player *player, const struct stage_options *options)
     __attribute__((warn_unused_result));
 struct history *player_history(struct player *player);
@@ -29,8 +29,8 @@ struct error *player_go(struct player *player, uint64_t event) __attribute__((wa
 struct error *player_go_until(struct player *player, uint64_t event, const char *condition)
     __attribute__((warn_unused_result));
 
-/* These two look into the future, and come back. The first finds out what becomes of the messages in
- * flight, if the history keeps outcomes. The second returns whether `until` would reach the condition. */
+/* These two run ahead and then rewind. The first finds out what becomes of the messages in flight, if the history keeps
+ * outcomes. The second returns whether `until` would reach the condition. */
 void player_foresee(struct player *player);
 bool player_would_reach(struct player *player, const char *condition);
 

@@ -12,15 +12,15 @@
 
 #define TICK_AND_VOTE (180 * MILLISECOND)
 #define ROUND_TRIPS   (400 * MILLISECOND)
-#define LOOK_TIME     (50 * MILLISECOND) /* of real time */
+#define LOOK_TIME     (50 * MILLISECOND) /* real time between two checks for cancellation */
 #define PATIENCE      (600 * SECOND)
 #define MOMENT        (10 * MILLISECOND)
 
 enum { MEMBERS = 3, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 32 };
 
 enum move_kind {
-    MOVE_ELECT,  /* up to the moment in which it leads */
-    MOVE_SETTLE, /* the same, and on until it commits something */
+    MOVE_ELECT,  /* run an election until the member leads */
+    MOVE_SETTLE, /* run an election, and continue until the member commits */
     MOVE_PUT,
     MOVE_GET,
     MOVE_RESTART,
@@ -29,10 +29,10 @@ enum move_kind {
 
 struct move {
     enum move_kind kind;
-    size_t member, helper; /* the same: it is alone */
+    size_t member, helper; /* if both are equal, the member is cut off from all others */
 };
 
-/* The end of a run. */
+/* A node of the search: a sequence of moves, and a summary of the state after them. */
 struct search_state {
     struct move moves[SEARCH_MOVES_MAX];
     size_t count;
@@ -43,7 +43,7 @@ struct search_state {
 
 /* ---- moves ---- */
 
-/* A command that makes no sense here changes nothing. */
+/* Runs a command and ignores its error: a command that makes no sense in this state changes nothing. */
 __attribute__((format(printf, 2, 3))) static void act(struct player *player, const char *format, ...)
 {
     char line[JOURNAL_LINE_MAX];
@@ -85,7 +85,7 @@ static void let_pass(struct stage *stage, int64_t time)
     reach(stage, 0, has_applied, UINT64_MAX, time);
 }
 
-/* `cut` is the member that is cut off so far; MEMBERS: none. */
+/* Isolates whoever takes no part in the move. `cut` tracks the isolated member; MEMBERS: none. */
 static void set_network(struct player *player, const struct move *move, size_t *cut)
 {
     size_t wanted = move->member == move->helper ? move->member : MEMBERS - move->member - move->helper;
@@ -96,7 +96,7 @@ static void set_network(struct player *player, const struct move *move, size_t *
     *cut = wanted;
 }
 
-/* What it has in its log by now reaches its disk first. */
+/* Crashes and restarts a member, after giving its log time to reach the disk. */
 static void restart(struct player *player, size_t member)
 {
     let_pass(player_stage(player), MOMENT);
@@ -115,7 +115,7 @@ static bool elect(struct player *player, size_t member)
     return false;
 }
 
-/* Returns false if the move has not done what it is for. */
+/* Returns false if the move has missed its goal, such as winning the election. */
 static bool make_move(struct player *player, const struct move *move, size_t *cut)
 {
     struct stage *stage = player_stage(player);
@@ -149,8 +149,7 @@ static bool make_move(struct player *player, const struct move *move, size_t *cu
     }
 }
 
-/* Plays the moves from the start, in place of the player's present course. Returns whether the last one has done
- * what it is for. */
+/* Replaces the player's timeline with these moves. Returns whether the last move has reached its goal. */
 static bool play(struct player *player, const struct search_state *state, enum lab_behaviour behaviour,
                  unsigned rules_off)
 {
@@ -175,7 +174,7 @@ static bool play(struct player *player, const struct search_state *state, enum l
     return has_worked;
 }
 
-/* After the last move nothing can go wrong any more, so it is one that shows a violation by itself. */
+/* Lists the possible next moves. As the last move, only those that can expose a violation by themselves are tried. */
 static size_t list_moves(const struct search_state *state, struct move *moves)
 {
     size_t count = 0;
@@ -198,7 +197,7 @@ static size_t list_moves(const struct search_state *state, struct move *moves)
 
 /* ---- states ---- */
 
-/* The same for all orders of the members. Whom a member has voted for counts by that one's own state. */
+/* Hashes the state so that the members' order does not matter. A vote is hashed as the state of the candidate. */
 static uint32_t digest_of(const struct lab_frame *frame)
 {
     uint32_t own[MEMBERS], sum = 0;
@@ -237,7 +236,7 @@ static void keep(struct search_progress *search, struct player *player, struct s
     search->states[search->count++] = *state;
 }
 
-/* The states are in the order in which they were found. */
+/* Searches breadth-first; search->states is the queue. Returns true, with the moves in `state`, at a violation. */
 static bool find(struct search_progress *search, struct player *player, struct search_state *state)
 {
     *state = (struct search_state){.count = 0};

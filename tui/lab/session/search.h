@@ -1,4 +1,4 @@
-/* search: looks for a run in which a property fails, with the fewest moves.
+/* search: looks for a run in which a safety property fails, with the fewest moves.
  *
  * It plays three members of the production code whose timers are held. A move is what a person would try in one
  * go: let a member be elected with the help of one other, let a client put or get at a leader, restart a member,

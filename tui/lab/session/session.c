@@ -28,9 +28,9 @@ enum request {
     REQUEST_RECALL
 };
 
-/* Plain data, because a child may share it. */
+/* A request, its result and the session's state. This is plain data, because a subprocess may share it. */
 struct shared {
-    char folder[PATH_MAX]; /* of a running cluster; "": the cluster is simulated */
+    char folder[PATH_MAX]; /* the data folder of real members; "": the cluster is simulated */
     struct lab_frame frame;
     struct history history;
     enum request request;
@@ -48,12 +48,12 @@ struct session {
     struct shared *shared;
     bool has_child, is_gone;
     struct child child;
-    struct player *player; /* one of these two is shown; with a child, only there */
+    struct player *player; /* either this or `live` is set, in the process that runs the cluster */
     struct live *live;
-    uint64_t reading_limit; /* in events; 0: none */
+    uint64_t reading_limit; /* the most events that reading a file may play; 0: no limit */
 };
 
-/* ---- where the cluster runs ---- */
+/* ---- serving requests, in the process that runs the cluster ---- */
 
 static struct error *open_cluster(struct session *session)
 {
@@ -106,9 +106,9 @@ static void release_processes(void *context)
     live_free(((struct session *)context)->live);
 }
 
-/* ---- asking ---- */
+/* ---- making requests ---- */
 
-/* Fails only if the request has not come to its end. */
+/* Fails only if the request has crashed or timed out. Its ordinary result is in session->shared. */
 static struct error *call(struct session *session, enum request request)
 {
     session->shared->request = request;
@@ -211,8 +211,8 @@ static struct error *ask(struct session *session, enum request request, const ch
     if (why == NULL)
         return shared->history.wants_process ? open_at(session, shared->history.reached) : result(shared);
 
-    /* Either an action has failed, which must not stay in the journal, or the event after the last one has. A way
-     * that has taken too long would take as long again. */
+    /* Recover from the crash: drop the failed action from the journal, and replay up to the last good event. After a
+     * timeout, return to where the command began, because the replay would time out too. */
     bool was_time = command != NULL && command->kind == LAB_TIME && !error_is(why, ERROR_TIMEOUT);
     if (journal->count > actions) journal->count = actions;
     struct error *error = open_at(session, was_time ? shared->history.reached : event);
@@ -307,7 +307,7 @@ static struct error *read_line(struct session *session, struct reading *reading,
     struct error *error =
         reading->has_rules ? session_do_keeping_rules(session, line) : session_do(session, line);
 
-    /* Some new starts keep a typed state, and some make one. */
+    /* Some commands that restart the cluster keep a typed state, and some create one. */
     bool has_state = session_frame(session)->behaviour == LAB_PAPER &&
                      session_journal(session)->count > lab_count(session_frame(session)->rules_off);
     bool keeps_all = has_state && before == 0 && session_journal(session)->count == actions;
@@ -325,14 +325,14 @@ static struct error *read_line(struct session *session, struct reading *reading,
     if (error == NULL && *warning == NULL)
         *warning = grammar_check_time(line, before, session_frame(session));
     if (error == NULL || *warning == NULL) return error;
-    /* What the warning names is the cause. */
+    /* The warning names the cause of the failure, so report it as the error. */
     error_free(error);
     error = *warning;
     *warning = NULL;
     return error;
 }
 
-/* Where a line stands in a file with a saved run. Every line of another file is within. */
+/* A line's position relative to the saved run in a file. In a hand-written script, every line is PLACE_WITHIN. */
 enum place { PLACE_WITHIN, PLACE_ABOVE, PLACE_BELOW, PLACE_LAST_OF_HOMEWORK };
 
 /* `run` and `bookmark` may be NULL. Earlier releases wrote no bookmark, so the end of their runs is not marked. */
@@ -377,7 +377,8 @@ struct error *session_read_with_warning(struct session *session, const char *tex
         enum place place = place_of(session, text, first, last);
         struct error *warning = NULL;
         grammar_narrow(line);
-        if (strncmp(line, "task ", strlen("task ")) != 0) grammar_strip_comment(line); /* that names a file */
+        if (strncmp(line, "task ", strlen("task ")) != 0)
+            grammar_strip_comment(line); /* a name may have a # */
         if (*line != 0 && has_several && place == PLACE_ABOVE)
             warning = lab_error(ERROR_INVALID, SAY_SEVERAL_RUNS);
         else if (*line != 0 && is_outside_text(line, place, session_frame(session)->behaviour == LAB_PAPER))
@@ -392,7 +393,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
             error = NULL;
         }
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
-        /* Lessons and earlier releases have saved such lines, which is no mistake of the user. */
+        /* Lessons and earlier releases have saved commands without effect, which is no mistake of the user. */
         bool is_harmless = first != NULL && error_is(warning, ERROR_EXISTS);
         if (warning != NULL && *first_warning == NULL && !is_harmless)
             *first_warning = lab_error_in(warning, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);

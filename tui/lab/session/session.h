@@ -1,7 +1,8 @@
-/* session: the laboratory's cluster, its history, and the frame that shows it.
+/* session: the laboratory's cluster as the user interface sees it. It takes command lines (command.h), records them in
+ * a history, and provides the resulting state as a frame (frame.h).
  *
- * If the product fails an assertion (guard.h), the journal is replayed up to the moment before, and the user is told
- * why. Real processes and a foreign run are shown by a child process (child.h). */
+ * If the server's code fails an assertion (guard.h), the journal is replayed up to the moment before, and the user is
+ * told why. Real members and external runs are handled in a forked process (subprocess.h). */
 #ifndef TUI_LAB_SESSION_SESSION_H
 #define TUI_LAB_SESSION_SESSION_H
 
@@ -12,19 +13,20 @@ struct session;
 /* Limits for session_limit_reading: about six hours of five members for a file, and 20 minutes for a link. */
 enum { SESSION_FILE_EVENTS = 5000000, SESSION_LINK_EVENTS = 300000 };
 
-/* `guest` (may be NULL) must outlive the session. */
+/* `external` (may be NULL) must outlive the session. */
 struct error *session_new(const struct stage_guest *guest, struct session **session)
     __attribute__((warn_unused_result));
-/* For playing a run again without showing it: it keeps no checkpoints, and reads within SESSION_FILE_EVENTS. */
+/* Creates a session for playing a run again without showing it: it keeps no checkpoints, and reads within
+ * SESSION_FILE_EVENTS. */
 struct error *session_new_replay(struct session **session) __attribute__((warn_unused_result));
-/* Shows a running cluster of real processes instead (live.h). */
+/* Creates a session that shows a running cluster of real processes (live.h). */
 struct error *session_attach(const char *folder, struct session **session)
     __attribute__((warn_unused_result));
 void session_free(struct session *session); /* Accepts NULL. */
 
 /* Runs one line (command.h), which must not be for the screen, and waits for its end. */
 struct error *session_do(struct session *session, const char *line) __attribute__((warn_unused_result));
-/* The same, but rules that are off stay so if the line starts the cluster again, except by `reset`. */
+/* Like session_do, but rules that are off stay so if the line starts the cluster again, except by `reset`. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
 /* Goes forward to that event, but stops where the condition holds. */
@@ -34,9 +36,9 @@ struct error *session_go_until(struct session *session, uint64_t event, const ch
 const struct lab_frame *session_frame(const struct session *session);
 const struct history *session_history(const struct session *session);
 const struct journal *session_journal(const struct session *session);
-/* Completes the outcomes of the frame's messages. Nothing else changes. */
+/* Runs ahead to learn the outcomes of the frame's messages. Nothing else changes. */
 void session_foresee(struct session *session);
-/* As stage_recall. Not for real processes. */
+/* Returns a note by its number, like stage_note_at. The cluster must be simulated. */
 struct lab_note session_recall(struct session *session, uint64_t number);
 /* Whether the condition comes to hold within a minute if nobody interferes. */
 bool session_would_reach(struct session *session, const char *condition);
@@ -44,7 +46,7 @@ bool session_would_reach(struct session *session, const char *condition);
 void session_limit_reading(struct session *session, uint64_t events);
 /* Runs each line of a session file or script. # begins a comment. */
 struct error *session_read(struct session *session, const char *text) __attribute__((warn_unused_result));
-/* The same. *warning (to be freed) is the first line that has not done what it says (grammar.h), or NULL. */
+/* Like session_read. *warning (to be freed) is the first line that has not done what it says (grammar.h), or NULL. */
 struct error *session_read_with_warning(struct session *session, const char *text, struct error **warning)
     __attribute__((warn_unused_result));
 /* `is_stopped` (NULL: never) is asked twenty times a second during a search, which ends if it returns true. */

@@ -1,4 +1,4 @@
-/* Determines what an event or an action has changed, and notes it. */
+/* Compares the cluster with its state before the last event or action, and records each change as a note. */
 #include "tui/lab/frame/tally.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -28,7 +28,7 @@ void stage_note_action(struct stage *stage, const char *text, uint64_t notes_bef
     snprintf(stage_note(stage, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", text);
     lab_notes_move_back(&stage->notes, notes_before);
     lab_tally_count(&stage->tally, text);
-    stage->sight_ends = -1; /* what follows is a sight of its own */
+    stage->sight_ends = -1; /* the action's effects begin a new highlight */
 }
 
 void stage_tell(struct stage *stage, const char *text)
@@ -165,7 +165,7 @@ static void look_at_properties(struct stage *stage)
     }
 }
 
-/* ---- messages on their way ---- */
+/* ---- messages in flight ---- */
 
 static bool is_on_its_way(const struct sim_network *network, uint64_t number)
 {

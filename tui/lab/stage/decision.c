@@ -1,11 +1,11 @@
 #include "tui/lab/stage/decision.h"
 
-/* A message that was handled. */
+/* A message that raft has handled, with raft's state before and after. */
 struct step {
     const struct decision *seen;
     const struct raft *before, *raft;
     const struct raft_message *message;
-    const struct raft_message *reply; /* the first message that it has caused for its sender; NULL: none */
+    const struct raft_message *reply; /* the first message sent back to the sender; NULL: none */
     struct lab_outcome *outcome;
 };
 
@@ -200,7 +200,7 @@ static enum lab_verdict of_message(const struct step *step)
     }
 }
 
-/* The rules of figure 2 that raft has followed. */
+/* Returns a bit for each rule in figure 2 of the Raft paper that raft has applied to the message. */
 static unsigned steps_of(const struct step *step)
 {
     static const unsigned of_verdict[LAB_VERDICTS] = {
@@ -264,7 +264,7 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
     else
         outcome.verdict = is_from_second_leader(before, message) ? LAB_SECOND_LEADER : LAB_CONTRADICTS;
     outcome.fired = steps_of(&step);
-    /* A rule that is off explains only what has happened, not what another rule has prevented. */
+    /* If another rule has stopped the message, do not blame the outcome on a rule that is switched off. */
     bool is_refused = step.reply != NULL && step.reply->reject;
     if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_SECOND_LEADER ||
         outcome.verdict == LAB_OLD_TERM || outcome.verdict == LAB_COPY_OF_LEARNER)

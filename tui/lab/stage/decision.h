@@ -1,5 +1,6 @@
-/* decision: names what raft did with a message, from what it changed and sent, and which of its checks it
- * made on the way. */
+/* decision: classifies what raft did with a message, such as "votes" or "lacks the previous entry", so that the
+ * laboratory can explain it. It compares raft's state before and after the message, looks at the reply, and uses the
+ * checks that the hooks (hooks.h) saw raft make. */
 #ifndef TUI_LAB_STAGE_DECISION_H
 #define TUI_LAB_STAGE_DECISION_H
 
@@ -7,12 +8,12 @@
 #include "tui/lab/frame/outcome.h"
 
 struct decision {
-    struct raft before; /* only its numbers may be read */
+    struct raft before; /* a shallow copy: do not follow its pointers */
     uint64_t last, last_term;
-    uint64_t previous_term; /* of its entry at the message's index */
-    uint64_t conflict;      /* the first of the message's entries in whose place it has another; 0: none */
-    uint64_t match, next;   /* of the sender */
-    bool has_counted;       /* the sender's vote */
+    uint64_t previous_term; /* the term of the receiver's entry at the message's index */
+    uint64_t conflict;      /* the first index at which the message and the log differ; 0: none */
+    uint64_t match, next;   /* the receiver's matchIndex and nextIndex for the sender */
+    bool has_counted;       /* the sender's vote was counted earlier */
 
     /* The hooks fill these in while the message is handled. */
     bool compared_logs, checked_previous;

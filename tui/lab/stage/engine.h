@@ -1,7 +1,8 @@
-/* engine: what runs the members of a stage. There is one for each enum lab_behaviour.
+/* engine: the interface between the simulated cluster (stage.h) and the Raft implementation that its members run: the
+ * server's own code (etcd_engine), or a model of the Raft paper (paper_engine).
  *
- * The stage itself keeps what the two have in common: links, notes, stops in time and the check of the properties. It
- * checks that an action makes sense before it calls the engine, and looks for changes afterwards. */
+ * The stage handles what both have in common: links, notes, stepping and the safety checks. It validates an action
+ * before it calls the engine, and looks for changes afterwards. */
 #ifndef TUI_LAB_STAGE_ENGINE_H
 #define TUI_LAB_STAGE_ENGINE_H
 
@@ -14,12 +15,12 @@ struct stage_engine {
     int64_t (*now)(const struct stage *stage);
     uint64_t (*event)(const struct stage *stage);
     int64_t (*next)(const struct stage *stage);       /* the time of the next event */
-    bool (*step)(struct stage *stage, int64_t until); /* runs it; false: there is none */
+    bool (*step)(struct stage *stage, int64_t until); /* runs one event; false: none is due */
 
     size_t (*members)(const struct stage *stage);
     enum lab_life (*life)(const struct stage *stage, size_t member);
     struct stage_member (*member)(const struct stage *stage, size_t member);
-    /* These three are about an entry of a member that is up. All is 0 for one that is not in its log. */
+    /* These three read a log entry of a running member. They return zeros if the log lacks the entry. */
     uint64_t (*term_at)(const struct stage *stage, size_t member, uint64_t index);
     uint32_t (*checksum_at)(const struct stage *stage, size_t member, uint64_t index);
     struct lab_entry (*entry_at)(const struct stage *stage, size_t member, uint64_t index);
@@ -32,7 +33,7 @@ struct stage_engine {
 
     void (*crash)(struct stage *stage, size_t member);
     struct error *(*start)(struct stage *stage, size_t member);
-    void (*wipe)(struct stage *stage, size_t member); /* leaves it down */
+    void (*wipe)(struct stage *stage, size_t member); /* erases the disk and leaves the member down */
     void (*freeze)(struct stage *stage, size_t member, bool is_frozen);
     struct error *(*time_out)(struct stage *stage, size_t member);
     bool (*drop)(struct stage *stage, uint64_t message);

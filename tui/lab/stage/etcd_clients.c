@@ -1,4 +1,4 @@
-/* The clients of etcd's behaviour, with one request each, and their answers. */
+/* Simulated clients for members that run the server's code. Each client sends one request and records the answer. */
 #include "api/message.h"
 #include "base/container.h"
 #include "base/memory.h"
@@ -19,7 +19,7 @@ struct stage_call {
     char asked[LAB_ANSWER];
     size_t number;
     bool is_checked;
-    size_t checked; /* its number for safety.h */
+    size_t checked; /* the number that safety_call has given to the call */
 };
 
 static void call_free(struct stage_call *call)
@@ -55,7 +55,7 @@ static bool describe_range(const struct node_request *request, struct arena *are
     return has_key;
 }
 
-/* The text is the same in all languages, because conditions look into it. */
+/* Writes the answer to a call. It is never translated, because the conditions of lessons match its text. */
 static enum lab_call_state describe_answer(struct stage *stage, struct stage_call *call, struct buf *out)
 {
     const struct node_request *request = &call->request;
@@ -100,7 +100,7 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
     call_free(call);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void ask(struct stage *stage, size_t member, enum node_operation operation,
                 const ProtobufCMessage *message, const char *asked)
@@ -122,7 +122,7 @@ static void ask(struct stage *stage, size_t member, enum node_operation operatio
     sim_cluster_submit(stage->cluster, member, &call->request);
 }
 
-/* The newest call counts for linearizability. */
+/* Includes the newest call in the linearizability check. */
 static void check_call(struct stage *stage, size_t member, const char *key, const char *value)
 {
     stage->calls->is_checked = true;

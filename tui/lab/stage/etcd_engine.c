@@ -21,7 +21,7 @@ struct raft *stage_raft(const struct stage *stage, size_t member)
     return (struct raft *)(uintptr_t)node_raft(sim_member_node(sim_cluster_member(stage->cluster, member)));
 }
 
-/* ---- what the cluster tells ---- */
+/* ---- callbacks of the simulator ---- */
 
 static void on_watch(void *context, size_t member, struct watch_message *message)
 {
@@ -45,7 +45,7 @@ static void on_outcome(void *context, const struct raft_message *message, const 
     stage->outcome.other = stage_place_of(stage, other);
     if (member == LAB_NOBODY) return;
     stage_note_steps(stage, member, outcome->fired);
-    if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* a read leaves no other trace in it */
+    if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* raft's state does not show a read */
     if (outcome->verdict == LAB_FENCES) stage_keep_remains(stage, (size_t)member);
     if (outcome->verdict == LAB_INSTALLS)
         stage_note(stage, LAB_NOTE_INSTALLS, (size_t)member)->index = message->snapshot->index;
@@ -56,7 +56,7 @@ void stage_on_event(void *context, const struct sim_event *event)
     struct stage *stage = context;
     switch (event->kind) {
     case SIM_EVENT_DELIVER:
-        stage->outcome = (struct lab_outcome){.verdict = LAB_NOT_VERIFIED}; /* unless it reaches raft */
+        stage->outcome = (struct lab_outcome){.verdict = LAB_NOT_VERIFIED}; /* raft's hook overrides this */
         note_last_event(stage, LAB_NOTE_DELIVERED, event);
         break;
     case SIM_EVENT_RECEIVE:
@@ -88,7 +88,7 @@ void stage_on_event(void *context, const struct sim_event *event)
     }
 }
 
-/* ---- life and time ---- */
+/* ---- starting and stepping ---- */
 
 static struct error *found(struct stage *stage)
 {
@@ -146,7 +146,7 @@ static bool step(struct stage *stage, int64_t until)
 {
     const struct stage_guest *guest = stage->options.guest;
     bool happened = guest != NULL ? guest->step(guest->context) : sim_cluster_step(stage->cluster, until);
-    if (!happened) return false; /* the foreign run has ended */
+    if (!happened) return false; /* the external run has ended */
     if (stage->wants_to_join) let_join(stage);
     return true;
 }
@@ -184,7 +184,7 @@ static struct error *start(struct stage *stage, size_t member)
     TRY(sim_cluster_start(stage->cluster, member));
     uint64_t applied = sim_member_consistent_index(sim_cluster_member(stage->cluster, member));
     struct error *error = joint_restore(&stage->joints, stage_raft(stage, member), applied);
-    assert(error == NULL); /* raft has had this configuration */
+    assert(error == NULL); /* raft has accepted this configuration before */
     return NULL;
 }
 

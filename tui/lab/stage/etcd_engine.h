@@ -1,4 +1,5 @@
-/* etcd_engine: declarations that the files of etcd's behaviour share. */
+/* etcd_engine: runs the laboratory's members with the server's own code, inside the simulator (sim/sim_cluster.h). This
+ * header is private to etcd_engine.c (life cycle), etcd_clients.c (requests) and etcd_observe.c (state). */
 #ifndef TUI_LAB_STAGE_ETCD_ENGINE_H
 #define TUI_LAB_STAGE_ETCD_ENGINE_H
 
@@ -6,9 +7,9 @@
 
 /* The member with this raft id, or LAB_NOBODY. */
 int stage_place_of(const struct stage *stage, uint64_t id);
-/* NULL if it is down. */
+/* Returns NULL if the member is down. */
 struct raft *stage_raft(const struct stage *stage, size_t member);
-/* Must be called before a member goes down. */
+/* Saves a member's term, vote and stored log for display. Call this before the member goes down. */
 void stage_keep_remains(struct stage *stage, size_t member);
 
 /* Applies pre-vote and check-quorum to members that start from now on; before the first event, to all. */
@@ -18,7 +19,7 @@ void stage_on_reply(void *context, size_t member, struct node_request *request);
 bool stage_awaits_read(const struct stage *stage);
 bool stage_awaits_removal(const struct stage *stage, size_t member);
 
-/* For the engine's table. */
+/* These implement struct stage_engine (engine.h). */
 uint64_t etcd_term_at(const struct stage *stage, size_t member, uint64_t index);
 uint32_t etcd_checksum_at(const struct stage *stage, size_t member, uint64_t index);
 struct lab_entry etcd_entry_at(const struct stage *stage, size_t member, uint64_t index);

@@ -54,7 +54,7 @@ struct lab_entry etcd_entry_at(const struct stage *stage, size_t member, uint64_
 
 /* ---- messages ---- */
 
-/* Heartbeats with a context confirm a read. */
+/* A heartbeat with a context is not routine, because it confirms a read. */
 bool etcd_is_routine(const struct stage *stage, const struct sim_packet *packet)
 {
     const struct stage_member *to = &stage->known[packet->to];
@@ -132,7 +132,7 @@ static void observe_roles(const struct stage *stage, const struct raft *raft, st
     }
 }
 
-/* Members that are down are still part of the cluster. */
+/* Marks voters and learners by the newest applied configuration, which includes members that are down. */
 static void observe_configuration(const struct stage *stage, struct lab_frame *frame)
 {
     const struct raft *newest = NULL;
@@ -178,7 +178,7 @@ void stage_keep_remains(struct stage *stage, size_t member)
     observe_entries(stage, raft, first, remains);
 }
 
-/* Copies the entries that are in the frame's window. */
+/* Shows a member that is down by what was on its disk. */
 static void observe_remains(const struct stage *stage, size_t member, uint64_t first,
                             struct lab_member *shown)
 {

@@ -24,7 +24,7 @@ HOOK(node_apply_conf_change);
 HOOK(cluster_replay_entry);
 
 static struct hooks *hooks;
-static struct decision *decision; /* of the message that is being handled; NULL: none is */
+static struct decision *decision; /* about the message that raft is handling; NULL: none */
 
 void hooks_use(struct hooks *used)
 {
@@ -37,7 +37,7 @@ static bool is_off(enum lab_rule rule)
     return hooks != NULL && (hooks->rules_off >> rule & 1) != 0;
 }
 
-/* The rule would have decided otherwise. */
+/* Records that a rule which is switched off would have changed the outcome. */
 static void miss(enum lab_rule rule)
 {
     if (decision != NULL) decision->rules_missed |= 1u << rule;
@@ -60,7 +60,7 @@ enum raft_result hook_raft_step_from_peer(struct raft *raft, const struct raft_m
 
 /* ---- votes ---- */
 
-/* Without the rule a member takes every request for the first. It still prefers itself, as a candidate must. */
+/* With the rule one-vote off, a member may vote again in the same term, unless it has voted for itself. */
 void hook_raft_handle_vote_request(struct raft *raft, const struct raft_message *message)
 {
     uint64_t vote = raft->vote;
@@ -105,7 +105,7 @@ struct error *hook_raft_new(struct raft **raft, const struct raft_config *config
 
 /* ---- entries ---- */
 
-/* A log cannot have gaps, so a follower still refuses entries that begin beyond its end. */
+/* With the rule previous-entry off, any term matches. Entries that would leave a gap are still refused. */
 enum raft_append_result hook_raft_log_maybe_append(struct raft_log *log, uint64_t index, uint64_t term,
                                                    const struct raft_entry *items, size_t count,
                                                    uint64_t commit, uint64_t *last_new)
@@ -131,7 +131,7 @@ bool hook_raft_log_maybe_commit(struct raft_log *log, uint64_t index, uint64_t t
     return real_raft_log_maybe_commit(log, index, raft_log_term_or_zero(log, index));
 }
 
-/* ---- majorities: without the rule, one voter less is enough ---- */
+/* ---- quorums: with the rule majority off, one voter less is enough ---- */
 
 static size_t too_few(const struct raft_conf_state *config)
 {
@@ -168,7 +168,7 @@ uint64_t hook_raft_joint_committed(const struct raft_conf_state *config, raft_ac
 
 /* ---- reads and changes of members: raft has settings for these ---- */
 
-/* Even without the rule, a joint configuration can only be left: raft cannot apply another change to it. */
+/* Even with the rule one-change off, a joint configuration can only be left: raft cannot apply another change to it. */
 static bool may_overlap(const struct raft *raft, const struct raft_message *message)
 {
     if (!is_off(LAB_RULE_ONE_CHANGE) || message->type != RAFT_PROP) return false;
@@ -203,7 +203,7 @@ struct error *hook_cluster_replay_entry(struct cluster_replay *replay, const str
     return is_joint ? NULL : real_cluster_replay_entry(replay, entry);
 }
 
-/* ---- a simpler cluster ---- */
+/* ---- controlled timers, and logs without etcd's bookkeeping entries ---- */
 
 bool hooks_is_timing_out(const struct raft *raft)
 {
@@ -234,7 +234,8 @@ void hook_node_agree_on_version(struct node *node)
     if (hooks == NULL || !hooks->is_without_bookkeeping) real_node_agree_on_version(node);
 }
 
-/* Without bookkeeping the others must still recognise a member that has lost its disk. */
+/* Peers normally know from a member's published name that it has run before. Without bookkeeping entries, this hook
+ * supplies that fact, so that the loss of a disk is still detected. */
 void hook_node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *testimony)
 {
     struct node_peer_view told = testimony != NULL ? *testimony : (struct node_peer_view){0};

@@ -18,11 +18,11 @@ HOOK(mem_release);
 enum { REGION_SIZE = 128 << 20, SMALLEST = 64, STEPS = 4, SIZES = 21 * STEPS };
 
 struct block {
-    _Alignas(max_align_t) size_t kind; /* of its size */
-    struct block *next;                /* while it is free */
+    _Alignas(max_align_t) size_t kind; /* the size class */
+    struct block *next;                /* the next block of the free list */
 };
 
-/* The beginning of the region. */
+/* The allocator's state lies at the start of the region, so checkpoints include it. */
 static struct region {
     _Alignas(max_align_t) size_t used;
     struct block *free[SIZES];
@@ -134,7 +134,7 @@ void *hook_realloc(void *memory, size_t size)
     return larger;
 }
 
-/* Outside, these map large blocks. */
+/* The real mem_resize would mmap large blocks, outside the region. */
 void *hook_mem_resize(void *old, size_t old_size, size_t size)
 {
     return is_inside ? mem_realloc(old, size) : real_mem_resize(old, old_size, size);

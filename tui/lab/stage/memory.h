@@ -1,24 +1,24 @@
-/* memory: the one region in which a simulated cluster lives, so that a copy of the region is a checkpoint of it.
+/* region: one block of memory that holds the whole simulated cluster, so that a copy of the block is a checkpoint.
  *
- * The laboratory's programs are linked so that malloc and its relatives pass through here (LAB_HOOKS in module.am).
- * Between stage_memory_enter and stage_memory_leave they allocate in the region. Whatever is allocated there is lost
- * when the region is cleared or loaded, and nothing in it may own memory outside. So the node must not
- * let the C library allocate for it, as strdup does. For one thread only. */
+ * The linker redirects malloc and its relatives here (LAB_HOOKS in module.am). Between region_enter and region_leave,
+ * they allocate in the region. Clearing or loading the region discards those allocations, so nothing in it may own
+ * memory outside. The node must therefore not let the C library allocate for it, as strdup does. Only one thread may
+ * use the region. */
 #ifndef TUI_LAB_STAGE_MEMORY_H
 #define TUI_LAB_STAGE_MEMORY_H
 
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Forgets all that is in the region. */
+/* Discards all allocations in the region. */
 void stage_memory_clear(void);
-/* Returns whether it was entered already, which is the argument for leaving. */
+/* Returns whether the region was entered already; pass that to region_leave. */
 bool stage_memory_enter(void);
 void stage_memory_leave(bool was_inside);
 /* Moves an error out of the region, after leaving it. Accepts NULL. */
 struct error *stage_memory_take_error(struct error *error);
 
-/* Call these outside. */
+/* Copy the region to and from a checkpoint. Call these only outside region_enter and region_leave. */
 void stage_memory_save(struct buf *image);
 void stage_memory_load(const struct buf *image);
 

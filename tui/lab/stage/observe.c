@@ -1,4 +1,4 @@
-/* Fills in the frame. */
+/* Copies the state of the simulated cluster into a frame (frame.h), for drawing and for conditions. */
 #include "base/memory.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -80,7 +80,7 @@ static void observe_older(const struct stage *stage, struct lab_frame *frame)
         if (index < end) frame->older[frame->older_count++] = stage->committed_entries[index % LAB_OLDER_MAX];
 }
 
-/* The frame is already renumbered. */
+/* Finds where each term begins before the frame's first entry. Call this after renumber. */
 static void observe_earlier_terms(const struct stage *stage, size_t number, struct lab_frame *frame)
 {
     struct lab_member *member = &frame->member[number];
@@ -109,7 +109,7 @@ static void observe_links(const struct stage *stage, struct lab_frame *frame)
         }
 }
 
-/* ---- counting without the entries that are hidden ---- */
+/* ---- renumbering, so that the first visible entry has index 1 ---- */
 
 static void shift(uint64_t *index, uint64_t hidden)
 {

@@ -1,4 +1,4 @@
-/* The clients of the paper's behaviour (§8). Each request has a client of its own. */
+/* Simulated clients for the model of the Raft paper (§8). Each request has a client of its own. */
 #include "base/memory.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/stage/paper_engine.h"
@@ -19,7 +19,7 @@ static void end_call(struct stage *stage, size_t number, enum lab_call_state sta
         cluster->first_waiting++;
 }
 
-/* The check of reads knows only values that clients have put. */
+/* The linearizability check knows only values that clients have put, not those of a typed state. */
 static bool is_known_to_check(const struct stage *stage, const struct paper_key *key)
 {
     return key == NULL || (key->writer->call != 0 && stage->paper->calls[key->writer->call - 1].is_checked);
@@ -148,7 +148,7 @@ void paper_run_call(struct stage *stage, size_t number)
 
 /* ---- requests ---- */
 
-/* The result is valid until the next call is made. */
+/* Sends a client's request. The returned pointer is valid until the next request. */
 static struct paper_call *ask(struct stage *stage, size_t member, struct paper_command *command,
                               const char *asked)
 {
@@ -171,7 +171,7 @@ static struct paper_command *new_write(struct stage *stage, enum paper_operation
     command->request = ++stage->paper->requests;
     command->has_serial = stage->paper->world.settings.has_serials;
 
-    /* A put keeps its text, by which conditions know it. */
+    /* Only an increment shows its serial number, because conditions match a put by its plain text. */
     size_t size = strlen(command->text);
     if (command->has_serial && operation == PAPER_INCREMENT)
         snprintf(command->text + size, LAB_TEXT - size, "#%zu", command->request);

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "tui/lab/frame/entry_text.h"
 
-/* Time always stands at an event. These idle events let it pass evenly. */
+/* The clock advances only by events, so idle events at this interval keep it moving evenly. */
 #define TICK (10 * MILLISECOND)
 
 enum { INBOX_MAX = 256 };
@@ -130,7 +130,7 @@ static void follow_config(struct stage *stage)
 
     for (size_t i = 0; i < cluster->count && members != 0; i++) {
         if (lab_has(members, (int)i) || cluster->members[i].life == LAB_REMOVED) continue;
-        stage_look(stage); /* it may have committed its own removal */
+        stage_look(stage); /* the member may have committed its own removal */
         crash(stage, i);
         cluster->members[i].life = LAB_REMOVED;
         stage_note(stage, LAB_NOTE_REMOVED, i);
@@ -269,7 +269,7 @@ static int64_t next_time(const struct stage *stage)
     return next_event(stage).at;
 }
 
-/* ---- what can be seen ---- */
+/* ---- reading the state ---- */
 
 static size_t count_members(const struct stage *stage)
 {

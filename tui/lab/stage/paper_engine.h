@@ -1,4 +1,5 @@
-/* paper_engine: declarations that the files of the paper's behaviour share. */
+/* paper_engine: runs the laboratory's members as models of the Raft paper (paper/server.h) on a simulated network. This
+ * header is private to paper_engine.c (events), paper_clients.c (requests) and paper_state.c (the user's edits). */
 #ifndef TUI_LAB_STAGE_PAPER_ENGINE_H
 #define TUI_LAB_STAGE_PAPER_ENGINE_H
 
@@ -14,7 +15,7 @@ struct paper_member {
     enum lab_life life;
     int64_t frozen_at;
     int64_t prompted_at;         /* when the command `timeout` takes effect; 0: it was not given */
-    struct paper_message *inbox; /* what has arrived while it was frozen */
+    struct paper_message *inbox; /* messages that arrived while the member was frozen */
     size_t inbox_count;
     bool has_typed_term, has_typed_vote, has_typed_commit;
 };
@@ -24,28 +25,28 @@ struct paper_call {
     struct paper_command *command;
     const char *asked;
     size_t member;
-    int64_t arrives; /* at the member; 0: it has arrived */
+    int64_t arrives; /* when the request reaches the member; 0: it has arrived */
     int64_t expires;
     bool is_local; /* a serializable read */
     bool is_over, has_lost_reply;
     bool is_checked;
-    size_t checked; /* its number for safety.h */
+    size_t checked; /* the number that safety_call has given to the call */
 };
 
 struct paper_cluster {
     struct paper_world world;
     struct paper_member members[LAB_MEMBERS_MAX];
     size_t count;
-    struct paper_config config; /* the newest that is committed */
-    uint64_t config_index;      /* 0: there is none */
+    struct paper_config config; /* the newest committed configuration */
+    uint64_t config_index;      /* the log index of `config`; 0: no change is committed */
     uint64_t events;
     uint32_t trace;
-    struct paper_call *calls; /* stage.call_count of them */
-    size_t first_waiting;     /* all calls before it are over */
+    struct paper_call *calls; /* all requests so far; stage.call_count is their number */
+    size_t first_waiting;     /* the index of the oldest unfinished call */
     size_t requests;          /* counts the writes without their retries */
     bool loses_reply;
-    bool has_lost_data; /* a disk was spoiled, so terms and votes must no longer be inferred */
-    bool is_typed;      /* as in the frame */
+    bool has_lost_data; /* a disk was damaged, so terms and votes must no longer be inferred */
+    bool is_typed;      /* no event has run since the user typed a state */
     struct lab_flaw flaws[LAB_FLAWS_MAX];
     size_t flaw_count;
 };
@@ -60,12 +61,12 @@ void paper_apply_alone(struct paper_server *server, const struct paper_command *
 /* The time at which a call arrives or expires next, and its number; INT64_MAX: none waits. */
 int64_t paper_next_call(const struct stage *stage, size_t *number);
 void paper_run_call(struct stage *stage, size_t number);
-/* For paper_world.apply. */
+/* The callback paper_world.apply: applies an entry and answers its client. */
 void paper_on_apply(void *context, int member, uint64_t index);
 /* Tells the clients of a member that it is down. */
 void paper_end_calls(struct stage *stage, size_t member);
 
-/* For the engine's table. */
+/* These implement struct stage_engine (engine.h). */
 void paper_put(struct stage *stage, size_t member, const char *key, const char *value);
 void paper_get(struct stage *stage, size_t member, const char *key, bool serializable);
 struct error *paper_add_learner(struct stage *stage, size_t leader);

@@ -1,4 +1,4 @@
-/* Changes by hand in the paper's behaviour: typed states, spoiled variables, and settings. */
+/* Lets the user edit the model of the Raft paper: type a member's state, corrupt a variable, or change a setting. */
 #include "base/memory.h"
 #include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/completion.h"
@@ -19,7 +19,7 @@ static uint64_t higher(uint64_t a, uint64_t b)
 
 /* ---- typed logs ---- */
 
-/* Reads what a log shows: x=3, x+1, or x+1#2 with a serial number. Any other text is only a label. */
+/* Parses the command of a typed entry: x=3, x+1, or x+1#2 with a serial number. Any other text is only a label. */
 static const struct paper_command *command_of(struct paper_cluster *cluster, const char *text)
 {
     static const struct paper_command blank = {.operation = PAPER_NOTHING};
@@ -61,7 +61,7 @@ static void set_log(struct paper_cluster *cluster, struct paper_server *server,
     while (server->last > 0 && server->log[server->last - 1].term == 0) server->last--;
 }
 
-/* An entry that was typed without a command has that of its copies. */
+/* An entry that was typed without a command takes it from another log's entry of the same index and term. */
 static void share_commands(struct paper_server *to, const struct paper_server *from)
 {
     for (uint64_t i = 0; i < to->last && i < from->last; i++)
@@ -69,7 +69,7 @@ static void share_commands(struct paper_server *to, const struct paper_server *f
             to->log[i] = from->log[i];
 }
 
-/* ---- what an exam leaves out ---- */
+/* ---- inferring what the user has not typed ---- */
 
 static uint64_t highest_in_log(const struct paper_server *server)
 {
@@ -78,7 +78,7 @@ static uint64_t highest_in_log(const struct paper_server *server)
     return term;
 }
 
-/* False: see lab_complete. */
+/* Fills in the terms, votes and commit indexes that were not typed. Returns false if the search gave up. */
 static bool complete(struct stage *stage)
 {
     struct lab_frame frame;
@@ -107,7 +107,7 @@ static size_t find_flaws(struct stage *stage)
     return lab_find_flaws(&frame, stage->paper->flaws);
 }
 
-/* A candidate has asked for votes. Its requests replace those from before it was changed. */
+/* Replaces a member's vote requests in flight with ones that fit its edited state. */
 static void renew_requests(struct stage *stage, size_t member)
 {
     for (size_t i = 0; i < sim_network_count(stage->network);) {
@@ -143,7 +143,7 @@ static void set_variables(struct paper_member *member, const struct typed_state 
     member->has_typed_commit |= typed->has_commit;
 }
 
-/* Makes all that is derived from logs and terms fit them again. */
+/* Recomputes a member's state machine and known leader after the member `changed` was edited. */
 static void rebuild(struct stage *stage, size_t number, size_t changed)
 {
     struct paper_server *server = server_of(stage, number);
@@ -160,7 +160,7 @@ static void rebuild(struct stage *stage, size_t number, size_t changed)
     paper_server_apply(server);
 }
 
-/* How far the member has confirmed the leader's log. One whose log conflicts has not been reached yet. */
+/* Returns the last index that the member can have acknowledged to the leader; 0 if their logs conflict. */
 static uint64_t confirmed_by(const struct paper_member *member, const struct paper_server *leader)
 {
     const struct paper_server *server = &member->server;
@@ -170,14 +170,14 @@ static uint64_t confirmed_by(const struct paper_member *member, const struct pap
     return was_reached && term == paper_server_term_at(leader, server->last) ? server->last : 0;
 }
 
-/* A leader is taken as new, knowing nothing of the other logs, unless it has an entry of its term and something is
- * committed. Then it has had their answers, except those that would have moved its commitIndex. */
+/* Guesses nextIndex and matchIndex of a typed leader. It counts as newly elected, unless it has an entry of its term
+ * and something is committed. In that case it has had all replies, except those that would move its commitIndex. */
 static void infer_progress(struct stage *stage, struct paper_server *leader)
 {
     const struct paper_cluster *cluster = stage->paper;
     if (leader->role != RAFT_LEADER) return;
 
-    uint64_t uncommitted = leader->commit_index + 1; /* the first such entry of its term */
+    uint64_t uncommitted = leader->commit_index + 1; /* only entries of the leader's term count */
     while (uncommitted <= leader->last && paper_server_term_at(leader, uncommitted) != leader->current_term)
         uncommitted++;
 
@@ -282,7 +282,7 @@ void stage_hold_timers(struct stage *stage, bool holds)
     reset_timers(stage, false);
 }
 
-/* Links that were made slow stay so. */
+/* Changes the delay of all links, except those that the command `slow` has set. */
 static void set_latency(struct stage *stage, int64_t latency)
 {
     for (size_t from = 0; from < LAB_MEMBERS_MAX; from++)

@@ -10,13 +10,13 @@
 
 struct entry {
     uint64_t term;
-    uint32_t content; /* a checksum */
+    uint32_t content; /* a checksum of the entry's data */
     uint32_t chain;   /* a checksum of the log up to here */
-    int member;       /* in the lists of the whole cluster: who was the first */
-    uint64_t in_term; /* and its term then */
+    int member;       /* in the cluster-wide lists: the first member to commit or apply the entry */
+    uint64_t in_term; /* that member's term at the time */
 };
 
-/* Entry i is at i - 1. */
+/* A copy of a log. The entry with index i is items[i - 1]. */
 struct entries {
     struct entry *items;
     size_t count;
@@ -24,16 +24,15 @@ struct entries {
 
 struct member {
     struct entries log;
-    uint64_t leads; /* this term; 0: it does not */
+    uint64_t leads; /* the term in which the member is leader; 0: it is no leader */
     uint64_t commit, applied;
 };
 
 struct call {
     int member;
     bool is_put;
-    char *key, *value; /* value NULL: no such key */
-    uint64_t began,
-        ended; /* on the clock below. NEVER: it has not succeeded, but a put may yet take effect */
+    char *key, *value;     /* value NULL: no such key */
+    uint64_t began, ended; /* by safety.clock; NEVER: no success yet, though a put may still take effect */
 };
 
 struct safety {
@@ -161,7 +160,7 @@ static void check_election(struct safety *safety, int leader, uint64_t term)
     check_complete(safety, leader, 0);
 }
 
-/* Adds what the member is the first to have, up to `last`, to a list of the whole cluster. */
+/* Extends a cluster-wide list of committed or applied entries from a member's log, up to index `last`. */
 static void extend(struct entries *all, const struct entries *log, uint64_t last, int member, uint64_t term)
 {
     while (all->count < last && all->count < log->count) {
@@ -260,7 +259,7 @@ void safety_applied_twice(struct safety *safety, int member, uint64_t index, con
 void safety_answer(struct safety *safety, size_t number, const char *value)
 {
     struct call *call = &safety->calls[number];
-    if (call->ended != NEVER) return; /* the answer to a retry */
+    if (call->ended != NEVER) return; /* a retry was answered a second time */
     call->ended = ++safety->clock;
     if (call->is_put) return;
     call->value = value == NULL ? NULL : mem_strdup(value);

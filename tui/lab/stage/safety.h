@@ -9,7 +9,7 @@
 
 struct safety;
 
-/* Where the entries of a member are read. */
+/* The callbacks through which the checker reads a member's log. */
 struct safety_source {
     const struct stage *stage;
     uint64_t (*term_at)(const struct stage *stage, size_t member, uint64_t index);
@@ -26,14 +26,14 @@ void safety_look(struct safety *safety, int member, const struct stage_member *s
                  const struct safety_source *source);
 void safety_member_down(struct safety *safety, int member);
 
-/* A client begins a put, or with `value` NULL a linearizable get. Returns the number of the call. */
+/* Records the start of a put, or with `value` NULL of a linearizable get. Returns the number of the call. */
 size_t safety_call(struct safety *safety, int member, const char *key, const char *value);
-/* Only for calls that have succeeded. `value` is what a get has read; NULL: no such key. */
+/* Records that a call has succeeded. `value` is what a get has read; NULL: no such key. */
 void safety_answer(struct safety *safety, size_t call, const char *value);
-/* One request has taken effect for the second time. */
+/* Reports that a request has taken effect twice, which violates linearizability. */
 void safety_applied_twice(struct safety *safety, int member, uint64_t index, const char *key);
 
-/* LAB_PROPERTIES of them. */
+/* Returns an array that is indexed by enum lab_property. */
 const struct lab_violation *safety_violations(const struct safety *safety);
 
 #endif

@@ -12,7 +12,7 @@
 #define SIGHT_TIME (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
 #define IDLE_TIME  (10 * SECOND)     /* longer than a client waits */
 
-/* ---- life ---- */
+/* ---- creating a stage ---- */
 
 static struct error *found_cluster(const struct stage_options *options, struct stage **made)
 {
@@ -81,7 +81,7 @@ static void move_last_stop(struct stage_stops *stops, uint64_t event)
     add_stop(stops, event);
 }
 
-/* A sight begins with something notable. It takes in what follows at once, except another arrival. */
+/* A highlight begins with a notable event and includes those right after it, up to the next message's arrival. */
 static void remember_sight(struct stage *stage)
 {
     if (stage_now(stage) <= stage->sight_ends && !stage->has_arrival) {
@@ -97,14 +97,14 @@ static bool run_event(struct stage *stage, int64_t until, bool *is_new)
 {
     if (stage->engine->next(stage) > until) return false;
     stage->outcome =
-        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* the only arrival without an event */
+        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* a frozen receiver reports no outcome */
     stage->firing.steps = 0;
-    /* What has set the scene is on the screen already, so the first step does not stop for it. */
+    /* The effects of the setup commands are on the screen already, so the first step does not stop for them. */
     if (stage->paper != NULL && stage_event(stage) == 0) stage->is_notable = false;
     if (!stage->engine->step(stage, until)) return false;
 
     bool has_changed = stage_look(stage);
-    /* A heartbeat in the middle of a sight does not put out the rules of that sight. */
+    /* A heartbeat in the middle of a highlight must not replace the rules that are shown as fired. */
     if (stage->firing.steps != 0 && (stage->is_notable || stage_now(stage) > stage->sight_ends))
         stage->fired = stage->firing;
     else if (stage->has_arrival)
@@ -261,7 +261,7 @@ struct error *stage_restart(struct stage *stage, size_t member)
     return NULL;
 }
 
-/* The member may be unable to start, if nobody runs who knows it. Its disk is empty all the same. */
+/* The restart fails if no running peer knows the member. The wipe still counts as a success. */
 struct error *stage_wipe(struct stage *stage, size_t member)
 {
     TRY(check_belongs(stage, member));

@@ -1,10 +1,11 @@
-/* stage: the laboratory's cluster: its members (engine.h), its clients, and a record of events.
+/* stage: the laboratory's simulated cluster: its members (engine.h), network and clients, and a list of notes about
+ * what has happened. The caller runs it event by event, and applies the user's actions, such as a crash, in between.
  *
- * Every action is a function here that returns an error if it makes no sense, so no input of a user can fail
- * an assertion. The product's own assertions can still fail; a session survives that (guard.h).
+ * An action returns an error if it makes no sense, so no input of a user can fail an assertion. The server's own
+ * assertions can still fail; a session survives that (guard.h).
  *
- * The same seed and the same calls after the same events give the same run. A process has one stage at a
- * time, which lives in a region of memory (memory.h). Enter that region for the actions. */
+ * The same seed and the same actions after the same events give the same run. A process has one stage at a time, which
+ * lives in a region of memory (region.h). Enter that region for the actions. */
 #ifndef TUI_LAB_STAGE_STAGE_H
 #define TUI_LAB_STAGE_STAGE_H
 
@@ -29,11 +30,10 @@ struct stage_guest {
 
 enum { STAGE_OUTCOMES = 1 << 16 };
 
-/* What became of the messages of one course of events, by their numbers. It is kept outside the stage, so that a
- * stage can explain a message whose arrival only another run of the same course has seen. Zero-initialised is
- * empty. */
+/* The outcome of each message of a timeline, by message number. The table lies outside the stage and survives a rewind,
+ * so a message in flight can be explained from a run that has seen it arrive. Zero-initialised is empty. */
 struct stage_outcomes {
-    uint64_t course; /* increase it when the course of events changes */
+    uint64_t course; /* increment this when the timeline changes, to invalidate all items */
     struct {
         uint64_t course, number;
         struct lab_outcome outcome;
@@ -47,37 +47,37 @@ struct stage_options {
     uint64_t snapshot_count;     /* 0: etcd's default */
     bool one_by_one;             /* each message contains only one entry */
     bool holds_timers;           /* elections begin only by stage_time_out */
-    /* As in runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not
-     * pass over members that are outside the cluster. */
+    /* Set for saved runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not pass
+     * over members that are outside the cluster. */
     bool has_old_commands;
-    /* As in runs of formats 1 to 3, whose grade must stay: conditions see only the last three clients and the
+    /* Set for saved runs of formats 1 to 3, whose grade must stay: conditions see only the last three clients and the
      * beginning of a long entry, and in `alone` and at the far end of `cut`, `follower` is the first one. */
     bool has_old_conditions;
-    bool has_old_grading; /* as in runs of formats 1 to 4: old homework passes although a rule is off */
+    bool has_old_grading; /* for formats 1 to 4: old homework passes although a rule is off */
     enum lab_behaviour behaviour;
     enum lab_log log;
     const struct stage_guest *guest; /* if not NULL, the options above are ignored */
-    struct stage_outcomes *outcomes; /* may be NULL */
+    struct stage_outcomes *outcomes; /* where to record the outcomes of messages; may be NULL */
     /* Called before each event, to repeat the actions of a recorded session. */
     void (*before_event)(void *context);
     void *context;
 };
 
-/* All members are up and have received nothing yet. It takes the place of the stage that was in the region. */
+/* Creates a cluster whose members are up and have received nothing. It replaces the previous stage in the region. */
 struct error *stage_new(const struct stage_options *options, struct stage **stage)
     __attribute__((warn_unused_result));
-/* Call this after loading the region, and with NULL when its stage is no longer needed. */
+/* Points the hooks at this stage. Call it after loading the region, and with NULL when the stage is discarded. */
 void stage_use(struct stage *stage);
 
 /* ---- time ---- */
 
 uint64_t stage_event(const struct stage *stage);
-/* Runs the next event, if there is one by `until`. Time always stands at an event, so its number identifies
- * the state of a run. *is_new (may be NULL) is set if something visible has changed. */
+/* Runs the next event, if there is one by `until`. Time advances only by events, so an event's number identifies the
+ * state of a run. *is_new (may be NULL) is set if something visible has changed. */
 bool stage_next(struct stage *stage, int64_t until, bool *is_new);
 /* Runs to the next event that changes something visible. Returns false if there are no more events. */
 bool stage_step(struct stage *stage);
-/* Runs to the next thing that is worth seeing from the last row, with what follows from it at once. */
+/* Runs to the next highlight: a change or a message other than a heartbeat, with its immediate consequences. */
 bool stage_step_sight(struct stage *stage);
 /* Runs to the arrival of the next message. */
 bool stage_step_message(struct stage *stage);
@@ -87,14 +87,14 @@ bool stage_step_change(struct stage *stage);
 bool stage_is_quiet(const struct stage *stage);
 int64_t stage_now(const struct stage *stage);
 void stage_observe(const struct stage *stage, struct lab_frame *frame);
-/* A note by its number from 0, also one that is too old for a frame. LAB_NOTE_NONE: it is not kept. */
+/* Returns a note by its number from 0, even if it is too old for a frame. LAB_NOTE_NONE: it was discarded. */
 struct lab_note stage_recall(const struct stage *stage, uint64_t number);
-/* The event where the run stood `count` stops earlier; 0: the beginning. */
+/* Returns the event that lies `count` calls of stage_step back; 0: the beginning. */
 uint64_t stage_stop_before(const struct stage *stage, size_t count);
-/* The same for the stops of stage_step_sight. */
+/* Returns the event that lies `count` highlights back; 0: the beginning. */
 uint64_t stage_sight_before(const struct stage *stage, size_t count);
 
-/* What can be known of a member much faster than a frame. Indexes count all entries. */
+/* A summary of a member's raft state, much cheaper than a frame. Its indexes include the hidden entries. */
 struct stage_member {
     bool is_up, is_joint;
     enum raft_role role;
@@ -102,7 +102,7 @@ struct stage_member {
     uint64_t term, first, last, last_term, stored, commit, applied;
 };
 const struct stage_member *stage_member(const struct stage *stage, size_t member);
-/* Whether no property is broken. */
+/* Whether no safety property has been violated. */
 bool stage_is_safe(const struct stage *stage);
 
 /* ---- what happens to members, links and messages ---- */
@@ -125,18 +125,18 @@ STAGE_ACTION struct error *stage_drop(struct stage *stage, uint64_t message);
 void stage_drop_all(struct stage *stage);
 STAGE_ACTION struct error *stage_duplicate(struct stage *stage, uint64_t message);
 STAGE_ACTION struct error *stage_delay(struct stage *stage, uint64_t message, int64_t time);
-/* Only with etcd's behaviour. Applies to members that start from now on; before the first event, to all. */
+/* These need the etcd engine. They affect members that start later, or all members before the first event. */
 void stage_set_pre_vote(struct stage *stage, bool on);
 void stage_set_check_quorum(struct stage *stage, bool on);
-/* Applies to all members at once. */
+/* Switches a rule of Raft on or off for all members at once. */
 void stage_set_rule(struct stage *stage, enum lab_rule rule, bool on);
 
 /* ---- clients: the answer becomes a note ---- */
 
-/* `value` NULL: the next number. */
+/* If `value` is NULL, the put writes the next number of a counter. */
 STAGE_ACTION struct error *stage_put(struct stage *stage, size_t member, const char *key, const char *value);
 STAGE_ACTION struct error *stage_get(struct stage *stage, size_t member, const char *key, bool serializable);
-/* Only with etcd's behaviour. */
+/* Transfers the leadership. This needs the etcd engine. */
 STAGE_ACTION struct error *stage_transfer(struct stage *stage, size_t to);
 /* Asks the leader to add a learner, which is started at once. */
 STAGE_ACTION struct error *stage_add_learner(struct stage *stage);
@@ -144,32 +144,32 @@ STAGE_ACTION struct error *stage_promote(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_remove(struct stage *stage, size_t member);
 /* Asks the leader to make these members the voters, in one joint change. */
 STAGE_ACTION struct error *stage_joint(struct stage *stage, const bool *voters);
-/* Only with etcd's behaviour. 0: the present revision. */
+/* Compacts the key space; revision 0 is the current one. This needs the etcd engine. */
 STAGE_ACTION struct error *stage_compact(struct stage *stage, int64_t revision);
 
-/* From now on actions and time are counted anew. Possible once. */
+/* Marks the start of homework: actions and time are counted from here. A second call fails. */
 STAGE_ACTION struct error *stage_begin(struct stage *stage);
 uint64_t stage_note_count(const struct stage *stage);
 /* Records an action that was carried out, and counts it. Its note comes before those of its effects, which have
  * followed the first `notes_before`. */
 void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before);
 
-/* ---- only with the paper's behaviour ---- */
+/* ---- actions that need the paper engine ---- */
 
-/* Accepts states that cannot occur. Before the first event, the terms and votes that were never typed are chosen to
- * fit the logs. */
+/* Overwrites a member's state, even with one that Raft cannot reach. Before the first event, the terms and votes that
+ * were never typed are chosen to fit the logs. */
 STAGE_ACTION struct error *stage_set_state(struct stage *stage, const struct typed_state *typed);
 
 enum stage_variable { STAGE_NEXT_INDEX, STAGE_MATCH_INDEX, STAGE_TERM, STAGE_VOTE, STAGE_LOG };
 STAGE_ACTION struct error *stage_spoil_progress(struct stage *stage, size_t leader, size_t follower,
                                                 enum stage_variable variable, uint64_t index);
-/* The member loses its term, its vote or its last entries. One that is up restarts. */
+/* Makes the member lose its term, its vote or its last entries. A running member restarts. */
 STAGE_ACTION struct error *stage_spoil_disk(struct stage *stage, size_t member, enum stage_variable variable,
                                             uint64_t entries);
 
 struct lab_settings stage_settings(const struct stage *stage);
 STAGE_ACTION struct error *stage_set_settings(struct stage *stage, const struct lab_settings *settings);
-/* All election timers begin anew. */
+/* Stops or releases the election timers, and resets them all. */
 void stage_hold_timers(struct stage *stage, bool holds);
 
 STAGE_ACTION struct error *stage_increment(struct stage *stage, size_t member, const char *key);
@@ -178,7 +178,7 @@ STAGE_ACTION struct error *stage_retry(struct stage *stage, size_t member);
 /* The next answer to a client is lost. */
 void stage_drop_reply(struct stage *stage);
 
-/* ---- for guests ---- */
+/* ---- callbacks for an external run ---- */
 
 void stage_on_event(void *stage, const struct sim_event *event);
 void stage_tell(struct stage *stage, const char *text); /* Records a comment in the notes. */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The picture has no room for a flag. */
+/* Shortens a request for the picture, which has no room for "--serializable". */
 static struct lab_call shown_call(const char *request, size_t member)
 {
     static const char flag[] = "get --serializable";

@@ -1,4 +1,4 @@
-/* stage_internal: declarations that the files of the stage share. */
+/* stage_internal: the state of the simulated cluster (stage.h), shared by the files of this folder. */
 #ifndef TUI_LAB_STAGE_STAGE_INTERNAL_H
 #define TUI_LAB_STAGE_STAGE_INTERNAL_H
 
@@ -16,7 +16,7 @@
 
 enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32 };
 
-/* Events at which stepping stops. There is a bit for each event, because every checkpoint contains them. */
+/* The set of events at which stepping stops. It is a bitmap, to keep checkpoints small. */
 struct stage_stops {
     uint8_t *bits;
     size_t size, count;
@@ -26,7 +26,7 @@ struct stage_stops {
 /* A message in flight, which keeps its row on the screen. */
 struct stage_flight {
     uint64_t number;
-    size_t left, right; /* the members between which it travels */
+    size_t left, right; /* its sender and receiver, the lower number first */
     int row;
     bool is_routine;
 };
@@ -42,16 +42,16 @@ struct stage_steps {
 
 struct stage {
     const struct stage_engine *engine;
-    struct sim_cluster *cluster; /* etcd's engine has this one, */
-    struct paper_cluster *paper; /* and the paper's this; the other is NULL */
+    struct sim_cluster *cluster; /* NULL with the paper engine */
+    struct paper_cluster *paper; /* NULL with the etcd engine */
     struct sim_network *network;
-    int64_t latency;                  /* of a link that is not slow */
-    struct stage_steps firing, fired; /* in the current event; those that are shown */
+    int64_t latency;                  /* the delay of a link that `slow` has not changed */
+    struct stage_steps firing, fired; /* the rules applied in the current event, and those on the screen */
     struct stage_options options;
-    struct node_limits limits; /* for added members, too */
+    struct node_limits limits; /* stored here because members that are added later need them */
     struct hooks hooks;
     struct joint_history joints;
-    struct safety *safety;     /* NULL for a guest */
+    struct safety *safety;     /* the checker; NULL for an external run */
     unsigned noted_violations; /* a bit for each property */
     struct lab_tally tally;
     struct stage_call *calls;
@@ -59,12 +59,12 @@ struct stage {
     size_t call_count;
     bool may_commit_twice; /* a rule was off or a disk was lost: an index may get another entry */
     bool is_fenced[LAB_MEMBERS_MAX];
-    bool is_asked[LAB_MEMBERS_MAX];             /* it has not run since a request has reached it */
+    bool is_asked[LAB_MEMBERS_MAX];             /* the member has not run since it received a request */
     unsigned numbers;                           /* counts puts without a value, which store the next number */
     bool wants_to_join;                         /* a member was added and waits for its start */
-    struct stage_member known[LAB_MEMBERS_MAX]; /* after the last event, to detect changes */
-    struct lab_member remains[LAB_MEMBERS_MAX]; /* for members that are down: the content of their disk */
-    uint64_t remains_from[LAB_MEMBERS_MAX];     /* index of entries[0] of each */
+    struct stage_member known[LAB_MEMBERS_MAX]; /* the state after the last event, to detect changes */
+    struct lab_member remains[LAB_MEMBERS_MAX]; /* what members that are down have stored */
+    uint64_t remains_from[LAB_MEMBERS_MAX];     /* the log index of disks[i].entries[0] */
     uint64_t committed;
     struct lab_entry committed_entries[LAB_OLDER_MAX]; /* entry n is at n % LAB_OLDER_MAX */
     struct stage_flight flights[STAGE_FLIGHTS_MAX];
@@ -75,21 +75,21 @@ struct stage {
     struct lab_notes answers;
     struct lab_note last_event;
     bool has_delivered;
-    struct lab_outcome outcome; /* of the message that leaves the network in the current event or action */
-    bool is_notable;            /* something has happened that is worth seeing */
-    bool has_arrival;           /* it is the arrival of a message */
+    struct lab_outcome outcome; /* what became of the message that was just delivered or dropped */
+    bool is_notable;            /* the current event deserves a highlight */
+    bool has_arrival;           /* the current event delivers a message that is not routine */
     struct stage_stops stops, sights;
-    int64_t sight_ends; /* events up to this time belong to the last sight */
+    int64_t sight_ends; /* events up to this time belong to the last highlight */
 };
 
 struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member);
-/* Fails unless the member runs. `if_down` is said of one that a restart would bring back. */
+/* Fails unless the member runs. `if_down` is the error text for a member that could be restarted. */
 STAGE_ACTION struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_text if_down);
-/* NULL if it is not in flight. */
+/* Returns NULL if the message is not in flight. */
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
 bool stage_look(struct stage *stage);
-/* Takes the present for the beginning: the properties are checked anew, and nothing is noted as a change. */
+/* Makes the current state the starting point: the safety checks begin again, and no change is noted. */
 void stage_forget_past(struct stage *stage);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);
@@ -97,10 +97,10 @@ void stage_note_steps(struct stage *stage, int member, unsigned steps);
 /* The number of entries before the one that is shown as entry 1. */
 uint64_t stage_hidden_entries(const struct stage *stage);
 
-/* Requests for the leader are sent to the one with the highest term. */
+/* Finds the running leader with the highest term; fails if there is none. */
 STAGE_ACTION struct error *stage_find_leader(const struct stage *stage, size_t *leader);
 void stage_show_call(struct stage *stage, size_t number, size_t member, const char *asked);
-/* `answer` is the value that was read, or else English, because conditions look into it. */
+/* `answer` is the value that was read, or an English text: conditions match it, so it is never translated. */
 void stage_show_answer(struct stage *stage, size_t number, size_t member, const char *asked,
                        enum lab_call_state state, const char *answer);
 

@@ -14,13 +14,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-static struct controller *controller; /* it has the session */
+static struct controller *controller; /* its session is owned by this file, too */
 static struct grade_lessons own;
 static bool searches; /* a search goes on at the next `advance` */
 
 /* ---- lessons and runs ---- */
 
-/* A search that the user has started stops whenever it is asked, so that the page stays alive. */
+/* Pauses a search that the user has started at every poll, so that the page stays responsive. */
 static bool is_users_search(void *context)
 {
     (void)context;
@@ -43,7 +43,7 @@ static bool has_lesson(const char *name)
     return is_installed || grade_lesson_called(&own, name) != NULL;
 }
 
-/* Takes ownership. */
+/* Replaces the current session with this one, and takes ownership of it. */
 static void show(struct session *session)
 {
     if (controller != NULL) session_free(controller->session);
@@ -54,7 +54,7 @@ static void show(struct session *session)
     session_watch_search(session, is_users_search, NULL);
 }
 
-/* Without a name it is Raft as in the paper, in which a timeout starts an election. */
+/* An empty name opens free play with the paper's model, in which a timeout always starts an election. */
 static struct error *open_lesson(const char *name)
 {
     struct session *session = NULL;
@@ -110,7 +110,7 @@ static struct error *follow(const char *path)
 
 /* ---- keys and time ---- */
 
-/* A button or a typed line says what it does, so only a key is asked whether it may throw the run away. */
+/* Runs a line from a button or the prompt. Unlike a single key, it may discard an unsaved run without asking. */
 static struct error *do_line(const char *line)
 {
     bool had_run = controller->has_unsaved_run;
@@ -213,7 +213,7 @@ static void act(struct error *(*run)(const char *argument), const char *argument
     searches = error == NULL && is_users_search(NULL) && search->was_stopped;
     if (searches) controller_tell(controller, SAY_SEARCHING, LAB_NUMBER(search->runs));
     controller->is_plain = true;
-    controller->shows_variables = false; /* the page always has them */
+    controller->shows_variables = false; /* the page always shows the variables anyway */
     buf_printf(out, "\"failed\":%d,\"moment\":[%.2f,", error != NULL,
                (double)session_frame(controller->session)->now / 1e6);
     scene_write(controller, NULL, NULL, out);

@@ -10,11 +10,11 @@
 
 #include <stdlib.h>
 
-/* {it} is the member or the message. */
+/* An entry of a menu. In its line and condition, {it} stands for the clicked member or message. */
 struct item {
     enum lab_text label;
     const char *key, *line;
-    const char *condition; /* NULL: whenever the command makes sense */
+    const char *condition; /* when to offer the item; NULL: whenever the command makes sense */
     enum { BOTH, PAPER, ETCD } behaviour;
 };
 

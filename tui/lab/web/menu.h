@@ -12,7 +12,7 @@ void menu_write(struct controller *controller, const char *target, struct buf *o
 void menu_write_lesson_buttons(const struct controller *controller, struct buf *out);
 /* Writes "actionsLeft" if a task is open: a sentence, or "" if its limits leave plenty. */
 void menu_write_actions_left(const struct controller *controller, struct buf *out);
-/* Puts the label of its menu item before an action, if there is one and there is room. */
+/* Rewrites a command line as "LABEL (line)" with its translated menu label, if it has one and the result fits. */
 void menu_translate_action(char *line, size_t size);
 
 #endif

@@ -48,7 +48,7 @@ static struct error *shelve(struct shelf *shelf, const char *name, bool must_be_
     return NULL;
 }
 
-/* It keeps the name of its file, from which its own name comes. */
+/* Embeds a lesson under its original file name, because the lesson's name is derived from that. */
 static struct error *add_lesson(const struct lesson *lesson, bool hides_solutions, struct buf *out)
 {
     const char *slash = strrchr(lesson->path, '/');
@@ -68,7 +68,7 @@ static struct error *add_lesson(const struct lesson *lesson, bool hides_solution
     return error;
 }
 
-/* A page for which lessons are named is for a class. It has no solution of homework or of a teacher's own lesson. */
+/* Embeds all lessons. If some are named, the page is for students: homework and own lessons lose their solutions. */
 static struct error *add_lessons(const struct words *named, struct buf *out)
 {
     struct installed_lessons installed;

@@ -9,8 +9,8 @@
 #include "tui/lab/controller.h"
 
 struct page_options {
-    bool is_recording;    /* also if the WebAssembly is not installed */
-    bool has_language;    /* the spoken one was chosen; otherwise a live page takes the browser's */
+    bool is_recording;    /* write a recording; always set if the WebAssembly was not built */
+    bool has_language;    /* --language was given; otherwise a live page uses the browser's */
     bool has_run;         /* the session's run is to be shown */
     struct words lessons; /* as for lesson_open; the first is the one that is open in the controller */
 };

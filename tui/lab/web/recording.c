@@ -7,16 +7,16 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Real time between two looks. At the usual speed that is 10 ms, or 1 ms while a message travels. */
+/* Real time between two samples. At the usual speed that is 10 ms, or 1 ms while a message travels. */
 #define LOOK_TIME (50 * MILLISECOND)
 
 enum { MOMENTS_MAX = 200000 };
 
-/* A moment shares most of its parts with others. So each is written once, and has a number. */
+/* Consecutive scenes share most of their JSON objects ("parts"), so each part is stored once and cited by number. */
 struct recording {
     struct session *session;
     struct controller *controller;
-    json_t *numbers; /* of the parts, by their text */
+    json_t *numbers; /* maps the text of a part to its number */
     struct buf parts, moments;
     struct buf moment, last_moment;
     size_t count;
@@ -34,7 +34,7 @@ static void share(void *context, const char *part, struct buf *out)
                json_integer_value(json_object_get(recording->numbers, part)));
 }
 
-/* A moment is its time and its scene. */
+/* Appends the current time and scene, unless the scene is unchanged. */
 static struct error *record(struct recording *recording)
 {
     const struct lab_frame *frame = session_frame(recording->session);

@@ -18,7 +18,7 @@ struct writer {
     scene_share *share;
     void *context;
     struct buf *out;
-    struct buf part, text; /* being written */
+    struct buf part, text; /* the JSON object and the string that are being built */
 };
 
 void scene_add_string(struct buf *out, const char *name, const char *text)
@@ -146,7 +146,7 @@ static void write_message(struct writer *writer, const struct lab_message *messa
     end_part(writer);
 }
 
-/* The behaviour, the rules that have fired, and the leader's nextIndex and matchIndex for each member. */
+/* Writes the behaviour, the rules that have fired, and the leader's nextIndex and matchIndex for each member. */
 static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
 {
     struct buf *out = &writer->part;
@@ -174,7 +174,7 @@ static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
     scene_end(out, ']');
 }
 
-/* Each with the command that ends it, and whether that starts over. The page of a lesson relies on its modes. */
+/* Writes each mode with the command that undoes it, and whether that restarts the run. A lesson offers no undo. */
 static void write_modes(struct writer *writer, const struct lab_frame *frame)
 {
     struct lab_modes modes;
@@ -197,7 +197,7 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
     scene_end(&writer->part, ']');
 }
 
-/* The clients, the properties and the last events. */
+/* Writes the clients, the properties and the last events. */
 static void write_rest(struct writer *writer, const struct lab_frame *frame)
 {
     struct buf *out = &writer->part;
@@ -225,12 +225,11 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
     write_modes(writer, frame);
     write_figure_2(writer, frame);
     buf_append_string(out, "\"notes\":[");
-    size_t most =
-        writer->share != NULL ? NOTES_RECORDED : LAB_NOTES_MAX; /* a recording repeats them in each scene */
+    size_t most = writer->share != NULL ? NOTES_RECORDED : LAB_NOTES_MAX; /* to keep recordings small */
     for (size_t i = 0; i < frame->note_count && i < most && frame->notes[i].event > 0; i++) {
         struct lab_note note = frame->notes[i];
         if (note.kind == LAB_NOTE_ACTION && strcmp(note.text, "begin") == 0)
-            continue; /* it changes nothing */
+            continue; /* `begin` changes nothing in the cluster */
         if (note.kind == LAB_NOTE_ACTION && lab_spoken() != LAB_ENGLISH)
             menu_translate_action(note.text, sizeof(note.text));
         buf_printf(out, "[%.2f,", (double)note.at / 1e6);
@@ -242,7 +241,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
     end_part(writer);
 }
 
-/* Choices become buttons. */
+/* Writes the title and the lesson's texts. The choices of a question are separate, because they become buttons. */
 static void write_page(struct writer *writer, const struct lab_picture *picture)
 {
     const struct lesson_page *page = controller_page_open(writer->controller);

@@ -23,15 +23,15 @@ enum lab_text {
 
 /* Accepts "en", "zh" or the name of a locale. Returns false for others. */
 bool lab_language_parse(const char *name, enum lab_language *language);
-/* It is English until this is called. */
+/* Sets the language of all texts. The default is English. */
 void lab_speak(enum lab_language language);
 enum lab_language lab_spoken(void);
-/* It is the terminal until this is called. */
+/* Selects the wording for a frontend. The default is the terminal. */
 void lab_face(enum lab_face face);
 /* Replaces each "{in a terminal|in a browser}" by one of the two. */
 void lab_word_for_face(char *text);
 
-/* "" for SAY_NOTHING. */
+/* Returns the text in the current language; "" for SAY_NOTHING. */
 const char *lab_text(enum lab_text text);
 
 /* These take one string for each {name}, in the order in which the English text first uses the names. */
@@ -42,7 +42,7 @@ const char *lab_text(enum lab_text text);
 void lab_say_list(struct buf *out, enum lab_text text, const char *const *values);
 struct error *lab_error_list(enum error_kind kind, enum lab_text text, const char *const *values)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Like error_wrap. */
+/* Puts a translated context before an error, like error_wrap. */
 struct error *lab_error_in_list(struct error *error, enum lab_text place, const char *const *values)
     __attribute__((returns_nonnull, warn_unused_result));
 
@@ -50,13 +50,13 @@ struct error *lab_error_in_list(struct error *error, enum lab_text place, const 
 struct lab_guess {
     const char *word;
     const char *phrase;  /* may be NULL; the word and those after it, as a name may be typed with spaces */
-    const char *nearest; /* NULL: none is near */
+    const char *nearest; /* the best suggestion so far; NULL: no name is similar */
     bool is_sure;
 };
 void lab_guess_offer(struct lab_guess *guess, const char *name);
 /* Whether the phrase begins with the name, in any case and with spaces or hyphens between its words. */
 bool lab_begins_with_name(const char *phrase, const char *name);
-/* The error `unknown` about the word, with the nearest name. */
+/* Makes the error `unknown` about the misspelt word, and suggests the nearest name. */
 struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
     __attribute__((returns_nonnull, warn_unused_result));
 

@@ -1,4 +1,4 @@
-/* What stands in for the system in a browser: files that the page has handed over, downloads, and memory. */
+/* Replaces the operating system in the WebAssembly build: files that the page has handed over, downloads, and memory. */
 #include "base/memory.h"
 #include "base/parallel.h"
 #include "fs/replacement.h"
@@ -13,9 +13,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* Of live.js. */
+/* live.js implements this function. */
 void page_download(const char *name, const void *data, size_t size);
-/* For live.js, which allocates their arguments with mem_alloc. They take these over. */
+/* live.js calls these. It allocates their arguments with mem_alloc, and the functions take ownership. */
 const char *port_call(char *call);
 void port_add_file(char *path, const void *data, size_t size);
 
@@ -115,7 +115,7 @@ void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t cou
     for (size_t i = 0; i < count; i++) run((char *)tasks + i * size);
 }
 
-/* ---- anonymous maps, which their users do not expect to be zero ---- */
+/* ---- anonymous maps; the callers do not need them zeroed ---- */
 
 void *mmap(void *address, size_t size, int access, int flags, int descriptor, off_t offset)
 {

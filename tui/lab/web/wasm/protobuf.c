@@ -97,7 +97,7 @@ static void encode(const ProtobufCMessage *message, struct buf *out)
     }
 }
 
-/* With NULL, it only counts. */
+/* If `to` is NULL, this only returns the size. */
 size_t protobuf_c_message_pack(const ProtobufCMessage *message, uint8_t *to)
 {
     struct buf out = {0};
