@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "base/memory.h"
 #include "fs/replacement.h"
 #include "tui/app/plain_text.h"
@@ -513,8 +514,7 @@ void controller_remember_action(struct controller *controller, const char *line,
     if (action.number != 0) action.entry = journal->actions[action.number - 1];
     if (action.number != 0 && controller->lesson != NULL && controller->lesson->is_homework)
         action.broken_limit = lesson_broken_limit(controller->lesson, after);
-    controller->actions = mem_realloc(controller->actions, (controller->action_count + 1) * sizeof(action));
-    controller->actions[controller->action_count++] = action;
+    ARRAY_ADD(controller->actions, controller->action_count, action);
 }
 
 bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action)

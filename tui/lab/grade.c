@@ -1,5 +1,6 @@
 #include "tui/lab/grade.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/condition.h"
@@ -238,9 +239,8 @@ static void grade_run(const char *text, const struct grade_lessons *own, struct 
 
 struct grade_row *grade_add_row(struct grade_table *table, const char *name)
 {
-    table->rows = mem_realloc(table->rows, (table->count + 1) * sizeof(*table->rows));
-    struct grade_row *row = &table->rows[table->count++];
-    *row = (struct grade_row){.has_passed = false};
+    ARRAY_ADD(table->rows, table->count, (struct grade_row){.has_passed = false});
+    struct grade_row *row = &table->rows[table->count - 1];
     buf_append_string(&row->cells[GRADE_FILE_NAME], name);
     return row;
 }

@@ -1,5 +1,6 @@
 #include "tui/lab/lesson.h"
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/memory.h"
@@ -346,8 +347,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     note_warning(lesson, line, find_warning(lesson, key, owner + key->offset, language, value));
     TRY(take_value(key->kind, owner + key->offset, language, value));
     add_to_checksum(lesson, key, value);
-    lesson->sources = mem_realloc(lesson->sources, (lesson->source_count + 1) * sizeof(*lesson->sources));
-    lesson->sources[lesson->source_count++] = (struct lesson_source){value, line};
+    ARRAY_ADD(lesson->sources, lesson->source_count, (struct lesson_source){value, line});
     return lesson->format <= LESSON_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 

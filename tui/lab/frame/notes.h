@@ -2,7 +2,7 @@
 #ifndef TUI_LAB_FRAME_NOTES_H
 #define TUI_LAB_FRAME_NOTES_H
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "tui/lab/frame/frame.h"
 
 #include <stdlib.h>
@@ -32,8 +32,7 @@ static inline struct lab_note *lab_notes_at(const struct lab_notes *notes, uint6
 static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab_note note)
 {
     uint64_t count = notes->count++;
-    if (count < LAB_NOTES_KEPT && (count & (count - 1)) == 0)
-        notes->ring = mem_realloc(notes->ring, (count == 0 ? 1 : 2 * count) * sizeof(note));
+    if (count < LAB_NOTES_KEPT) notes->ring = array_grow(NULL, notes->ring, (size_t)count, sizeof(note));
     struct lab_note *place = &notes->ring[count % LAB_NOTES_KEPT];
     *place = note;
     return place;

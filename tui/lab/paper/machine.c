@@ -1,5 +1,6 @@
 #include "tui/lab/paper/machine.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/frame/entry_text.h"
 
@@ -44,7 +45,7 @@ static void write_key(struct paper_machine *machine, const struct paper_command 
 {
     size_t place = place_of(machine, command->key);
     if (paper_machine_find(machine, command->key) == NULL) {
-        machine->keys = mem_realloc(machine->keys, (machine->key_count + 1) * sizeof(*machine->keys));
+        machine->keys = array_grow(NULL, machine->keys, machine->key_count, sizeof(*machine->keys));
         memmove(&machine->keys[place + 1], &machine->keys[place],
                 (machine->key_count++ - place) * sizeof(*machine->keys));
         machine->keys[place] = (struct paper_key){.key = command->key, .value = mem_strdup("0")};
@@ -66,9 +67,7 @@ enum paper_effect paper_machine_apply(struct paper_machine *machine, const struc
         is_known |= machine->requests[i] == command->request;
     if (is_known && command->has_serial) return PAPER_SKIPPED;
 
-    machine->requests =
-        mem_realloc(machine->requests, (machine->request_count + 1) * sizeof(*machine->requests));
-    machine->requests[machine->request_count++] = command->request;
+    ARRAY_ADD(machine->requests, machine->request_count, command->request);
     write_key(machine, command);
     return is_known ? PAPER_APPLIED_AGAIN : PAPER_APPLIED;
 }

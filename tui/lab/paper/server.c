@@ -1,5 +1,6 @@
 #include "tui/lab/paper/server.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 static void fire(struct paper_server *server, enum lab_step step)
@@ -27,8 +28,7 @@ uint64_t paper_server_term_at(const struct paper_server *server, uint64_t index)
 
 void paper_server_append(struct paper_server *server, struct paper_entry entry)
 {
-    server->log = mem_realloc(server->log, (size_t)(server->last + 1) * sizeof(entry));
-    server->log[server->last++] = entry;
+    ARRAY_ADD(server->log, server->last, entry);
 }
 
 static void name_entry(struct paper_server *server, uint64_t index)

@@ -271,8 +271,8 @@ static void draw_large(const struct lab_picture *picture, struct canvas *canvas,
     plain_draw(picture, canvas, (struct area){0, TOP_ROWS, canvas->width, ring}, places);
 
     for (size_t i = 0; i < picture->panel_count; i++)
-        for (const char *line = picture->panel[i].text, *next; *line != 0; line = next) {
-            struct bytes part = bytes_of(line, lab_wrap(canvas, line, canvas->width - 2, &next));
+        for (const char *line = picture->panel[i].text; *line != 0;) {
+            struct bytes part = paragraph_next_line(canvas, &line, canvas->width - 2);
             canvas_put(canvas, (canvas->width - canvas_text_width(canvas, part)) / 2, y++, canvas->width,
                        picture->panel[i].style == STYLE_NORMAL ? STYLE_TITLE : picture->panel[i].style, part);
         }

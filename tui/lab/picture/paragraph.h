@@ -1,12 +1,11 @@
-/* paragraph: text that is broken into lines. */
+/* paragraph: wraps text (base/wrap.h) by its width on a canvas, and draws it. */
 #ifndef TUI_LAB_PICTURE_PARAGRAPH_H
 #define TUI_LAB_PICTURE_PARAGRAPH_H
 
 #include "tui/screen/canvas.h"
 
-/* The length of the text that fits into so many columns, and the start of the next line. Lines break at
- * spaces, or between characters of scripts without spaces, but not before their punctuation. */
-size_t lab_wrap(const struct canvas *canvas, const char *text, int columns, const char **next);
+/* Returns the first line of *text that fits into `columns`, and moves *text to the next line. */
+struct bytes paragraph_next_line(const struct canvas *canvas, const char **text, int columns);
 
 /* Paragraphs have the width of the canvas, less a column on each side. Both return the number of rows. */
 int paragraph_rows(const struct canvas *canvas, const char *text);

@@ -17,11 +17,11 @@ static const struct {
 /* Wraps the text into the area, shrinks the area by the rows used, and frees the text. */
 static void pour(struct canvas *canvas, struct area *area, enum style style, struct buf *text)
 {
-    for (const char *line = buf_string(text), *next; *line != 0 && area->height > 0 && area->width > 1;
-         line = next) {
-        size_t size = lab_wrap(canvas, line, area->width, &next);
-        if (--area->height == 0) size = strlen(line); /* overflow the last row, to show the truncation */
-        canvas_put(canvas, area->x, area->y++, area->width, style, bytes_of(line, size));
+    for (const char *rest = buf_string(text); *rest != 0 && area->height > 0 && area->width > 1;) {
+        bool is_last = --area->height == 0; /* the last row overflows, to show the truncation */
+        struct bytes line =
+            is_last ? bytes_from_string(rest) : paragraph_next_line(canvas, &rest, area->width);
+        canvas_put(canvas, area->x, area->y++, area->width, style, line);
     }
     buf_deinit(text);
 }

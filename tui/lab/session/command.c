@@ -1,5 +1,6 @@
 #include "tui/lab/session/command.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/figure2.h"
@@ -47,15 +48,15 @@ static struct error *check_etcd(struct player *player, const char *what)
 static struct error *begin_with_state(struct player *player, const struct stage_options *options)
 {
     const struct journal *journal = &player_history(player)->journal;
-    struct buf lines = {0};
+    struct journal_action *states = NULL;
+    size_t count = 0;
     for (size_t i = 0; i < journal->count && journal->actions[i].event == 0; i++)
         if (lab_begins_with_name(journal->actions[i].line, "state"))
-            buf_append(&lines, journal->actions[i].line, JOURNAL_LINE_MAX);
+            ARRAY_ADD(states, count, journal->actions[i]);
 
     struct error *error = player_begin(player, options);
-    for (size_t at = 0; at < lines.size && error == NULL; at += JOURNAL_LINE_MAX)
-        error = player_do(player, (const char *)lines.data + at);
-    buf_deinit(&lines);
+    for (size_t i = 0; i < count && error == NULL; i++) error = player_do(player, states[i].line);
+    free(states);
     return error;
 }
 

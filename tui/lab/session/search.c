@@ -1,5 +1,6 @@
 #include "tui/lab/session/search.h"
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -232,8 +233,7 @@ static void keep(struct search_progress *search, struct player *player, struct s
     }
     for (size_t i = 0; i < search->count; i++)
         if (search->states[i].digest == state->digest) return;
-    search->states = mem_realloc(search->states, (search->count + 1) * sizeof(*state));
-    search->states[search->count++] = *state;
+    ARRAY_ADD(search->states, search->count, *state);
 }
 
 /* Searches breadth-first; search->states is the queue. Returns true, with the moves in `state`, at a violation. */

@@ -1,6 +1,6 @@
 #include "tui/lab/stage/joint.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "raft/codec.h"
 #include "raft/confchange.h"
 #include "raft/core.h"
@@ -58,10 +58,9 @@ void joint_remember(struct joint_history *history, const struct raft *raft, cons
     if (history->count == 0 ? entry->type != RAFT_ENTRY_CONF_CHANGE_V2
                             : entry->index <= history->items[history->count - 1].index)
         return;
-    history->items = mem_realloc(history->items, (history->count + 1) * sizeof(*history->items));
-    struct joint_state *newest = &history->items[history->count++];
-    *newest = (struct joint_state){.index = entry->index};
-    raft_conf_state_now(raft, &newest->state);
+    struct joint_state newest = {.index = entry->index};
+    raft_conf_state_now(raft, &newest.state);
+    ARRAY_ADD(history->items, history->count, newest);
 }
 
 struct error *joint_restore(const struct joint_history *history, struct raft *raft, uint64_t applied)

@@ -1,4 +1,5 @@
 /* Simulated clients for the model of the Raft paper (§8). Each request has a client of its own. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/stage/paper_engine.h"
@@ -152,14 +153,14 @@ void paper_run_call(struct stage *stage, size_t number)
 static struct paper_call *ask(struct stage *stage, size_t member, struct paper_command *command,
                               const char *asked)
 {
-    size_t number = stage->call_count++;
+    size_t number = stage->call_count;
     command->call = number + 1;
-    stage->paper->calls = mem_realloc(stage->paper->calls, stage->call_count * sizeof(struct paper_call));
-    stage->paper->calls[number] = (struct paper_call){.command = command,
-                                                      .asked = asked,
-                                                      .member = member,
-                                                      .arrives = stage_now(stage) + PAPER_REACTION,
-                                                      .expires = stage_now(stage) + PATIENCE};
+    ARRAY_ADD(stage->paper->calls, stage->call_count,
+              (struct paper_call){.command = command,
+                                  .asked = asked,
+                                  .member = member,
+                                  .arrives = stage_now(stage) + PAPER_REACTION,
+                                  .expires = stage_now(stage) + PATIENCE});
     stage_show_call(stage, number, member, asked);
     return &stage->paper->calls[number];
 }

@@ -1,6 +1,7 @@
 /* Runs the servers of the paper on the simulator's network. */
 #include "tui/lab/stage/paper_engine.h"
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "tui/lab/frame/entry_text.h"
@@ -215,8 +216,7 @@ static void arrive(struct stage *stage)
     } else if (member->inbox_count == INBOX_MAX) {
         stage->outcome.verdict = LAB_DROPPED;
     } else {
-        member->inbox = mem_realloc(member->inbox, (member->inbox_count + 1) * sizeof(message));
-        member->inbox[member->inbox_count++] = message;
+        ARRAY_ADD(member->inbox, member->inbox_count, message);
     }
 }
 

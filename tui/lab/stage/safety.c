@@ -1,5 +1,6 @@
 #include "tui/lab/stage/safety.h"
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 
@@ -78,19 +79,12 @@ static void report(struct safety *safety, enum lab_property property, struct lab
 
 /* ---- logs ---- */
 
-/* Makes room for one more in an array whose capacity is the next power of two. */
-static void *grown(void *items, size_t count, size_t size)
-{
-    return (count & (count - 1)) == 0 ? mem_realloc(items, (count == 0 ? 1 : 2 * count) * size) : items;
-}
-
 static void append(struct entries *entries, struct entry entry)
 {
     const uint64_t link[] = {entries->count == 0 ? 0 : entries->items[entries->count - 1].chain, entry.term,
                              entry.content};
     entry.chain = crc32c(0, link, sizeof(link));
-    entries->items = grown(entries->items, entries->count, sizeof(entry));
-    entries->items[entries->count++] = entry;
+    ARRAY_ADD(entries->items, entries->count, entry);
 }
 
 static bool is_same(const struct entry *a, const struct entry *b)
@@ -209,14 +203,14 @@ void safety_member_down(struct safety *safety, int member)
 
 size_t safety_call(struct safety *safety, int member, const char *key, const char *value)
 {
-    safety->calls = grown(safety->calls, safety->call_count, sizeof(*safety->calls));
-    safety->calls[safety->call_count] = (struct call){.member = member,
-                                                      .is_put = value != NULL,
-                                                      .key = mem_strdup(key),
-                                                      .value = value == NULL ? NULL : mem_strdup(value),
-                                                      .began = ++safety->clock,
-                                                      .ended = NEVER};
-    return safety->call_count++;
+    ARRAY_ADD(safety->calls, safety->call_count,
+              (struct call){.member = member,
+                            .is_put = value != NULL,
+                            .key = mem_strdup(key),
+                            .value = value == NULL ? NULL : mem_strdup(value),
+                            .began = ++safety->clock,
+                            .ended = NEVER});
+    return safety->call_count - 1;
 }
 
 static bool has_value_of(const struct call *a, const struct call *b)

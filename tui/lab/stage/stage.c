@@ -1,5 +1,6 @@
 #include "tui/lab/stage/stage_internal.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tui/lab/stage/memory.h"
@@ -63,12 +64,7 @@ int64_t stage_now(const struct stage *stage)
 
 static void add_stop(struct stage_stops *stops, uint64_t event)
 {
-    if (event / 8 >= stops->size) {
-        size_t size = 2 * (size_t)(event / 8 + 1);
-        stops->bits = mem_realloc(stops->bits, size);
-        memset(stops->bits + stops->size, 0, size - stops->size);
-        stops->size = size;
-    }
+    while (stops->size <= event / 8) ARRAY_ADD(stops->bits, stops->size, 0);
     stops->bits[event / 8] |= (uint8_t)(1U << event % 8);
     stops->last = event;
     stops->count++;

@@ -1,6 +1,7 @@
 #include "tui/lab/web/browser.h"
 
-#include "base/memory.h"
+#include "base/array.h"
+#include "base/json_writer.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
@@ -178,24 +179,32 @@ static void write_controls(struct buf *out)
     const struct history *history = session_history(controller->session);
     const struct lab_frame *frame = session_frame(controller->session);
     const struct lab_message *explained = controller_explained(controller);
-    buf_printf(out,
-               "\"clock\":%.3f,\"position\":%" PRIu64 ",\"end\":%" PRIu64 ",\"plays\":%d,\"speed\":%g,"
-               "\"selected\":%d,\"explained\":%" PRIu64 ",\"branch\":%zu,\"branches\":%zu,\"rulesOff\":%u,"
-               "\"searches\":%d,\"isSolved\":%d,\"isBad\":%d,\"trace\":\"%" PRIx64 "\",",
-               (double)controller->clock / 1e6, frame->event, history->journal.end, controller->plays,
-               controller->speed, controller->member, explained != NULL ? explained->number : 0,
-               history->branch + 1, history->branch_count, frame->rules_off, searches,
-               controller_is_solved(controller), controller->said_is_bad, frame->trace);
-    buf_printf(
-        out,
-        "\"timing\":{\"timeoutMin\":%g,\"timeoutMax\":%g,\"heartbeat\":%g,\"latency\":%g},\"timersRun\":%d,",
-        (double)frame->settings.timeout_min / 1e6, (double)frame->settings.timeout_max / 1e6,
-        (double)frame->settings.heartbeat / 1e6, (double)frame->settings.latency / 1e6, !frame->holds_timers);
-    scene_add_string(out, "lesson", controller->lesson != NULL ? controller->lesson->name : "");
-    scene_add_string(out, "command", controller->command != NULL ? controller->command->name : "");
-    scene_add_string(out, "said", controller->said);
-    scene_add_string(out, "cover", covers[controller->cover]);
-    if (controller->has_prompt) scene_add_string(out, "prompt", buf_string(&controller->prompt.text));
+    buf_printf(json_key(out, "clock"), "%.3f", (double)controller->clock / 1e6);
+    json_add_uint(out, "position", frame->event);
+    json_add_uint(out, "end", history->journal.end);
+    json_add_int(out, "plays", controller->plays);
+    buf_printf(json_key(out, "speed"), "%g", controller->speed);
+    json_add_int(out, "selected", controller->member);
+    json_add_uint(out, "explained", explained != NULL ? explained->number : 0);
+    json_add_uint(out, "branch", history->branch + 1);
+    json_add_uint(out, "branches", history->branch_count);
+    json_add_uint(out, "rulesOff", frame->rules_off);
+    json_add_int(out, "searches", searches);
+    json_add_int(out, "isSolved", controller_is_solved(controller));
+    json_add_int(out, "isBad", controller->said_is_bad);
+    json_add_hex(out, "trace", frame->trace);
+    json_open(out, "timing", '{');
+    buf_printf(json_key(out, "timeoutMin"), "%g", (double)frame->settings.timeout_min / 1e6);
+    buf_printf(json_key(out, "timeoutMax"), "%g", (double)frame->settings.timeout_max / 1e6);
+    buf_printf(json_key(out, "heartbeat"), "%g", (double)frame->settings.heartbeat / 1e6);
+    buf_printf(json_key(out, "latency"), "%g", (double)frame->settings.latency / 1e6);
+    json_close(out, '}');
+    json_add_int(out, "timersRun", !frame->holds_timers);
+    json_add_go_string(out, "lesson", controller->lesson != NULL ? controller->lesson->name : "");
+    json_add_go_string(out, "command", controller->command != NULL ? controller->command->name : "");
+    json_add_go_string(out, "said", controller->said);
+    json_add_go_string(out, "cover", covers[controller->cover]);
+    if (controller->has_prompt) json_add_go_string(out, "prompt", buf_string(&controller->prompt.text));
     menu_write_lesson_buttons(controller, out);
     menu_write_actions_left(controller, out);
     controller->cover = COVER_NONE; /* the page has dialogs and a command line of its own */
@@ -214,28 +223,24 @@ static void act(struct error *(*run)(const char *argument), const char *argument
     if (searches) controller_tell(controller, SAY_SEARCHING, LAB_NUMBER(search->runs));
     controller->is_plain = true;
     controller->shows_variables = false; /* the page always shows the variables anyway */
-    buf_printf(out, "\"failed\":%d,\"moment\":[%.2f,", error != NULL,
-               (double)session_frame(controller->session)->now / 1e6);
+    json_add_int(out, "failed", error != NULL);
+    json_open(out, "moment", '[');
+    buf_printf(json_key(out, NULL), "%.2f", (double)session_frame(controller->session)->now / 1e6);
     scene_write(controller, NULL, NULL, out);
-    scene_end(out, ']');
+    json_close(out, ']');
     write_controls(out);
     error_free(error);
 }
 
 static void write_lesson(const struct lesson *lesson, struct buf *out)
 {
-    buf_printf(out, "{\"number\":%lu,\"isHomework\":%d,", lesson->number, lesson->is_homework != 0);
-    scene_add_string(out, "name", lesson->name);
-    if (!lesson->is_installed) scene_add_string(out, "path", lesson->path);
-    scene_add_string(out, "title", lesson_say(&lesson->title));
-    scene_end(out, '}');
-}
-
-static void write_row(struct buf *out, const char *const *cells)
-{
-    buf_append_byte(out, '[');
-    for (; *cells != NULL; cells++) scene_add_string(out, NULL, *cells);
-    scene_end(out, ']');
+    json_open(out, NULL, '{');
+    json_add_uint(out, "number", lesson->number);
+    json_add_int(out, "isHomework", lesson->is_homework != 0);
+    json_add_go_string(out, "name", lesson->name);
+    if (!lesson->is_installed) json_add_go_string(out, "path", lesson->path);
+    json_add_go_string(out, "title", lesson_say(&lesson->title));
+    json_close(out, '}');
 }
 
 static void write_fixed(struct buf *out)
@@ -243,7 +248,7 @@ static void write_fixed(struct buf *out)
     struct installed_lessons installed = {.count = 0};
     struct buf text = {0};
     scene_write_words(out);
-    buf_append_string(out, "\"lessons\":[");
+    json_open(out, "lessons", '[');
     for (size_t i = 0; i < own.count; i++) write_lesson(own.items[i], out);
     installed_lessons(&installed);
     for (size_t i = 0; i < installed.count; i++) {
@@ -252,24 +257,24 @@ static void write_fixed(struct buf *out)
         if (lesson != NULL && grade_lesson_called(&own, lesson->name) == NULL) write_lesson(lesson, out);
         lesson_free(lesson);
     }
-    scene_end(out, ']');
-    buf_append_string(out, "\"rules\":[");
+    json_close(out, ']');
+    json_open(out, "rules", '[');
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
-        write_row(out, LAB_LIST(lab_rule_name(i), lab_rule_text(i)));
-    scene_end(out, ']');
-    buf_append_string(out, "\"commands\":[");
+        scene_add_row(out, LAB_LIST(lab_rule_name(i), lab_rule_text(i)));
+    json_close(out, ']');
+    json_open(out, "commands", '[');
     for (size_t i = 0; i < lab_command_count(); i++) {
         const struct lab_command *command = lab_command_at(i);
         bool has_key = command->shown != NULL && command->keys[0] != INPUT_TAB;
         if (command->help != SAY_HELP_QUIT && command->help != SAY_HELP_PICTURE &&
             command->help != SAY_HELP_VARIABLES)
-            write_row(out, LAB_LIST(has_key ? command->shown : "", command->name, command->arguments,
-                                    lab_text(command->help)));
+            scene_add_row(out, LAB_LIST(has_key ? command->shown : "", command->name, command->arguments,
+                                        lab_text(command->help)));
     }
-    scene_end(out, ']');
-    buf_append_string(out, "\"columns\":[");
-    for (enum grade_column i = 0; i < GRADE_COLUMNS; i++) scene_add_string(out, NULL, grade_heading(i));
-    scene_end(out, ']');
+    json_close(out, ']');
+    json_open(out, "columns", '[');
+    for (enum grade_column i = 0; i < GRADE_COLUMNS; i++) json_add_go_string(out, NULL, grade_heading(i));
+    json_close(out, ']');
     lab_say(&text, SAY_HEADING_CONDITIONS);
     condition_help(&text);
     scene_take_string(out, "conditions", &text);
@@ -296,10 +301,10 @@ static void answer_own(const char *path, struct buf *out)
         if (at < own.count)
             lesson_free(own.items[at]);
         else
-            own.items = mem_realloc(own.items, ++own.count * sizeof(struct lesson *));
+            ARRAY_ADD(own.items, own.count, NULL);
         own.items[at] = lesson;
     }
-    scene_add_string(out, error == NULL ? "added" : "error", error == NULL ? lesson->name : error->text);
+    json_add_go_string(out, error == NULL ? "added" : "error", error == NULL ? lesson->name : error->text);
     error_free(error);
     write_fixed(out);
 }
@@ -314,16 +319,16 @@ static void answer_questions(const char *argument, struct buf *out)
     bool is_in_panel =
         session_frame(controller->session)->flaw_count == 1 && controller_page_open(controller) == NULL;
     (void)argument;
-    buf_append_string(out, "\"answers\":[");
+    json_open(out, "answers", '[');
     for (enum question i = 0; i < QUESTIONS; i++) {
         if (i == QUESTION_POSSIBLE && is_in_panel) continue;
 
         struct buf answer = {0};
         const char *question = controller_answer(controller, i, &answer);
-        if (answer.size > 0) write_row(out, LAB_LIST(question, buf_string(&answer)));
+        if (answer.size > 0) scene_add_row(out, LAB_LIST(question, buf_string(&answer)));
         buf_deinit(&answer);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
 }
 
 static void answer_parse(const char *text, struct buf *out)
@@ -331,7 +336,7 @@ static void answer_parse(const char *text, struct buf *out)
     const struct lab_frame frame = {.members = LAB_MEMBERS_MAX};
     struct typed_state state;
     struct error *error = typed_state_parse(&frame, text, &state);
-    scene_add_string(out, "error", error != NULL ? error->text : "");
+    json_add_go_string(out, "error", error != NULL ? error->text : "");
     error_free(error);
 }
 
@@ -357,14 +362,16 @@ static void answer_grade(const char *name, struct buf *out)
     controller->command = NULL;
     grade_file("file", "", &(const struct grade_lessons){own.items, own.count, chosen}, &table);
     lesson_free(chosen);
-    buf_append_string(out, "\"rows\":[");
+    json_open(out, "rows", '[');
     for (size_t i = 0; i < table.count; i++) {
-        buf_printf(out, "{\"hasPassed\":%d,\"cells\":[", table.rows[i].has_passed);
+        json_open(out, NULL, '{');
+        json_add_int(out, "hasPassed", table.rows[i].has_passed);
+        json_open(out, "cells", '[');
         for (size_t k = 0; k < GRADE_COLUMNS; k++) scene_take_string(out, NULL, &table.rows[i].cells[k]);
-        scene_end(out, ']');
-        scene_end(out, '}');
+        json_close(out, ']');
+        json_close(out, '}');
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     grade_table_deinit(&table);
 }
 
@@ -396,7 +403,7 @@ const char *browser_call(const char *call)
     struct bytes verb = bytes_of(call, strcspn(call, " "));
     const char *argument = call + verb.size + (call[verb.size] == ' ');
     buf_clear(&out);
-    buf_append_byte(&out, '{');
+    json_open(&out, NULL, '{');
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         if (!bytes_equal(verb, bytes_from_string(verbs[i].verb))) continue;
         if (verbs[i].run != NULL)
@@ -404,7 +411,6 @@ const char *browser_call(const char *call)
         else
             verbs[i].answer(argument, &out);
     }
-    scene_end(&out, '}');
-    out.size--;
+    json_close(&out, '}');
     return buf_string(&out);
 }

@@ -1,5 +1,6 @@
 #include "tui/lab/web/menu.h"
 
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
@@ -82,12 +83,12 @@ static const struct item no_items[] = {{SAY_NOTHING, NULL, NULL, NULL, BOTH}};
 static void add_item(const struct controller *controller, struct buf *out, const char *label, const char *key,
                      const char *line)
 {
-    buf_append_byte(out, '[');
-    scene_add_string(out, NULL, label);
-    scene_add_string(out, NULL, key);
-    scene_add_string(out, NULL, line);
-    buf_printf(out, "%d,", controller_allows(controller, line));
-    scene_end(out, ']');
+    json_open(out, NULL, '[');
+    json_add_go_string(out, NULL, label);
+    json_add_go_string(out, NULL, key);
+    json_add_go_string(out, NULL, line);
+    json_add_int(out, NULL, controller_allows(controller, line));
+    json_close(out, ']');
 }
 
 static void add_puts_of_task(const struct controller *controller, const char *member, struct buf *out)
@@ -114,7 +115,7 @@ static void add_items(const struct controller *controller, const struct item *it
     const struct lab_frame *frame = session_frame(controller->session);
     const struct lab_value it = {"it", target};
     struct buf text = {0};
-    buf_append_string(out, "\"items\":[");
+    json_open(out, "items", '[');
     for (; item->key != NULL; item++) {
         if (item->behaviour == (frame->behaviour == LAB_PAPER ? ETCD : PAPER)) continue;
 
@@ -131,7 +132,7 @@ static void add_items(const struct controller *controller, const struct item *it
         if (objection == NULL) add_item(controller, out, lab_text(item->label), item->key, buf_string(&text));
         error_free(objection);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     buf_deinit(&text);
 }
 
@@ -199,7 +200,7 @@ void menu_write_lesson_buttons(const struct controller *controller, struct buf *
     const struct lesson *lesson = controller->lesson;
     bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
     bool hands_in = session_history(controller->session)->task[0] != 0 && controller_is_solved(controller);
-    buf_append_string(out, "\"buttons\":[");
+    json_open(out, "buttons", '[');
     if (hands_in)
         add_item(controller, out, lab_text(SAY_WEB_SAVE), "S", "save ");
     else if (page == NULL && lesson != NULL && lesson->has_next)
@@ -213,7 +214,7 @@ void menu_write_lesson_buttons(const struct controller *controller, struct buf *
     if (waits) add_item(controller, out, lab_text(SAY_WEB_AGAIN), "Backspace", "again");
     if (lesson != NULL && !lesson->is_homework && controller->page > 0)
         add_item(controller, out, lab_text(SAY_WEB_PREVIOUS), "PgUp", "page");
-    scene_end(out, ']');
+    json_close(out, ']');
 }
 
 void menu_write_actions_left(const struct controller *controller, struct buf *out)

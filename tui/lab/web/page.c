@@ -1,7 +1,8 @@
 #include "tui/lab/web/page.h"
 
+#include "base/array.h"
 #include "base/embed.h"
-#include "base/memory.h"
+#include "base/json_writer.h"
 #include "base/text.h"
 #include "fs/replacement.h"
 #include "tui/lab/installed.h"
@@ -43,8 +44,7 @@ static struct error *shelve(struct shelf *shelf, const char *name, bool must_be_
         lesson_free(lesson);
         return error;
     }
-    shelf->lessons = mem_realloc(shelf->lessons, ++shelf->count * sizeof(struct lesson *));
-    shelf->lessons[shelf->count - 1] = lesson;
+    ARRAY_ADD(shelf->lessons, shelf->count, lesson);
     return NULL;
 }
 
@@ -54,7 +54,7 @@ static struct error *add_lesson(const struct lesson *lesson, bool hides_solution
     const char *slash = strrchr(lesson->path, '/');
     struct buf text = {0};
     struct error *error = NULL;
-    buf_append_byte(out, '[');
+    json_open(out, NULL, '[');
     buf_printf(&text, "%s/%s", lesson->is_installed ? "lessons" : "own",
                slash != NULL ? slash + 1 : lesson->path);
     scene_take_string(out, NULL, &text);
@@ -63,7 +63,7 @@ static struct error *add_lesson(const struct lesson *lesson, bool hides_solution
     else
         error = installed_read(lesson->path, &text);
     scene_take_string(out, NULL, &text);
-    scene_end(out, ']');
+    json_close(out, ']');
     buf_deinit(&text);
     return error;
 }
@@ -79,7 +79,7 @@ static struct error *add_lessons(const struct words *named, struct buf *out)
         error = shelve(&shelf, word_string(named, i), true);
     for (size_t i = 0; error == NULL && i < installed.count; i++)
         error = shelve(&shelf, LAB_NUMBER(strtoul(installed.files[i], NULL, 10)), false);
-    buf_append_string(out, "\"files\":[");
+    json_open(out, "files", '[');
     for (size_t i = 0; i < shelf.count; i++) {
         struct lesson *lesson = shelf.lessons[i];
         if (error == NULL)
@@ -87,7 +87,7 @@ static struct error *add_lessons(const struct words *named, struct buf *out)
                 add_lesson(lesson, named->count > 0 && (!lesson->is_installed || lesson->is_homework), out);
         lesson_free(lesson);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     free(shelf.lessons);
     return error;
 }
@@ -98,8 +98,8 @@ static struct error *write_live(struct session *session, const struct controller
     const struct lesson *lesson = controller_lesson_open(controller);
     struct buf text = {0};
     TRY(add_lessons(&options->lessons, out));
-    if (options->has_language) scene_add_string(out, "language", lab_text(SAY_LANGUAGE_TAG));
-    if (lesson != NULL) scene_add_string(out, "lesson", lesson->name);
+    if (options->has_language) json_add_go_string(out, "language", lab_text(SAY_LANGUAGE_TAG));
+    if (lesson != NULL) json_add_go_string(out, "lesson", lesson->name);
     if (options->has_run) {
         history_write(session_history(session), session_frame(session)->event, &text);
         controller_write_bookmark(controller, &text);
@@ -117,11 +117,10 @@ struct error *page_write(struct session *session, struct controller *controller,
                          const struct page_options *options, const char *path)
 {
     struct buf data = {0}, page = {0};
-    buf_append_byte(&data, '{');
+    json_open(&data, NULL, '{');
     struct error *error = options->is_recording ? recording_write(session, controller, &data)
                                                 : write_live(session, controller, options, &data);
-    scene_end(&data, '}');
-    data.size--;
+    json_close(&data, '}');
     const struct lab_value parts[] = {{"style", page_css},
                                       {"data", buf_string(&data)},
                                       {"draw", page_draw_js},

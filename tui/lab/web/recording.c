@@ -1,6 +1,7 @@
 #include "tui/lab/web/recording.h"
 
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "tui/lab/web/scene.h"
 
 #include <inttypes.h>
@@ -28,10 +29,9 @@ static void share(void *context, const char *part, struct buf *out)
     if (json_object_get(recording->numbers, part) == NULL) {
         json_object_set_new_nocheck(recording->numbers, part,
                                     json_integer((json_int_t)json_object_size(recording->numbers)));
-        buf_printf(&recording->parts, "\n%s", part);
+        buf_printf(json_key(&recording->parts, NULL), "\n%s", part);
     }
-    buf_printf(out, "%" JSON_INTEGER_FORMAT ",",
-               json_integer_value(json_object_get(recording->numbers, part)));
+    json_add_int(out, NULL, json_integer_value(json_object_get(recording->numbers, part)));
 }
 
 /* Appends the current time and scene, unless the scene is unchanged. */
@@ -41,9 +41,9 @@ static struct error *record(struct recording *recording)
     struct buf *out = &recording->moment;
     buf_clear(out);
     scene_write(recording->controller, share, recording, out);
-    scene_end(out, ']');
+    json_close(out, ']');
     if (bytes_equal(buf_bytes(out), buf_bytes(&recording->last_moment))) return NULL;
-    buf_printf(&recording->moments, "\n[%.2f,%s", (double)frame->now / 1e6, buf_string(out));
+    buf_printf(json_key(&recording->moments, NULL), "\n[%.2f,%s", (double)frame->now / 1e6, buf_string(out));
     buf_clear(&recording->last_moment);
     buf_append_bytes(&recording->last_moment, buf_bytes(out));
     return ++recording->count < MOMENTS_MAX
@@ -98,10 +98,8 @@ struct error *recording_write(struct session *session, struct controller *contro
     struct error *error = controller_lesson(controller) == CONTROLLER_NO_LESSON ? record_run(&recording)
                                                                                 : record_lesson(&recording);
     scene_write_words(out);
-    buf_printf(out, "\"parts\":[%s", buf_string(&recording.parts));
-    scene_end(out, ']');
-    buf_printf(out, "\"moments\":[%s", buf_string(&recording.moments));
-    scene_end(out, ']');
+    buf_printf(json_key(out, "parts"), "[%s]", buf_string(&recording.parts));
+    buf_printf(json_key(out, "moments"), "[%s]", buf_string(&recording.moments));
     struct buf *all[] = {&recording.parts, &recording.moments, &recording.moment, &recording.last_moment};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) buf_deinit(all[i]);
     json_decref(recording.numbers);

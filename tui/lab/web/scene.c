@@ -1,15 +1,13 @@
 #include "tui/lab/web/scene.h"
 
 #include "base/duration.h"
-#include "base/text.h"
+#include "base/json_writer.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
-
-#include <inttypes.h>
 
 enum { NOTES_RECORDED = 8, OWN_VARIABLES = 4 };
 
@@ -21,32 +19,26 @@ struct writer {
     struct buf part, text; /* the JSON object and the string that are being built */
 };
 
-void scene_add_string(struct buf *out, const char *name, const char *text)
-{
-    if (name != NULL) buf_printf(out, "\"%s\":", name);
-    text_json_quote(out, bytes_from_string(text), true);
-    buf_append_byte(out, ',');
-}
-
 void scene_take_string(struct buf *out, const char *name, struct buf *text)
 {
-    scene_add_string(out, name, buf_string(text));
+    json_add_go_string(out, name, buf_string(text));
     buf_clear(text);
 }
 
-void scene_end(struct buf *out, char bracket)
+void scene_add_row(struct buf *out, const char *const *cells)
 {
-    if (out->size > 0 && out->data[out->size - 1] == ',') out->size--;
-    buf_printf(out, "%c,", bracket);
+    json_open(out, NULL, '[');
+    for (; *cells != NULL; cells++) json_add_go_string(out, NULL, *cells);
+    json_close(out, ']');
 }
 
 static void end_part(struct writer *writer)
 {
-    scene_end(&writer->part, '}');
+    json_close(&writer->part, '}');
     if (writer->share != NULL)
         writer->share(writer->context, buf_string(&writer->part), writer->out);
     else
-        buf_append_bytes(writer->out, buf_bytes(&writer->part));
+        buf_append_bytes(json_key(writer->out, NULL), buf_bytes(&writer->part));
     writer->part.size = 1; /* its opening brace */
 }
 
@@ -70,65 +62,64 @@ static const char *look_of_entry(const struct lab_frame *frame, size_t number, u
     return member->entries[index - frame->first_entry].is_committed ? "committed" : "open";
 }
 
-static void add_pair(struct buf *out, const char *first, const char *second)
-{
-    buf_append_byte(out, '[');
-    scene_add_string(out, NULL, first);
-    scene_add_string(out, NULL, second);
-    scene_end(out, ']');
-}
-
 static void write_member(struct writer *writer, const struct lab_frame *frame, size_t number)
 {
     const struct lab_member *member = &frame->member[number];
     struct buf *out = &writer->part;
-    scene_add_string(out, "look", look_of(member));
-    scene_add_string(out, "role", lab_role_name(member));
+    json_add_go_string(out, "look", look_of(member));
+    json_add_go_string(out, "role", lab_role_name(member));
     lab_say(&writer->text, SAY_TERM, LAB_NUMBER(member->term));
     scene_take_string(&writer->part, "termText", &writer->text);
     for (size_t i = 0; i < 2 && member->keys[i].key[0] != 0; i++)
         buf_printf(&writer->text, "%s=%s ", member->keys[i].key, member->keys[i].value);
     scene_take_string(&writer->part, "keys", &writer->text);
-    buf_printf(out,
-               "\"term\":%" PRIu64 ",\"commit\":%" PRIu64 ",\"vote\":%d,\"first\":%" PRIu64
-               ",\"last\":%" PRIu64 ",\"from\":%" PRIu64 ",\"votes\":[",
-               member->term, member->commit, member->vote, member->first, member->last, frame->first_entry);
+    json_add_uint(out, "term", member->term);
+    json_add_uint(out, "commit", member->commit);
+    json_add_int(out, "vote", member->vote);
+    json_add_uint(out, "first", member->first);
+    json_add_uint(out, "last", member->last);
+    json_add_uint(out, "from", frame->first_entry);
+    json_open(out, "votes", '[');
     for (size_t i = 0; i < frame->members; i++)
         if (lab_counts_vote(frame, member, i))
-            buf_printf(out, "%d,",
-                       member->votes[i] == RAFT_VOTE_YES  ? 1
-                       : member->votes[i] == RAFT_VOTE_NO ? -1
-                                                          : 0);
-    scene_end(out, ']');
-    buf_append_string(out, "\"cut\":[");
+            json_add_int(out, NULL,
+                         member->votes[i] == RAFT_VOTE_YES  ? 1
+                         : member->votes[i] == RAFT_VOTE_NO ? -1
+                                                            : 0);
+    json_close(out, ']');
+    json_open(out, "cut", '[');
     for (size_t i = 0; i < frame->members; i++)
-        if (frame->cut[number][i]) buf_printf(out, "%zu,", i);
-    scene_end(out, ']');
-    buf_append_string(out, "\"log\":[");
+        if (frame->cut[number][i]) json_add_uint(out, NULL, i);
+    json_close(out, ']');
+    json_open(out, "log", '[');
     for (size_t i = 0; i < LAB_ENTRIES_MAX && frame->first_entry + i <= member->last; i++) {
-        buf_printf(out, "[%" PRIu64 ",", member->entries[i].term);
-        scene_add_string(out, NULL, member->entries[i].text);
-        scene_add_string(out, NULL, look_of_entry(frame, number, frame->first_entry + i));
-        scene_end(out, ']');
+        json_open(out, NULL, '[');
+        json_add_uint(out, NULL, member->entries[i].term);
+        json_add_go_string(out, NULL, member->entries[i].text);
+        json_add_go_string(out, NULL, look_of_entry(frame, number, frame->first_entry + i));
+        json_close(out, ']');
     }
-    scene_end(out, ']');
+    json_close(out, ']');
 
     struct lab_field fields[LAB_FIELDS_MAX];
     size_t count = lab_member_fields(frame, number, fields);
-    buf_append_string(out, "\"variables\":[");
-    for (size_t i = 0; i < OWN_VARIABLES; i++) scene_add_string(out, NULL, i < count ? fields[i].value : "");
-    scene_end(out, ']');
+    json_open(out, "variables", '[');
+    for (size_t i = 0; i < OWN_VARIABLES; i++)
+        json_add_go_string(out, NULL, i < count ? fields[i].value : "");
+    json_close(out, ']');
     end_part(writer);
 }
 
 static void write_message(struct writer *writer, const struct lab_message *message)
 {
-    buf_printf(&writer->part,
-               "\"number\":%" PRIu64
-               ",\"from\":%d,\"to\":%d,\"sent\":%.2f,\"arrives\":%.2f,\"routine\":%d,\"no\":%d,\"reply\":%d,",
-               message->number, message->from, message->to, (double)message->sent_at / 1e6,
-               (double)message->arrives / 1e6, message->is_routine, message->reject,
-               raft_message_type_is_response(message->type));
+    json_add_uint(&writer->part, "number", message->number);
+    json_add_int(&writer->part, "from", message->from);
+    json_add_int(&writer->part, "to", message->to);
+    buf_printf(json_key(&writer->part, "sent"), "%.2f", (double)message->sent_at / 1e6);
+    buf_printf(json_key(&writer->part, "arrives"), "%.2f", (double)message->arrives / 1e6);
+    json_add_int(&writer->part, "routine", message->is_routine);
+    json_add_int(&writer->part, "no", message->reject);
+    json_add_int(&writer->part, "reply", raft_message_type_is_response(message->type));
     lab_message_word(message, &writer->text);
     scene_take_string(&writer->part, "word", &writer->text);
     lab_message_heading(message, "→", &writer->text);
@@ -140,9 +131,10 @@ static void write_message(struct writer *writer, const struct lab_message *messa
 
     struct lab_field fields[LAB_FIELDS_MAX];
     size_t count = lab_message_fields(message, fields);
-    buf_append_string(&writer->part, "\"fields\":[");
-    for (size_t i = 0; i < count; i++) add_pair(&writer->part, fields[i].name, fields[i].value);
-    scene_end(&writer->part, ']');
+    json_open(&writer->part, "fields", '[');
+    for (size_t i = 0; i < count; i++)
+        scene_add_row(&writer->part, LAB_LIST(fields[i].name, fields[i].value));
+    json_close(&writer->part, ']');
     end_part(writer);
 }
 
@@ -152,26 +144,31 @@ static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
     struct buf *out = &writer->part;
     lab_say(&writer->text, SAY_MENU_BEHAVIOUR, lab_behaviour_name(frame));
     scene_take_string(out, "behaviour", &writer->text);
-    buf_printf(out, "\"committed\":%" PRIu64 ",\"longestTimeout\":%g,\"hasRoles\":%d,", frame->committed,
-               (double)lab_longest_timeout(frame) / 1e6, !frame->settings.is_without_raft);
+    json_add_uint(out, "committed", frame->committed);
+    buf_printf(json_key(out, "longestTimeout"), "%g", (double)lab_longest_timeout(frame) / 1e6);
+    json_add_int(out, "hasRoles", !frame->settings.is_without_raft);
 
-    scene_add_string(out, "firedBy", lab_name(frame->fired_by));
-    buf_append_string(out, "\"fired\":[");
+    json_add_go_string(out, "firedBy", lab_name(frame->fired_by));
+    json_open(out, "fired", '[');
     for (unsigned i = 0; i < LAB_STEPS; i++)
-        if ((frame->fired >> i & 1) != 0) buf_printf(out, "%u,", i);
-    scene_end(out, ']');
+        if ((frame->fired >> i & 1) != 0) json_add_uint(out, NULL, i);
+    json_close(out, ']');
 
     int leader = condition_newest_leader(frame);
-    buf_append_string(out, "\"progress\":[");
+    json_open(out, "progress", '[');
     for (size_t i = 0; leader != LAB_NOBODY && i < frame->members; i++) {
         uint64_t match = frame->member[leader].progress[i].match,
                  next = frame->member[leader].progress[i].next;
-        if ((int)i != leader && next > 0)
-            buf_printf(out, "[%" PRIu64 ",%" PRIu64 "],", next, match);
-        else
-            buf_append_string(out, "null,");
+        if ((int)i != leader && next > 0) {
+            json_open(out, NULL, '[');
+            json_add_uint(out, NULL, next);
+            json_add_uint(out, NULL, match);
+            json_close(out, ']');
+        } else {
+            json_add_null(out, NULL);
+        }
     }
-    scene_end(out, ']');
+    json_close(out, ']');
 }
 
 /* Writes each mode with the command that undoes it, and whether that restarts the run. A lesson offers no undo. */
@@ -180,51 +177,52 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
     struct lab_modes modes;
     lab_find_modes(frame, &modes);
 
-    buf_append_string(&writer->part, "\"modes\":[");
+    json_open(&writer->part, "modes", '[');
     for (size_t i = 0; i < modes.count; i++) {
         const struct lab_command *undo = NULL;
         if (controller_page_open(writer->controller) == NULL)
             error_free(lab_command_find(modes.items[i].undo, &undo));
 
-        buf_append_byte(&writer->part, '[');
-        scene_add_string(&writer->part, NULL, modes.items[i].text);
+        json_open(&writer->part, NULL, '[');
+        json_add_go_string(&writer->part, NULL, modes.items[i].text);
         if (undo != NULL) {
-            scene_add_string(&writer->part, NULL, modes.items[i].undo);
-            buf_printf(&writer->part, "%d,", undo->kind == LAB_SETUP);
+            json_add_go_string(&writer->part, NULL, modes.items[i].undo);
+            json_add_int(&writer->part, NULL, undo->kind == LAB_SETUP);
         }
-        scene_end(&writer->part, ']');
+        json_close(&writer->part, ']');
     }
-    scene_end(&writer->part, ']');
+    json_close(&writer->part, ']');
 }
 
 /* Writes the clients, the properties and the last events. */
 static void write_rest(struct writer *writer, const struct lab_frame *frame)
 {
     struct buf *out = &writer->part;
-    buf_append_string(out, "\"calls\":[");
+    json_open(out, "calls", '[');
     for (size_t i = 0; i < frame->call_count && i < 2; i++) {
         const struct lab_call *call = &frame->calls[i];
-        buf_printf(out, "{\"member\":%d,", call->member);
+        json_open(out, NULL, '{');
+        json_add_int(out, "member", call->member);
         lab_call_request(call, &writer->text);
         scene_take_string(out, "asked", &writer->text);
-        scene_add_string(out, "look",
-                         call->state == LAB_CALL_WAITS    ? "waits"
-                         : call->state < LAB_CALL_TIMEOUT ? "good"
-                                                          : "bad");
+        json_add_go_string(out, "look",
+                           call->state == LAB_CALL_WAITS    ? "waits"
+                           : call->state < LAB_CALL_TIMEOUT ? "good"
+                                                            : "bad");
         lab_call_answer(call, &writer->text);
         scene_take_string(&writer->part, "answer", &writer->text);
-        scene_end(out, '}');
+        json_close(out, '}');
     }
-    scene_end(out, ']');
-    buf_append_string(out, "\"broken\":[");
+    json_close(out, ']');
+    json_open(out, "broken", '[');
     for (enum lab_property i = 0; i < LAB_PROPERTIES && frame->is_checked; i++) {
         if (frame->violations[i].is_broken) lab_violation_text(frame, i, &writer->text);
         scene_take_string(&writer->part, NULL, &writer->text);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     write_modes(writer, frame);
     write_figure_2(writer, frame);
-    buf_append_string(out, "\"notes\":[");
+    json_open(out, "notes", '[');
     size_t most = writer->share != NULL ? NOTES_RECORDED : LAB_NOTES_MAX; /* to keep recordings small */
     for (size_t i = 0; i < frame->note_count && i < most && frame->notes[i].event > 0; i++) {
         struct lab_note note = frame->notes[i];
@@ -232,12 +230,13 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
             continue; /* `begin` changes nothing in the cluster */
         if (note.kind == LAB_NOTE_ACTION && lab_spoken() != LAB_ENGLISH)
             menu_translate_action(note.text, sizeof(note.text));
-        buf_printf(out, "[%.2f,", (double)note.at / 1e6);
+        json_open(out, NULL, '[');
+        buf_printf(json_key(out, NULL), "%.2f", (double)note.at / 1e6);
         lab_note_text(frame, &note, &writer->text);
         scene_take_string(out, NULL, &writer->text);
-        scene_end(out, ']');
+        json_close(out, ']');
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     end_part(writer);
 }
 
@@ -248,37 +247,38 @@ static void write_page(struct writer *writer, const struct lab_picture *picture)
     enum controller_lesson state = controller_lesson(writer->controller);
     bool offers = controller_offers_choices(writer->controller);
     struct buf *out = &writer->part;
-    scene_add_string(out, "title", picture->title);
-    buf_printf(out, "\"waits\":%d,\"heartbeats\":%d,\"texts\":[",
-               page != NULL && state != CONTROLLER_PLAYS_SCENE, picture->shows_heartbeats);
+    json_add_go_string(out, "title", picture->title);
+    json_add_int(out, "waits", page != NULL && state != CONTROLLER_PLAYS_SCENE);
+    json_add_int(out, "heartbeats", picture->shows_heartbeats);
+    json_open(out, "texts", '[');
     for (size_t i = 0; i + offers < picture->panel_count; i++) {
         enum style style = picture->panel[i].style;
-        buf_append_byte(out, '[');
-        scene_add_string(out, NULL,
-                         style == STYLE_ACCENT    ? "ask"
-                         : style == STYLE_WARNING ? "task"
-                         : style == STYLE_BAD     ? "bad"
-                         : style == STYLE_GOOD    ? "good"
-                                                  : "");
-        scene_add_string(out, NULL, picture->panel[i].text);
-        scene_end(out, ']');
+        const char *look = style == STYLE_ACCENT    ? "ask"
+                           : style == STYLE_WARNING ? "task"
+                           : style == STYLE_BAD     ? "bad"
+                           : style == STYLE_GOOD    ? "good"
+                                                    : "";
+        scene_add_row(out, LAB_LIST(look, picture->panel[i].text));
     }
-    if (picture->aside != NULL) add_pair(out, "dim", picture->aside);
-    scene_end(out, ']');
+    if (picture->aside != NULL) scene_add_row(out, LAB_LIST("dim", picture->aside));
+    json_close(out, ']');
 
-    buf_printf(out, "\"isLarge\":%d,\"hasLetters\":%d,\"parts\":[", picture->is_large, picture->has_letters);
+    json_add_int(out, "isLarge", picture->is_large);
+    json_add_int(out, "hasLetters", picture->has_letters);
+    json_open(out, "parts", '[');
     for (enum lab_part i = 0; i < LAB_PARTS; i++)
-        if ((picture->pointed >> i & 1) != 0) scene_add_string(out, NULL, lab_part_value(i).name + 1);
-    scene_end(out, ']');
+        if ((picture->pointed >> i & 1) != 0) json_add_go_string(out, NULL, lab_part_value(i).name + 1);
+    json_close(out, ']');
 
-    buf_printf(out, "\"isTask\":%d,\"hasVerdict\":%d,\"right\":%zu,\"choices\":[",
-               state == CONTROLLER_WAITS_FOR_TASK, controller_shows_verdict(writer->controller),
-               offers ? page->right - 1 : 0);
+    json_add_int(out, "isTask", state == CONTROLLER_WAITS_FOR_TASK);
+    json_add_int(out, "hasVerdict", controller_shows_verdict(writer->controller));
+    json_add_uint(out, "right", offers ? page->right - 1 : 0);
+    json_open(out, "choices", '[');
     for (size_t i = 0; offers && i < page->choices.count; i++) {
         controller_phrase(writer->controller, &page->choices.items[i], &writer->text);
         scene_take_string(&writer->part, NULL, &writer->text);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
     end_part(writer);
 }
 
@@ -288,19 +288,19 @@ void scene_write(struct controller *controller, scene_share *share, void *contex
     struct lab_picture picture;
     controller_picture(controller, &picture);
     const struct lab_frame *frame = picture.frame;
-    buf_append_byte(&writer.part, '{');
+    json_open(&writer.part, NULL, '{');
     write_page(&writer, &picture);
     write_rest(&writer, frame);
-    buf_append_byte(out, '[');
+    json_open(out, NULL, '[');
     for (size_t i = 0; i < frame->members; i++) write_member(&writer, frame, i);
-    scene_end(out, ']');
-    buf_append_byte(out, '[');
+    json_close(out, ']');
+    json_open(out, NULL, '[');
     for (size_t i = 0; i < lab_messages_shown(frame); i++) write_message(&writer, &frame->messages[i]);
-    scene_end(out, ']');
-    buf_append_byte(out, '[');
+    json_close(out, ']');
+    json_open(out, NULL, '[');
     for (size_t i = 0; i < frame->members; i++)
-        buf_printf(out, "%" PRId64 ",", lab_time_left(frame, &frame->member[i]) / MILLISECOND);
-    scene_end(out, ']');
+        json_add_int(out, NULL, lab_time_left(frame, &frame->member[i]) / MILLISECOND);
+    json_close(out, ']');
     buf_deinit(&writer.part);
     buf_deinit(&writer.text);
 }
@@ -315,21 +315,21 @@ void scene_write_words(struct buf *out)
 #include "tui/lab/web/words.def"
 #undef WORD
     };
-    buf_append_string(out, "\"words\":{");
+    json_open(out, "words", '{');
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        scene_add_string(out, words[i].name, lab_text(words[i].text));
-    scene_end(out, '}');
-    buf_append_string(out, "\"properties\":[");
+        json_add_go_string(out, words[i].name, lab_text(words[i].text));
+    json_close(out, '}');
+    json_open(out, "properties", '[');
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        add_pair(out, lab_property_title(i), lab_property_text(i));
-    scene_end(out, ']');
+        scene_add_row(out, LAB_LIST(lab_property_title(i), lab_property_text(i)));
+    json_close(out, ']');
 
-    buf_append_string(out, "\"summary\":[");
+    json_open(out, "summary", '[');
     for (enum lab_step i = 0; i < LAB_STEPS; i++) {
         struct buf text = {0};
         buf_printf(&text, "%s (%s)", lab_step_text(i), lab_step_source(i));
-        add_pair(out, lab_step_heading(i), buf_string(&text));
+        scene_add_row(out, LAB_LIST(lab_step_heading(i), buf_string(&text)));
         buf_deinit(&text);
     }
-    scene_end(out, ']');
+    json_close(out, ']');
 }

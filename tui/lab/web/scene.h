@@ -7,19 +7,17 @@
 
 #include "tui/lab/controller.h"
 
-/* Appends what stands for a part in the scene, with a comma. */
+/* A callback that stores a part elsewhere, and adds a reference to it to the scene. */
 typedef void scene_share(void *context, const char *part, struct buf *out);
 
-/* Appends the five values, each with a comma. `share` NULL: each part stands for itself. */
+/* Adds the scene's five values to an open array. If `share` is NULL, the parts are written in place. */
 void scene_write(struct controller *controller, scene_share *share, void *context, struct buf *out);
 /* Appends the members "words", "summary" and "properties", which every page needs. */
 void scene_write_words(struct buf *out);
 
-/* Each of these ends with a comma. `name` is NULL within a list. No text can end a script element. */
-void scene_add_string(struct buf *out, const char *name, const char *text);
-/* The same, and empties `text`. */
+/* Adds a JSON string that is safe inside a script element, and empties `text`. `name` is NULL within an array. */
 void scene_take_string(struct buf *out, const char *name, struct buf *text);
-/* Closes a list or an object, in place of its last comma. */
-void scene_end(struct buf *out, char bracket);
+/* Adds an array of such strings. `cells` ends with NULL. */
+void scene_add_row(struct buf *out, const char *const *cells);
 
 #endif

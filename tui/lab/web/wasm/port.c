@@ -1,4 +1,5 @@
 /* Replaces the operating system in the WebAssembly build: files that the page has handed over, downloads, and memory. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/parallel.h"
 #include "fs/replacement.h"
@@ -46,7 +47,7 @@ void port_add_file(char *path, const void *data, size_t size)
 {
     size_t at = find_file(path);
     if (at == file_count) {
-        files = mem_realloc(files, ++file_count * sizeof(*files));
+        ARRAY_ADD(files, file_count, (struct file){0});
     } else {
         free(files[at].path);
         free((void *)files[at].content.data);
