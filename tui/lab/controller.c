@@ -413,9 +413,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
     TRY(check_replacement(controller, path, words->rest));
     /* After a step through the past, the actions of this very event are still due. They are saved, too. */
-    char line[32];
-    snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(controller->session)->event));
-    TRY(session_do(controller->session, line));
+    TRY(session_do(controller->session, LAB_GO_TO(session_frame(controller->session)->event)));
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     controller_write_bookmark(controller, &text);

@@ -184,11 +184,10 @@ static void describe_answer(const struct panel *panel)
 static void describe_result(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
-    const struct lesson_lines check = {.lines = {page->check}, .count = 1};
     struct buf *out = add_paragraph(panel, STYLE_GOOD), situation = {0};
     buf_append_string(out, panel->controller->glyphs->ascii ? "+ " : "✓ ");
     lab_situation(panel->frame, &situation);
-    if (lesson_say(&page->done) != NULL && lesson_unmet(&check, panel->frame) == NULL &&
+    if (lesson_say(&page->done) != NULL && condition_holds(panel->frame, page->check) &&
         controller_may_say(panel->controller, &page->done, &page->then))
         say_phrase(panel, &page->done, out);
     else
@@ -334,17 +333,17 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     int x = 1, end = canvas->width;
     controller->button_count = 0;
     for (size_t i = 0; i < 2; i++) {
-        error_free(lab_command_find(last[i], &command));
+        command = lab_command_of_line(last[i]);
         const char *label = lab_text(command->label);
         end -= canvas_text_width(canvas, bytes_from_string(label)) + 4;
     }
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
-        error_free(lab_command_find(waits ? "show" : "go", &command));
+        command = lab_command_of_line(waits ? "show" : "go");
         if (!waits || controller_page_open(controller)->show.count > 0)
             x = draw_button(controller, canvas, x, y, command,
                             lab_text(waits ? SAY_KEY_SHOW : controller_enter_label(controller)));
-        error_free(lab_command_find("hint", &command));
+        command = lab_command_of_line("hint");
         if (waits && controller->hints < controller_page_open(controller)->hints.count)
             x = draw_button(controller, canvas, x, y, command, lab_text(SAY_KEY_HINT));
     }
@@ -359,7 +358,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
         if (x + width + 2 <= end) x = draw_button(controller, canvas, x, y, command, label);
     }
     for (size_t i = 0; i < 2; i++) {
-        error_free(lab_command_find(last[i], &command));
+        command = lab_command_of_line(last[i]);
         end = draw_button(controller, canvas, end, y, command, lab_text(command->label));
     }
 }

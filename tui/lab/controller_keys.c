@@ -146,10 +146,7 @@ static void handle_click(struct controller *controller, const struct input *inpu
         type(controller, "branch");
     } else if (input->y == places->time_line) {
         uint64_t end = session_journal(controller->session)->end;
-        char *line =
-            mem_printf("to %llu", (unsigned long long)(end * (uint64_t)input->x / (uint64_t)places->width));
-        error_free(controller_do(controller, line));
-        free(line);
+        error_free(controller_do(controller, LAB_GO_TO(end * (uint64_t)input->x / (uint64_t)places->width)));
     } else {
         for (size_t i = 0; i < places->count; i++) {
             const struct lab_place *place = &places->items[i];

@@ -45,17 +45,9 @@ enum lab_part controller_missing_part(const struct controller *controller)
 
 /* ---- checking a page's preconditions ---- */
 
-/* A lesson's conditions are valid. */
-static bool holds_in(const struct lab_frame *frame, const char *condition)
-{
-    bool result = false;
-    error_free(condition_test(condition, frame, &result));
-    return result;
-}
-
 static bool holds(const struct controller *controller, const char *condition)
 {
-    return holds_in(session_frame(controller->session), condition);
+    return condition_holds(session_frame(controller->session), condition);
 }
 
 int controller_candidate(const struct controller *controller)
@@ -71,8 +63,8 @@ static const char *unmet_by_names(const struct lab_frame *frame, const struct la
 {
     const char *text = lesson_say(phrase);
     if (text == NULL) return NULL;
-    if (strstr(text, "{leader}") != NULL && !holds_in(frame, "leader")) return "leader";
-    return strstr(text, "{candidate}") != NULL && !holds_in(frame, "candidate") ? "candidate" : NULL;
+    if (strstr(text, "{leader}") != NULL && !condition_holds(frame, "leader")) return "leader";
+    return strstr(text, "{candidate}") != NULL && !condition_holds(frame, "candidate") ? "candidate" : NULL;
 }
 
 static const char *unmet_premise(const struct lesson *lesson, const struct lab_frame *frame,
@@ -144,7 +136,7 @@ static bool is_page_true(const struct controller *controller, const struct lab_f
     const struct lesson_page *page = controller_page_open(controller);
     if (controller->state != PAGE_DONE || controller->lesson->is_homework)
         return detour_in(controller, frame).reason == SAY_NOTHING;
-    return holds_in(frame, page->check) &&
+    return condition_holds(frame, page->check) &&
            unmet_premise(controller->lesson, frame, &page->done, &page->then) == NULL;
 }
 
@@ -281,11 +273,7 @@ static bool go_back_to_goal(struct controller *controller, const struct lesson_p
     if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
     bool goes = is_reached && session_frame(replay)->event < now &&
                 is_within_limits(controller->lesson, page, session_frame(replay));
-    if (goes) {
-        char line[32];
-        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
-        error = controller_run(controller, line);
-    }
+    if (goes) error = controller_run(controller, LAB_GO_TO(session_frame(replay)->event));
     error_free(error);
     session_free(replay);
     return goes;
@@ -362,8 +350,7 @@ static bool count_within_limits(const struct controller *controller, const char 
 
 bool controller_allows(const struct controller *controller, const char *line)
 {
-    const struct lab_command *command = NULL;
-    error_free(lab_command_find(line, &command));
+    const struct lab_command *command = lab_command_of_line(line);
     if (command == NULL || command->kind != LAB_CHANGE ||
         controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK)
         return true;
@@ -436,7 +423,6 @@ static bool has_repeated_action(const struct controller *controller, uint64_t fr
 void controller_return_to_hidden_goal(struct controller *controller, uint64_t from)
 {
     uint64_t event;
-    char line[32];
     if (controller_page_open(controller) == NULL || !controller->lesson->is_homework ||
         controller->state != PAGE_TASK || controller->dead_end.reason != SAY_NOTHING ||
         controller->play_until != NULL)
@@ -444,8 +430,7 @@ void controller_return_to_hidden_goal(struct controller *controller, uint64_t fr
     if (!has_repeated_action(controller, from) ||
         !grade_passes(controller->lesson, controller->session, &event))
         return;
-    snprintf(line, sizeof(line), "to %s", LAB_NUMBER(event));
-    if (run(controller, line)) end_task(controller);
+    if (run(controller, LAB_GO_TO(event))) end_task(controller);
 }
 
 void controller_return_to_goal(struct controller *controller, uint64_t from)
@@ -589,7 +574,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
 static void go_to(struct controller *controller, uint64_t event)
 {
     controller->plays = false;
-    error_free(run_with(controller, "to", LAB_NUMBER(event)));
+    error_free(controller_run(controller, LAB_GO_TO(event)));
 }
 
 static void return_to_anchor(struct controller *controller)
@@ -727,9 +712,7 @@ static struct error *recall_actions(struct controller *controller, struct sessio
     uint64_t end = session_frame(controller->session)->event;
     for (size_t i = session_journal(replay)->count; i < journal->count && journal->actions[i].event <= end;
          i++) {
-        char line[32];
-        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(journal->actions[i].event));
-        TRY(session_do(replay, line));
+        TRY(session_do(replay, LAB_GO_TO(journal->actions[i].event)));
         TRY(session_do(replay, journal->actions[i].line));
         controller_remember_action(controller, journal->actions[i].line, i + 1, 0, session_frame(replay));
     }
@@ -759,7 +742,7 @@ static struct error *resume_homework(struct controller *controller, struct lesso
     else
         return_to_task(controller);
     TRY(recall_actions(controller, replay));
-    TRY(run_with(controller, "to", LAB_NUMBER(frame->event)));
+    TRY(controller_run(controller, LAB_GO_TO(frame->event)));
     controller_look_at_lesson(controller, false);
     controller_return_to_goal(controller, 0);
     return NULL;

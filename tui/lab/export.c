@@ -130,11 +130,8 @@ static void let_time_pass(struct film *film)
 {
     film->time += FRAME_TIME;
     controller_advance(film->controller, FRAME_TIME);
-    if (session_frame(film->session)->event >= film->end) {
-        char line[32];
-        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(film->end));
-        error_free(controller_do(film->controller, line));
-    }
+    if (session_frame(film->session)->event >= film->end)
+        error_free(controller_do(film->controller, LAB_GO_TO(film->end)));
     tell_news(film);
     take_picture(film);
 }

@@ -74,8 +74,7 @@ static struct error *missing(enum lab_text why, const char *condition, const str
 static struct error *judge(const struct lesson *lesson, const struct lab_frame *frame)
 {
     const struct lesson_page *page = &lesson->pages[lesson->page_count - 1];
-    const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
-    TRY(missing(SAY_GRADE_GOAL, lesson_unmet(&goal, frame), frame));
+    if (!condition_holds(frame, page->check)) return missing(SAY_GRADE_GOAL, page->check, frame);
     TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
     if (lesson_lost(page, frame) == NULL) return NULL;
     struct buf reason = {0};
@@ -103,10 +102,8 @@ static bool has_passed_now(const struct session *session, const struct lesson *l
 /* Goes on to the event `end`, or to a moment of success on the way there. */
 static struct error *go_on(struct session *session, const struct lesson *lesson, uint64_t end)
 {
-    char line[32];
     TRY(session_go_until(session, end, lesson->pages[lesson->page_count - 1].check));
-    snprintf(line, sizeof(line), "to %" PRIu64, end);
-    return has_passed_now(session, lesson) ? NULL : session_do(session, line);
+    return has_passed_now(session, lesson) ? NULL : session_do(session, LAB_GO_TO(end));
 }
 
 /* A student may have played on after reaching the goal, so the first moment of success counts. */

@@ -270,8 +270,7 @@ static bool is_phrase(const struct line_key *key)
 
 static bool is_setup(const char *line)
 {
-    const struct lab_command *command = NULL;
-    error_free(lab_command_find(line, &command));
+    const struct lab_command *command = lab_command_of_line(line);
     return command != NULL && command->kind == LAB_SETUP;
 }
 
@@ -725,11 +724,8 @@ void lesson_free(struct lesson *lesson)
 
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame)
 {
-    for (size_t i = 0; i < conditions->count; i++) {
-        bool holds = false;
-        error_free(condition_test(conditions->lines[i], frame, &holds));
-        if (!holds) return conditions->lines[i];
-    }
+    for (size_t i = 0; i < conditions->count; i++)
+        if (!condition_holds(frame, conditions->lines[i])) return conditions->lines[i];
     return NULL;
 }
 
@@ -743,10 +739,8 @@ enum lab_rule lesson_forbidden_rule(const struct lesson *homework, const struct 
 
 const char *lesson_forbidden_command(const struct lesson *lesson, const struct lab_frame *frame)
 {
-    for (size_t i = 0; i < lesson->command_limit_count && frame->tally.has_begun; i++) {
-        const struct lesson_lines limit = {.lines = {lesson->command_limits[i]}, .count = 1};
-        if (lesson_unmet(&limit, frame) != NULL) return lesson->command_limits[i];
-    }
+    for (size_t i = 0; i < lesson->command_limit_count && frame->tally.has_begun; i++)
+        if (!condition_holds(frame, lesson->command_limits[i])) return lesson->command_limits[i];
     return NULL;
 }
 
@@ -763,9 +757,7 @@ const char *lesson_broken_limit(const struct lesson *homework, const struct lab_
 
 const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *frame)
 {
-    bool holds = false;
-    if (page->lost != NULL) error_free(condition_test(page->lost, frame, &holds));
-    return holds ? page->lost : NULL;
+    return page->lost != NULL && condition_holds(frame, page->lost) ? page->lost : NULL;
 }
 
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,

@@ -6,6 +6,7 @@
 #include "tui/lab/words/words.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { FUTURES_MAX = 4096 };
 
@@ -158,11 +159,6 @@ struct search {
     struct lab_safe safe;
 };
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static struct prefix whole_log(const struct search *search, int member)
 {
     return (struct prefix){(uint32_t)member, (uint32_t)search->frame->member[member].last};
@@ -185,8 +181,8 @@ static struct log_end end_of_prefix(const struct search *search, struct prefix l
 
 static uint64_t shared_by(const struct search *search, struct prefix one, struct prefix other)
 {
-    uint64_t length = lower(one.length, other.length);
-    return one.source == other.source ? length : lower(length, search->shared[one.source][other.source]);
+    uint64_t length = MIN(one.length, other.length);
+    return one.source == other.source ? length : MIN(length, search->shared[one.source][other.source]);
 }
 
 static bool leads_or_may(const struct lab_frame *frame, int number)

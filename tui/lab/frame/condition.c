@@ -22,24 +22,12 @@ static bool is_awake(const struct lab_member *member)
     return member->life == LAB_UP;
 }
 
-static bool hear_each_other(const struct lab_frame *frame, size_t a, size_t b)
-{
-    return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
-}
-
-static size_t count_voters(const struct lab_frame *frame)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < frame->members; i++) count += frame->member[i].is_voter;
-    return count;
-}
-
 static bool has_majority_around(const struct lab_frame *frame, size_t center)
 {
     size_t near = 0;
     for (size_t i = 0; i < frame->members; i++)
-        near += is_awake(&frame->member[i]) && frame->member[i].is_voter && hear_each_other(frame, center, i);
-    return near > count_voters(frame) / 2;
+        near += is_awake(&frame->member[i]) && frame->member[i].is_voter && lab_are_linked(frame, center, i);
+    return near > lab_voter_count(frame) / 2;
 }
 
 static int find_leader(const struct lab_frame *frame, bool needs_majority)
@@ -154,7 +142,7 @@ static bool has_caught_up(const struct lab_frame *frame, bool needs_equal_logs)
     const struct lab_member *leader = &frame->member[number];
     for (size_t i = 0; i < frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
-        if (!is_awake(member) || !hear_each_other(frame, i, (size_t)number)) continue;
+        if (!is_awake(member) || !lab_are_linked(frame, i, (size_t)number)) continue;
         if (member->leader != number || member->term != leader->term || member->applied < leader->commit ||
             member->last < leader->last || leader->progress[i].match != leader->last ||
             leader->progress[i].next != leader->last + 1 ||
@@ -181,7 +169,7 @@ static bool are_same(const struct question *question)
     if (frame->behaviour == LAB_PAPER) return has_caught_up(frame, true);
     for (size_t i = 0; i < frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
-        if (!is_awake(member) || !hear_each_other(frame, i, (size_t)leader)) continue;
+        if (!is_awake(member) || !lab_are_linked(frame, i, (size_t)leader)) continue;
         if (member->leader != leader || member->last != frame->member[leader].last ||
             member->applied != member->last || member->key_count != frame->member[leader].key_count)
             return false;
@@ -201,23 +189,23 @@ static bool is_settled(const struct question *question)
     return frame->message_count == 0 && are_same(question);
 }
 
-static bool believes_to_lead(const struct question *question)
+static bool has_role(const struct question *question, enum raft_role role)
 {
     for (size_t i = 0; i < question->frame->members; i++) {
         const struct lab_member *member = &question->frame->member[i];
-        if (concerns(question, i) && is_awake(member) && member->role == RAFT_LEADER) return true;
+        if (concerns(question, i) && is_awake(member) && member->role == role) return true;
     }
     return false;
 }
 
+static bool believes_to_lead(const struct question *question)
+{
+    return has_role(question, RAFT_LEADER);
+}
+
 static bool is_candidate(const struct question *question)
 {
-    for (size_t i = 0; i < question->frame->members; i++) {
-        const struct lab_member *member = &question->frame->member[i];
-        if (!concerns(question, i)) continue;
-        if (is_awake(member) && member->role == RAFT_CANDIDATE) return true;
-    }
-    return false;
+    return has_role(question, RAFT_CANDIDATE);
 }
 
 static bool follows(const struct question *question)
@@ -266,7 +254,7 @@ static bool is_alone(const struct question *question)
             continue;
         size_t heard = 0;
         for (size_t k = 0; k < question->frame->members; k++)
-            heard += k != i && hear_each_other(question->frame, i, k);
+            heard += k != i && lab_are_linked(question->frame, i, k);
         if (heard == 0 && concerns(question, i)) return true;
     }
     return false;
@@ -426,7 +414,7 @@ static bool is_split(const struct question *question)
         votes += own;
         if (own > most) most = own;
     }
-    return candidates > 1 && votes == count_voters(frame) && most <= count_voters(frame) / 2;
+    return candidates > 1 && votes == lab_voter_count(frame) && most <= lab_voter_count(frame) / 2;
 }
 
 static bool has_term(const struct question *question)
@@ -440,7 +428,7 @@ static bool has_term(const struct question *question)
 static bool has_voters(const struct question *question)
 {
     int leader = condition_leader(question->frame);
-    return leader != LAB_NOBODY && count_voters(question->frame) == strtoull(question->text, NULL, 10);
+    return leader != LAB_NOBODY && lab_voter_count(question->frame) == strtoull(question->text, NULL, 10);
 }
 
 static bool is_learning(const struct question *question)
@@ -924,6 +912,13 @@ static struct error *go_through(const char *text, const struct lab_frame *frame,
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
 {
     return go_through(text, frame, holds, NULL, false);
+}
+
+bool condition_holds(const struct lab_frame *frame, const char *text)
+{
+    bool holds = false;
+    error_free(condition_test(text, frame, &holds));
+    return holds;
 }
 
 /* ---- parts that can never change ---- */

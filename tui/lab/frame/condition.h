@@ -16,6 +16,8 @@
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
     __attribute__((warn_unused_result));
 
+/* Evaluates a condition that is known to be valid. */
+bool condition_holds(const struct lab_frame *frame, const char *text);
 /* Validates a condition, and also fails if a part can never change: it names none of the `most` members, or a text that
  * nothing has. `check_action` is given each kind of action that is counted. */
 struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))

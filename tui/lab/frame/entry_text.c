@@ -101,9 +101,7 @@ static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, ch
 {
     if (request->compaction != NULL)
         snprintf(text, LAB_TEXT, "compact %lld", (long long)request->compaction->revision);
-    else if (request->cluster_member_attr_set != NULL)
-        snprintf(text, LAB_TEXT, "sys");
-    else if (request->cluster_version_set != NULL)
+    else if (request->cluster_member_attr_set != NULL || request->cluster_version_set != NULL)
         snprintf(text, LAB_TEXT, "sys");
     else
         snprintf(text, LAB_TEXT, "other");

@@ -279,23 +279,9 @@ size_t lab_find_flaws(const struct lab_frame *frame, struct lab_flaw flaws[LAB_F
 void lab_flaw_text(const struct lab_flaw *flaw, struct buf *out)
 {
     static const enum lab_text texts[] = {
-        [LAB_FLAW_GAP] = SAY_FLAW_GAP,
-        [LAB_FLAW_TERM_FALLS] = SAY_FLAW_TERM_FALLS,
-        [LAB_FLAW_TERM_BEHIND_LOG] = SAY_FLAW_TERM_BEHIND_LOG,
-        [LAB_FLAW_LOGS_DIFFER] = SAY_FLAW_LOGS_DIFFER,
-        [LAB_FLAW_TERM_FORKS] = SAY_FLAW_TERM_FORKS,
-        [LAB_FLAW_TERM_ZERO] = SAY_FLAW_TERM_ZERO,
-        [LAB_FLAW_TWO_LEADERS] = SAY_FLAW_TWO_LEADERS,
-        [LAB_FLAW_LEADER_LACKS] = SAY_FLAW_LEADER_LACKS,
-        [LAB_FLAW_OWN_VOTE] = SAY_FLAW_OWN_VOTE,
-        [LAB_FLAW_CANDIDATE_HAS_ENTRY] = SAY_FLAW_CANDIDATE_HAS_ENTRY,
-        [LAB_FLAW_NO_CANDIDATE] = SAY_FLAW_NO_CANDIDATE,
-        [LAB_FLAW_VOTE_FOR_OLDER] = SAY_FLAW_VOTE_FOR_OLDER,
-        [LAB_FLAW_NOT_ELECTED] = SAY_FLAW_NOT_ELECTED,
-        [LAB_FLAW_COMMIT_BEYOND_LOG] = SAY_FLAW_COMMIT_BEYOND_LOG,
-        [LAB_FLAW_COMMIT_UNSAFE] = SAY_FLAW_COMMIT_UNSAFE,
-        [LAB_FLAW_NO_COMMITTER] = SAY_FLAW_NO_COMMITTER,
-        [LAB_FLAW_TOO_MANY_FORKS] = SAY_FLAW_TOO_MANY_FORKS,
+#define FLAW(name) SAY_FLAW_##name,
+#include "tui/lab/frame/flaws.def"
+#undef FLAW
     };
     const struct lab_value values[] = {{"member", lab_name(flaw->member)},
                                        {"other", lab_name(flaw->other)},

@@ -42,23 +42,9 @@ struct lab_settings {
 };
 
 enum lab_flaw_kind {
-    LAB_FLAW_GAP,
-    LAB_FLAW_TERM_FALLS,
-    LAB_FLAW_TERM_BEHIND_LOG,
-    LAB_FLAW_LOGS_DIFFER,
-    LAB_FLAW_TERM_FORKS,
-    LAB_FLAW_TERM_ZERO,
-    LAB_FLAW_TWO_LEADERS,
-    LAB_FLAW_LEADER_LACKS,
-    LAB_FLAW_OWN_VOTE,
-    LAB_FLAW_CANDIDATE_HAS_ENTRY,
-    LAB_FLAW_NO_CANDIDATE,
-    LAB_FLAW_VOTE_FOR_OLDER,
-    LAB_FLAW_NOT_ELECTED,
-    LAB_FLAW_COMMIT_BEYOND_LOG,
-    LAB_FLAW_COMMIT_UNSAFE,
-    LAB_FLAW_NO_COMMITTER,
-    LAB_FLAW_TOO_MANY_FORKS,
+#define FLAW(name) LAB_FLAW_##name,
+#include "tui/lab/frame/flaws.def"
+#undef FLAW
 };
 
 /* A reason why a state cannot occur (analysis.h). */
@@ -186,32 +172,10 @@ struct lab_message {
 };
 
 enum lab_note_kind {
-    LAB_NOTE_NONE,
-    LAB_NOTE_DELIVERED, /* a message of `type` has reached `member`; only used for the last event */
-    LAB_NOTE_REFUSED,   /* the message was lost because the receiver was down */
-    LAB_NOTE_CANDIDATE, /* the member has started an election in `term` */
-    LAB_NOTE_PRE_CANDIDATE,
-    LAB_NOTE_LEADER,
-    LAB_NOTE_FOLLOWER, /* the member was a candidate */
-    LAB_NOTE_DEPOSED,  /* the member was the leader */
-    LAB_NOTE_VOTE,     /* the member has voted for `peer` */
-    LAB_NOTE_COMMIT,   /* `index` is the highest committed index in the cluster */
-    LAB_NOTE_CUT_LOG,  /* entries from `index` on were replaced */
-    LAB_NOTE_ANSWER,   /* a client of `member` received the answer `text` */
-    LAB_NOTE_ACTION,   /* the user entered `text` */
-    LAB_NOTE_SETTING,  /* the setting `text` applies to members that start from now on */
-    LAB_NOTE_TOLD,     /* a comment by the program that controls the run: `text` */
-    LAB_NOTE_FAILED,   /* the member's storage has failed: `text` */
-    LAB_NOTE_FENCED,
-    LAB_NOTE_REMOVED,  /* the member has learnt that it was removed */
-    LAB_NOTE_SNAPSHOT, /* the member sends a snapshot to `peer` */
-    LAB_NOTE_INSTALLS, /* the member installs a snapshot that ends with `index` */
-    LAB_NOTE_JOINT,    /* the member has entered a joint configuration */
-    LAB_NOTE_LEFT_JOINT,
-    LAB_NOTE_REDIRECT, /* the member sends a client to `peer` */
-    LAB_NOTE_REPLY_LOST,
-    LAB_NOTE_REPEATED, /* the member skips entry `index`, whose serial number it has seen */
-    LAB_NOTE_BROKEN,   /* `property` is violated */
+#define NOTE(name) LAB_NOTE_##name,
+#include "tui/lab/frame/notes.def"
+#undef NOTE
+    LAB_NOTE_BROKEN, /* `property` is violated */
 };
 
 struct lab_note {
@@ -316,6 +280,18 @@ static inline bool lab_counts_vote(const struct lab_frame *frame, const struct l
                                    size_t voter)
 {
     return frame->is_live ? frame->member[voter].is_voter : candidate->voters[voter];
+}
+
+static inline size_t lab_voter_count(const struct lab_frame *frame)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < frame->members; i++) count += frame->member[i].is_voter;
+    return count;
+}
+
+static inline bool lab_are_linked(const struct lab_frame *frame, size_t a, size_t b)
+{
+    return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
 }
 
 static inline bool lab_is_safe(const struct lab_frame *frame)

@@ -324,31 +324,9 @@ void lab_call_answer(const struct lab_call *call, struct buf *out)
 void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out)
 {
     static const enum lab_text texts[] = {
-        [LAB_NOTE_NONE] = SAY_NOTE_NONE,
-        [LAB_NOTE_DELIVERED] = SAY_NOTE_DELIVERED,
-        [LAB_NOTE_REFUSED] = SAY_NOTE_REFUSED,
-        [LAB_NOTE_CANDIDATE] = SAY_NOTE_CANDIDATE,
-        [LAB_NOTE_PRE_CANDIDATE] = SAY_NOTE_PRE_CANDIDATE,
-        [LAB_NOTE_LEADER] = SAY_NOTE_LEADER,
-        [LAB_NOTE_FOLLOWER] = SAY_NOTE_FOLLOWER,
-        [LAB_NOTE_DEPOSED] = SAY_NOTE_DEPOSED,
-        [LAB_NOTE_VOTE] = SAY_NOTE_VOTE,
-        [LAB_NOTE_COMMIT] = SAY_NOTE_COMMIT,
-        [LAB_NOTE_CUT_LOG] = SAY_NOTE_CUT_LOG,
-        [LAB_NOTE_ANSWER] = SAY_NOTE_ANSWER,
-        [LAB_NOTE_ACTION] = SAY_NOTE_ACTION,
-        [LAB_NOTE_SETTING] = SAY_NOTE_SETTING,
-        [LAB_NOTE_TOLD] = SAY_NOTE_TOLD,
-        [LAB_NOTE_FAILED] = SAY_NOTE_FAILED,
-        [LAB_NOTE_FENCED] = SAY_NOTE_FENCED,
-        [LAB_NOTE_REMOVED] = SAY_NOTE_REMOVED,
-        [LAB_NOTE_SNAPSHOT] = SAY_NOTE_SNAPSHOT,
-        [LAB_NOTE_INSTALLS] = SAY_NOTE_INSTALLS,
-        [LAB_NOTE_JOINT] = SAY_NOTE_JOINT,
-        [LAB_NOTE_LEFT_JOINT] = SAY_NOTE_LEFT_JOINT,
-        [LAB_NOTE_REDIRECT] = SAY_NOTE_REDIRECT,
-        [LAB_NOTE_REPLY_LOST] = SAY_NOTE_REPLY_LOST,
-        [LAB_NOTE_REPEATED] = SAY_NOTE_REPEATED,
+#define NOTE(name) SAY_NOTE_##name,
+#include "tui/lab/frame/notes.def"
+#undef NOTE
     };
     if (note->kind == LAB_NOTE_BROKEN) {
         lab_violation_text(frame, note->property, out);
@@ -378,16 +356,11 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
 
 /* ---- summary of the cluster ---- */
 
-static bool are_linked(const struct lab_frame *frame, size_t a, size_t b)
-{
-    return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
-}
-
 /* Identifies a member's network partition by the lowest member that it can reach. */
 static size_t part_of(const struct lab_frame *frame, size_t member)
 {
     size_t first = 0;
-    while (!are_linked(frame, first, member)) first++;
+    while (!lab_are_linked(frame, first, member)) first++;
     return first;
 }
 
@@ -397,8 +370,8 @@ void lab_cuts(const struct lab_frame *frame, struct buf *out)
     bool has_parts = true;
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = a + 1; b < frame->members; b++) {
-            has_parts = has_parts && are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
-            if (!are_linked(frame, a, b))
+            has_parts = has_parts && lab_are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
+            if (!lab_are_linked(frame, a, b))
                 buf_printf(&links, "%sS%zu-S%zu", links.size > 0 ? " " : "", a + 1, b + 1);
         }
     if (!has_parts) buf_append_bytes(out, buf_bytes(&links));

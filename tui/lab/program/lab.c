@@ -1,5 +1,6 @@
 #include "tui/lab/program/lab.h"
 
+#include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/loop.h"
@@ -179,8 +180,7 @@ static void play_on(struct program *program)
 
 static void on_frame(struct loop *loop, struct loop_timer *timer)
 {
-    struct program *program =
-        (struct program *)(void *)((char *)timer - offsetof(struct program, frame_timer));
+    struct program *program = CONTAINER(timer, struct program, frame_timer);
     (void)loop;
     int64_t passed = clock_monotonic() - program->last;
     /* If this program itself was paused, that time is not played. */

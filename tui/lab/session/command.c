@@ -16,6 +16,7 @@
 #include "tui/screen/input.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define PATIENCE (60000 * MILLISECOND)
@@ -25,12 +26,6 @@ enum { EVENTS_AHEAD_MAX = 5000000 };
 
 /* Columns of the list of commands: the keys, and where the explanation begins. */
 enum { HELP_KEYS = 7, HELP_INDENT = 32 };
-
-static struct lab_frame *look(struct player *player, struct lab_frame *frame)
-{
-    stage_observe(player_stage(player), frame);
-    return frame;
-}
 
 /* ---- commands that restart the cluster ---- */
 
@@ -183,19 +178,17 @@ static struct error *run_begin(struct player *player, struct lab_words *words)
 
 static struct error *run_rule(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     enum lab_rule rule;
     bool on;
     TRY(lab_parse_rule(words, 0, &rule));
-    TRY(lab_parse_switch(lab_word(words, 1), (look(player, &frame)->rules_off >> rule & 1) == 0, &on));
+    TRY(lab_parse_switch(lab_word(words, 1), (player_frame(player)->rules_off >> rule & 1) == 0, &on));
     stage_set_rule(player_stage(player), rule, on);
     return NULL;
 }
 
 static struct error *run_find(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
-    unsigned rules_off = words->count == 0 ? look(player, &frame)->rules_off : 0;
+    unsigned rules_off = words->count == 0 ? player_frame(player)->rules_off : 0;
     for (size_t i = 0; i < words->count; i++) {
         enum lab_rule rule;
         TRY(lab_parse_rule(words, i, &rule));
@@ -297,10 +290,8 @@ static struct error *go_on(struct player *player, int64_t until, const char *con
     struct stage *stage = player_stage(player);
     bool is_new = true;
     do {
-        struct lab_frame frame;
         if (*condition == 0 || !is_new) continue;
-        stage_observe(stage, &frame);
-        TRY(condition_test(condition, &frame, holds));
+        TRY(condition_test(condition, player_frame(player), holds));
         if (*holds) return NULL;
     } while (stage_next(stage, until, &is_new));
     return NULL;
@@ -330,10 +321,10 @@ static struct error *run_until(struct player *player, struct lab_words *words)
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_CONDITION);
     TRY(go_on(player, stage_now(player_stage(player)) + PATIENCE, words->rest, &holds));
     if (holds) return NULL;
-    struct lab_frame frame;
+    const struct lab_frame *frame = player_frame(player);
     struct buf situation = {0};
-    lab_situation(look(player, &frame), &situation);
-    if (frame.holds_timers && condition_leader(&frame) == LAB_NOBODY) {
+    lab_situation(frame, &situation);
+    if (frame->holds_timers && condition_leader(frame) == LAB_NOBODY) {
         lab_say(&situation, SAY_NEXT_FACT);
         lab_say(&situation, SAY_FACT_TIMERS_OFF);
     }
@@ -347,60 +338,23 @@ static struct error *run_until(struct player *player, struct lab_words *words)
 static struct error *with_member(struct player *player, struct lab_words *words,
                                  struct error *(*act)(struct stage *stage, size_t member))
 {
-    struct lab_frame frame;
     size_t member;
-    TRY(lab_parse_member(look(player, &frame), lab_word(words, 0), &member));
+    TRY(lab_parse_member(player_frame(player), lab_word(words, 0), &member));
     return act(player_stage(player), member);
-}
-
-static struct error *run_crash(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_crash);
-}
-
-static struct error *run_restart(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_restart);
-}
-
-static struct error *run_wipe(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_wipe);
 }
 
 static struct error *run_joint(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool voters[LAB_MEMBERS_MAX], others[LAB_MEMBERS_MAX];
-    TRY(lab_parse_groups(look(player, &frame), words, 0, voters, others));
+    TRY(lab_parse_groups(player_frame(player), words, 0, voters, others));
     if (words->count > 1) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
     return stage_joint(player_stage(player), voters);
-}
-
-static struct error *run_freeze(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_freeze);
-}
-
-static struct error *run_timeout(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_time_out);
 }
 
 static struct error *run_transfer(struct player *player, struct lab_words *words)
 {
     TRY(check_etcd(player, "transfer"));
     return with_member(player, words, stage_transfer);
-}
-
-static struct error *run_promote(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_promote);
-}
-
-static struct error *run_remove(struct player *player, struct lab_words *words)
-{
-    return with_member(player, words, stage_remove);
 }
 
 static struct error *run_add(struct player *player, struct lab_words *words)
@@ -411,10 +365,8 @@ static struct error *run_add(struct player *player, struct lab_words *words)
 
 static struct error *run_pre_vote(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool on;
-    stage_observe(player_stage(player), &frame);
-    TRY(lab_parse_switch(lab_word(words, 0), frame.pre_vote, &on));
+    TRY(lab_parse_switch(lab_word(words, 0), player_frame(player)->pre_vote, &on));
     if (on) TRY(check_etcd(player, "pre-vote"));
     if (!is_paper(player)) stage_set_pre_vote(player_stage(player), on);
     return NULL;
@@ -422,10 +374,8 @@ static struct error *run_pre_vote(struct player *player, struct lab_words *words
 
 static struct error *run_check_quorum(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool on;
-    stage_observe(player_stage(player), &frame);
-    TRY(lab_parse_switch(lab_word(words, 0), frame.check_quorum, &on));
+    TRY(lab_parse_switch(lab_word(words, 0), player_frame(player)->check_quorum, &on));
     if (on) TRY(check_etcd(player, "check-quorum"));
     if (!is_paper(player)) stage_set_check_quorum(player_stage(player), on);
     return NULL;
@@ -435,40 +385,36 @@ static struct error *run_check_quorum(struct player *player, struct lab_words *w
 
 static struct error *run_cut(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
-    TRY(lab_parse_groups(look(player, &frame), words, 0, one, other));
+    TRY(lab_parse_groups(player_frame(player), words, 0, one, other));
     stage_cut(player_stage(player), one, other, true);
     return NULL;
 }
 
 static struct error *run_heal(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
     if (words->count == 0) {
         stage_heal(player_stage(player));
         return NULL;
     }
-    TRY(lab_parse_groups(look(player, &frame), words, 0, one, other));
+    TRY(lab_parse_groups(player_frame(player), words, 0, one, other));
     stage_cut(player_stage(player), one, other, false);
     return NULL;
 }
 
 static struct error *run_slow(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
     int64_t delay;
     TRY(lab_parse_time(lab_word(words, 0), 0, &delay));
-    TRY(lab_parse_groups(look(player, &frame), words, 1, one, other));
+    TRY(lab_parse_groups(player_frame(player), words, 1, one, other));
     stage_slow(player_stage(player), one, other, delay);
     return NULL;
 }
 
 static struct error *run_drop(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     uint64_t message;
     if (strcmp(lab_word(words, 0), "reply") == 0) {
         if (!is_paper(player)) return lab_error(ERROR_INVALID, SAY_ONLY_IN_PAPER, "drop reply");
@@ -479,24 +425,22 @@ static struct error *run_drop(struct player *player, struct lab_words *words)
         stage_drop_all(player_stage(player));
         return NULL;
     }
-    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    TRY(lab_parse_message(player_frame(player), lab_word(words, 0), &message));
     return stage_drop(player_stage(player), message);
 }
 
 static struct error *run_duplicate(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     uint64_t message;
-    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    TRY(lab_parse_message(player_frame(player), lab_word(words, 0), &message));
     return stage_duplicate(player_stage(player), message);
 }
 
 static struct error *run_delay(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     uint64_t message;
     int64_t time;
-    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    TRY(lab_parse_message(player_frame(player), lab_word(words, 0), &message));
     TRY(lab_parse_time(lab_word(words, 1), 100 * MILLISECOND, &time));
     return stage_delay(player_stage(player), message, time);
 }
@@ -506,20 +450,18 @@ static struct error *run_delay(struct player *player, struct lab_words *words)
 static struct error *run_put(struct player *player, struct lab_words *words)
 {
     struct lab_request request;
-    struct lab_frame frame;
     size_t asked;
     TRY(lab_parse_put(words, &request));
-    TRY(lab_parse_member(look(player, &frame), request.member, &asked));
+    TRY(lab_parse_member(player_frame(player), request.member, &asked));
     return stage_put(player_stage(player), asked, request.key, request.value);
 }
 
 static struct error *run_get(struct player *player, struct lab_words *words)
 {
     struct lab_request request;
-    struct lab_frame frame;
     size_t asked;
     TRY(lab_parse_get(words, &request));
-    TRY(lab_parse_member(look(player, &frame), request.member, &asked));
+    TRY(lab_parse_member(player_frame(player), request.member, &asked));
     return stage_get(player_stage(player), asked, request.key, request.serializable);
 }
 
@@ -536,17 +478,22 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
 /* A command without a key, for the `:` line and for files. */
 #define LINE(name, arguments, kind, run, help)                                                               \
     {                                                                                                        \
-        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false                                \
+        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false, NULL                          \
     }
 /* A command that only the paper's behaviour has. */
 #define PAPER(name, arguments, kind, run, help)                                                              \
     {                                                                                                        \
-        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true                                 \
+        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true, NULL                           \
     }
 /* A command with a key that types a line. With a label, the key is listed in the bottom line. */
 #define KEY(name, arguments, kind, run, first, second, shown, typed, label, help)                            \
     {                                                                                                        \
-        name, arguments, kind, {first, second}, shown, typed, label, help, run, false                        \
+        name, arguments, kind, {first, second}, shown, typed, label, help, run, false, NULL                  \
+    }
+/* An action on one member, with a key that applies it to the selected member. */
+#define MEMBER(name, act, key, shown, label, help)                                                           \
+    {                                                                                                        \
+        name, "MEMBER", LAB_CHANGE, {key}, shown, name " %m", label, help, NULL, false, act                  \
     }
 
 /* The bottom line and the help page list the commands in this order. */
@@ -567,9 +514,8 @@ static const struct lab_command commands[] = {
     KEY("speed", "slower|N", LAB_SCREEN, NULL, '[', 0, "[", "speed slower", SAY_NOTHING, SAY_HELP_SPEED),
     KEY("speed", "faster", LAB_SCREEN, NULL, ']', 0, "]", "speed faster", SAY_NOTHING, SAY_HELP_SPEED_FASTER),
 
-    KEY("crash", "MEMBER", LAB_CHANGE, run_crash, 'k', 0, "k", "crash %m", SAY_KEY_CRASH, SAY_HELP_CRASH),
-    KEY("restart", "MEMBER", LAB_CHANGE, run_restart, 'r', 0, "r", "restart %m", SAY_KEY_RESTART,
-        SAY_HELP_RESTART),
+    MEMBER("crash", stage_crash, 'k', "k", SAY_KEY_CRASH, SAY_HELP_CRASH),
+    MEMBER("restart", stage_restart, 'r', "r", SAY_KEY_RESTART, SAY_HELP_RESTART),
     KEY("cut", "A [B]", LAB_CHANGE, run_cut, 'c', 0, "c", "cut %m", SAY_KEY_CUT, SAY_HELP_CUT),
     KEY("heal", "[A [B]]", LAB_CHANGE, run_heal, 'h', 0, "h", "heal", SAY_KEY_HEAL, SAY_HELP_HEAL),
     KEY("put", "[KEY=VALUE] [MEMBER]", LAB_CHANGE, run_put, 'p', 0, "p", "put %m", SAY_KEY_PUT, SAY_HELP_PUT),
@@ -577,17 +523,15 @@ static const struct lab_command commands[] = {
         SAY_HELP_GET),
     KEY("get", "x MEMBER serializable", LAB_CHANGE, run_get, 'G', 0, "G", "get x %m serializable",
         SAY_NOTHING, SAY_HELP_GET_SERIALIZABLE),
-    KEY("timeout", "MEMBER", LAB_CHANGE, run_timeout, 't', 0, "t", "timeout %m", SAY_KEY_TIMEOUT,
-        SAY_HELP_TIMEOUT),
-    KEY("wipe", "MEMBER", LAB_CHANGE, run_wipe, 'W', 0, "W", "wipe %m", SAY_NOTHING, SAY_HELP_WIPE),
-    KEY("freeze", "MEMBER", LAB_CHANGE, run_freeze, 'z', 0, "z", "freeze %m", SAY_NOTHING, SAY_HELP_FREEZE),
+    MEMBER("timeout", stage_time_out, 't', "t", SAY_KEY_TIMEOUT, SAY_HELP_TIMEOUT),
+    MEMBER("wipe", stage_wipe, 'W', "W", SAY_NOTHING, SAY_HELP_WIPE),
+    MEMBER("freeze", stage_freeze, 'z', "z", SAY_NOTHING, SAY_HELP_FREEZE),
     LINE("slow", "TIME A [B]", LAB_CHANGE, run_slow, SAY_HELP_SLOW),
     KEY("transfer", "MEMBER", LAB_CHANGE, run_transfer, 'l', 0, "l", "transfer %m", SAY_NOTHING,
         SAY_HELP_TRANSFER),
     KEY("add", "", LAB_CHANGE, run_add, 'a', 0, "a", "add", SAY_NOTHING, SAY_HELP_ADD),
-    KEY("promote", "MEMBER", LAB_CHANGE, run_promote, 'o', 0, "o", "promote %m", SAY_NOTHING,
-        SAY_HELP_PROMOTE),
-    KEY("remove", "MEMBER", LAB_CHANGE, run_remove, 'R', 0, "R", "remove %m", SAY_NOTHING, SAY_HELP_REMOVE),
+    MEMBER("promote", stage_promote, 'o', "o", SAY_NOTHING, SAY_HELP_PROMOTE),
+    MEMBER("remove", stage_remove, 'R', "R", SAY_NOTHING, SAY_HELP_REMOVE),
     LINE("joint", "S1,S4,S5", LAB_CHANGE, run_joint, SAY_HELP_JOINT),
     KEY("compact", "[REVISION]", LAB_CHANGE, run_compact, 'C', 0, "C", "compact", SAY_NOTHING,
         SAY_HELP_COMPACT),
@@ -703,6 +647,13 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     return lab_guess_error(&guess, SAY_NO_COMMAND);
 }
 
+const struct lab_command *lab_command_of_line(const char *line)
+{
+    const struct lab_command *command = NULL;
+    error_free(lab_command_find(line, &command));
+    return command;
+}
+
 const struct lab_command *lab_command_of_key(uint32_t key)
 {
     for (size_t i = 0; i < COMMANDS; i++)
@@ -717,6 +668,7 @@ struct error *lab_command_act(struct player *player, const char *line)
     struct lab_words words;
     TRY(lab_command_find(line, &command));
     lab_words_split(line, &words);
+    if (command->act_on_member != NULL) return with_member(player, &words, command->act_on_member);
     return command->run(player, &words);
 }
 

@@ -12,6 +12,7 @@
 #include "tui/lab/words/words.h"
 
 struct player;
+struct stage;
 
 enum lab_command_kind {
     LAB_SETUP,  /* starts the cluster anew */
@@ -34,6 +35,7 @@ struct lab_command {
     enum lab_text help;
     struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
     bool needs_paper;
+    struct error *(*act_on_member)(struct stage *stage, size_t member); /* if set, it replaces `run` */
 };
 
 size_t lab_command_count(void);
@@ -41,6 +43,8 @@ const struct lab_command *lab_command_at(size_t position);
 /* Finds the command by the first word of the line. Fails if there is none. */
 struct error *lab_command_find(const char *line, const struct lab_command **command)
     __attribute__((warn_unused_result));
+/* Like lab_command_find, but returns NULL for an unknown command. */
+const struct lab_command *lab_command_of_line(const char *line);
 /* Returns NULL if the key has no command. */
 const struct lab_command *lab_command_of_key(uint32_t key);
 /* Runs a line that is not for the screen, without writing it to the journal. */

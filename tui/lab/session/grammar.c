@@ -48,8 +48,7 @@ void grammar_narrow(char *line)
 void grammar_strip_comment(char *line)
 {
     char *word = line + strspn(line, " "), *end = line;
-    const struct lab_command *command = NULL;
-    error_free(lab_command_find(line, &command));
+    const struct lab_command *command = lab_command_of_line(line);
     bool may_have_text = command == NULL || strstr(command->arguments, "KEY") != NULL;
     for (size_t number = 1; *word != 0; number++) {
         size_t size = strcspn(word, " ");
@@ -112,9 +111,8 @@ static bool is_called(const struct lab_command *command, const char *name)
 
 void grammar_strip_ignored(char *line)
 {
-    const struct lab_command *command = NULL;
     struct lab_words words;
-    error_free(lab_command_find(line, &command));
+    const struct lab_command *command = lab_command_of_line(line);
     if (command == NULL) return;
     lab_words_split(line, &words);
     /* A put that does not begin with KEY=VALUE has only a member. */
@@ -175,9 +173,7 @@ static struct error *check_links(const struct lab_command *command, const struct
 
 static struct error *check_damage(const struct lab_frame *frame)
 {
-    bool is_cut = false;
-    TRY(condition_test("cut", frame, &is_cut));
-    bool is_changed = is_cut || frame->has_slow_link || frame->has_fast_link;
+    bool is_changed = condition_holds(frame, "cut") || frame->has_slow_link || frame->has_fast_link;
     return is_changed || frame->is_live ? NULL : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
 }
 
@@ -235,16 +231,14 @@ static struct error *refuse_to_restart(const char *role, const struct lab_frame 
 static struct error *check_member(const struct lab_command *command, const char *name,
                                   const struct lab_frame *frame)
 {
-    size_t number, voters = 0;
+    size_t number, voters = lab_voter_count(frame);
     if (is_called(command, "restart") && (strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0))
         return refuse_to_restart(name, frame);
     TRY(lab_parse_member(frame, name, &number));
     const struct lab_member *member = &frame->member[number];
-    for (size_t i = 0; i < frame->members; i++) voters += frame->member[i].is_voter;
+
     enum lab_text objection = SAY_NOTHING;
-    if (member->life == LAB_REMOVED)
-        objection = SAY_WAS_REMOVED;
-    else if (member->is_outside && is_request_about_member(command))
+    if (member->life == LAB_REMOVED || (member->is_outside && is_request_about_member(command)))
         objection = SAY_WAS_REMOVED;
     else if (member->life == LAB_FROZEN && (is_called(command, "freeze") || is_called(command, "timeout")))
         objection = SAY_IS_FROZEN;

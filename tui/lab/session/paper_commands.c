@@ -14,9 +14,7 @@
 
 static struct error *parse_member(struct player *player, const char *name, size_t *member)
 {
-    struct lab_frame frame;
-    stage_observe(player_stage(player), &frame);
-    return lab_parse_member(&frame, *name != 0 ? name : "leader", member);
+    return lab_parse_member(player_frame(player), *name != 0 ? name : "leader", member);
 }
 
 /* ---- commands that restart the cluster ---- */
@@ -161,19 +159,15 @@ struct error *paper_run_figure(struct player *player, struct lab_words *words)
 /* Homework forbids editing the state, because that would reach any goal. */
 static struct error *check_no_homework(struct player *player)
 {
-    struct lab_frame frame;
-    stage_observe(player_stage(player), &frame);
-    bool is_homework = player_history(player)->task[0] != 0 && frame.tally.has_begun;
+    bool is_homework = player_history(player)->task[0] != 0 && player_frame(player)->tally.has_begun;
     return is_homework ? lab_error(ERROR_INVALID, SAY_NOT_IN_HOMEWORK) : NULL;
 }
 
 struct error *paper_run_state(struct player *player, struct lab_words *words)
 {
-    struct lab_frame frame;
     struct typed_state state;
     TRY(check_no_homework(player));
-    stage_observe(player_stage(player), &frame);
-    TRY(typed_state_parse(&frame, words->rest, &state));
+    TRY(typed_state_parse(player_frame(player), words->rest, &state));
     return stage_set_state(player_stage(player), &state);
 }
 

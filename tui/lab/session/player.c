@@ -25,8 +25,9 @@ struct player {
     struct stage *stage;     /* valid only while this player is active; use player_stage */
     struct buf parked;       /* a copy of the region while another player is active */
     struct checkpoints checkpoints;
-    bool looks_ahead; /* the current events will be undone; only the messages' outcomes stay */
-    size_t done;      /* number of journal actions that were carried out */
+    struct lab_frame frame; /* the result of player_frame */
+    bool looks_ahead;       /* the current events will be undone; only the messages' outcomes stay */
+    size_t done;            /* number of journal actions that were carried out */
 };
 
 /* The player whose stage is in the region. */
@@ -49,6 +50,12 @@ struct stage *player_stage(struct player *player)
 {
     if (resident != player) load(player, &player->parked);
     return player->stage;
+}
+
+const struct lab_frame *player_frame(struct player *player)
+{
+    stage_observe(player_stage(player), &player->frame);
+    return &player->frame;
 }
 
 /* ---- the journal ---- */
@@ -84,11 +91,7 @@ static struct error *act(struct player *player, const char *line)
     snprintf(obeyed, sizeof(obeyed), "%s", line);
     grammar_strip_ignored(obeyed);
     snprintf(text, sizeof(text), "%.*s", (int)sizeof(text) - 1, obeyed);
-    if (lab_action_needs_frame(obeyed)) {
-        struct lab_frame frame;
-        stage_observe(player_stage(player), &frame);
-        lab_action_text(&frame, obeyed, text);
-    }
+    if (lab_action_needs_frame(obeyed)) lab_action_text(player_frame(player), obeyed, text);
     bool was_inside = stage_memory_enter();
     struct error *error = lab_command_act(player, line);
     if (error == NULL) stage_note_action(player_stage(player), text, notes_before);
@@ -188,10 +191,7 @@ struct error *player_go_until(struct player *player, uint64_t event, const char 
 {
     bool is_new = true, holds = false;
     do {
-        struct lab_frame frame;
-        if (!is_new) continue;
-        stage_observe(player_stage(player), &frame);
-        TRY(condition_test(condition, &frame, &holds));
+        if (is_new) TRY(condition_test(condition, player_frame(player), &holds));
     } while (!holds && stage_event(player_stage(player)) < event &&
              stage_next(player_stage(player), INT64_MAX - 1, &is_new));
     return NULL;
@@ -276,12 +276,11 @@ static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
 /* Runs until a second after the last message in flight has arrived, so that the next messages get outcomes too. */
 static void let_arrive(void *attempt)
 {
-    struct stage *stage = player_stage(((struct attempt *)attempt)->player);
-    struct lab_frame frame;
-    stage_observe(stage, &frame);
+    struct player *player = ((struct attempt *)attempt)->player;
+    const struct lab_frame *frame = player_frame(player);
     int64_t until =
-        frame.message_count == 0 ? frame.now : frame.messages[lab_messages_shown(&frame) - 1].arrives;
-    while (stage_next(stage, until + SECOND, NULL)) {
+        frame->message_count == 0 ? frame->now : frame->messages[lab_messages_shown(frame) - 1].arrives;
+    while (stage_next(player_stage(player), until + SECOND, NULL)) {
     }
 }
 

@@ -14,6 +14,8 @@ struct error *player_new(struct history *history, struct player **player) __attr
 void player_free(struct player *player); /* Accepts NULL. */
 /* Returns the player's cluster. The pointer is valid until another player is used. */
 struct stage *player_stage(struct player *player);
+/* Returns the cluster's current state, valid until the next call. */
+const struct lab_frame *player_frame(struct player *player);
 /* Restarts the cluster at event 0. Call this after changing the history directly. */
 struct error *player_restart(struct player *player) __attribute__((warn_unused_result));
 /* Starts a new timeline with these options, and forgets all others. */

@@ -222,14 +222,13 @@ static uint32_t digest_of(const struct lab_frame *frame)
 /* Keeps the state that the player has reached, unless one like it is known. */
 static void keep(struct search_progress *search, struct player *player, struct search_state *state)
 {
-    struct lab_frame frame;
-    stage_observe(player_stage(player), &frame);
-    state->digest = digest_of(&frame);
+    const struct lab_frame *frame = player_frame(player);
+    state->digest = digest_of(frame);
     for (size_t i = 0; i < MEMBERS; i++) {
-        state->leads[i] = frame.member[i].role == RAFT_LEADER;
+        state->leads[i] = frame->member[i].role == RAFT_LEADER;
         state->is_behind[i] = false;
         for (size_t k = 0; k < MEMBERS; k++)
-            state->is_behind[i] |= frame.member[k].term > frame.member[i].term;
+            state->is_behind[i] |= frame->member[k].term > frame->member[i].term;
     }
     for (size_t i = 0; i < search->count; i++)
         if (search->states[i].digest == state->digest) return;

@@ -227,6 +227,12 @@ struct error *session_do(struct session *session, const char *line)
     return ask(session, REQUEST_DO, line);
 }
 
+const char *session_go_to_line(char line[LAB_TEXT], uint64_t event)
+{
+    snprintf(line, LAB_TEXT, "to %s", LAB_NUMBER(event));
+    return line;
+}
+
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
 {
     session->shared->target = event;
@@ -348,9 +354,8 @@ static enum place place_of(const struct session *session, const char *line, cons
 /* People write their name above a saved run, or a greeting below it. These may begin like a command. */
 static bool is_outside_text(const char *line, enum place place, bool is_paper)
 {
-    const struct lab_command *command = NULL;
     if (place == PLACE_WITHIN) return false;
-    error_free(lab_command_find(line, &command));
+    const struct lab_command *command = lab_command_of_line(line);
     /* "figure 8" is a remark here, and so is "S1 leads" beside a run of etcd. */
     if (command != NULL && command->needs_paper && (!is_paper || command->kind == LAB_SETUP)) return true;
     if (command == NULL || place == PLACE_LAST_OF_HOMEWORK) return command == NULL;

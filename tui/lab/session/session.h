@@ -10,6 +10,10 @@
 
 struct session;
 
+/* The command line that moves to an event, valid until the end of the block. */
+#define LAB_GO_TO(event) session_go_to_line((char[LAB_TEXT]){0}, event)
+const char *session_go_to_line(char line[LAB_TEXT], uint64_t event);
+
 /* Limits for session_limit_reading: about six hours of five members for a file, and 20 minutes for a link. */
 enum { SESSION_FILE_EVENTS = 5000000, SESSION_LINK_EVENTS = 300000 };
 

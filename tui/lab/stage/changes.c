@@ -167,10 +167,10 @@ static void look_at_properties(struct stage *stage)
 
 /* ---- messages in flight ---- */
 
-static bool is_on_its_way(const struct sim_network *network, uint64_t number)
+bool stage_is_in_flight(const struct stage *stage, uint64_t number)
 {
-    for (size_t i = 0; i < sim_network_count(network); i++)
-        if (sim_network_at(network, i, NULL)->number == number) return true;
+    for (size_t i = 0; i < sim_network_count(stage->network); i++)
+        if (sim_network_at(stage->network, i, NULL)->number == number) return true;
     return false;
 }
 
@@ -222,7 +222,7 @@ static bool look_at_messages(struct stage *stage)
     const struct sim_network *network = stage->network;
     size_t kept = 0;
     for (size_t i = 0; i < stage->flight_count; i++) {
-        if (is_on_its_way(network, stage->flights[i].number))
+        if (stage_is_in_flight(stage, stage->flights[i].number))
             stage->flights[kept++] = stage->flights[i];
         else
             land(stage, &stage->flights[i]);

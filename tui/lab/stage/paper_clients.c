@@ -228,7 +228,7 @@ void stage_drop_reply(struct stage *stage)
 
 static struct paper_config config_of(const struct stage *stage, size_t leader)
 {
-    const struct paper_server *server = &stage->paper->members[leader].server;
+    const struct paper_server *server = server_of(stage, leader);
     return *paper_server_config(server, server->last);
 }
 
@@ -236,7 +236,7 @@ static struct paper_config config_of(const struct stage *stage, size_t leader)
 static struct error *configure(struct stage *stage, size_t leader, unsigned voters, unsigned learners,
                                const char *text)
 {
-    struct paper_server *server = &stage->paper->members[leader].server;
+    struct paper_server *server = server_of(stage, leader);
     server->world->rules_off = stage->hooks.rules_off;
     if (stage->paper->members[leader].life == LAB_FROZEN)
         return lab_error(ERROR_INVALID, SAY_LEADER_FROZEN, lab_name((int)leader));

@@ -11,11 +11,6 @@
 
 enum { INBOX_MAX = 256 };
 
-static struct paper_server *server_of(const struct stage *stage, size_t member)
-{
-    return &stage->paper->members[member].server;
-}
-
 static struct paper_message message_of(const struct sim_packet *packet)
 {
     struct paper_message message;

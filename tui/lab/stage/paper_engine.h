@@ -51,6 +51,11 @@ struct paper_cluster {
     size_t flaw_count;
 };
 
+static inline struct paper_server *server_of(const struct stage *stage, size_t member)
+{
+    return &stage->paper->members[member].server;
+}
+
 /* ---- paper_engine.c ---- */
 
 /* Without Raft: the member logs and applies the command at once. */

@@ -6,16 +6,7 @@
 #include "tui/lab/stage/paper_engine.h"
 
 #include <stdlib.h>
-
-static struct paper_server *server_of(const struct stage *stage, size_t member)
-{
-    return &stage->paper->members[member].server;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
+#include <sys/param.h>
 
 /* ---- typed logs ---- */
 
@@ -74,7 +65,7 @@ static void share_commands(struct paper_server *to, const struct paper_server *f
 static uint64_t highest_in_log(const struct paper_server *server)
 {
     uint64_t term = 0;
-    for (uint64_t i = 0; i < server->last; i++) term = higher(term, server->log[i].term);
+    for (uint64_t i = 0; i < server->last; i++) term = MAX(term, server->log[i].term);
     return term;
 }
 
@@ -128,7 +119,7 @@ static void set_variables(struct paper_member *member, const struct typed_state 
 {
     struct paper_server *server = &member->server;
     uint64_t term = typed->has_term ? typed->term : server->current_term;
-    if (!typed->has_term && !member->has_typed_term) term = higher(term, highest_in_log(server));
+    if (!typed->has_term && !member->has_typed_term) term = MAX(term, highest_in_log(server));
 
     bool is_new_term = term != server->current_term;
     server->current_term = term;

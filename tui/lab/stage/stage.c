@@ -362,17 +362,9 @@ void stage_drop_all(struct stage *stage)
         error_free(stage_drop(stage, sim_network_at(network, 0, NULL)->number));
 }
 
-static bool is_under_way(const struct stage *stage, uint64_t message)
-{
-    const struct sim_network *network = stage->network;
-    for (size_t i = 0; i < sim_network_count(network); i++)
-        if (sim_network_at(network, i, NULL)->number == message) return true;
-    return false;
-}
-
 struct error *stage_duplicate(struct stage *stage, uint64_t message)
 {
-    if (!is_under_way(stage, message)) return no_message(message);
+    if (!stage_is_in_flight(stage, message)) return no_message(message);
     if (!sim_network_duplicate(stage->network, message))
         return lab_error(ERROR_INVALID, SAY_TRAVELS_ONCE, LAB_NUMBER(message));
     stage_look(stage);

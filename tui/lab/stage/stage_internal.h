@@ -85,6 +85,7 @@ struct stage {
 struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member);
 /* Fails unless the member runs. `if_down` is the error text for a member that could be restarted. */
 STAGE_ACTION struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_text if_down);
+bool stage_is_in_flight(const struct stage *stage, uint64_t number);
 /* Returns NULL if the message is not in flight. */
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */

@@ -56,7 +56,6 @@ static struct error *record_run(struct recording *recording)
     struct controller *controller = recording->controller;
     const struct lab_frame *frame = session_frame(recording->session);
     uint64_t end = frame->event;
-    char line[32];
     if (frame->now == 0) return lab_error(ERROR_INVALID, SAY_WEB_EMPTY);
     TRY(controller_do(controller, "picture plain"));
     TRY(controller_do(controller, "to 0"));
@@ -65,8 +64,7 @@ static struct error *record_run(struct recording *recording)
         TRY(record(recording));
         controller_advance(controller, LOOK_TIME);
     }
-    snprintf(line, sizeof(line), "to %" PRIu64, end);
-    TRY(controller_do(controller, line));
+    TRY(controller_do(controller, LAB_GO_TO(end)));
     return record(recording);
 }
 

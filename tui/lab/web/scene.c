@@ -180,8 +180,7 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
     json_open(&writer->part, "modes", '[');
     for (size_t i = 0; i < modes.count; i++) {
         const struct lab_command *undo = NULL;
-        if (controller_page_open(writer->controller) == NULL)
-            error_free(lab_command_find(modes.items[i].undo, &undo));
+        if (controller_page_open(writer->controller) == NULL) undo = lab_command_of_line(modes.items[i].undo);
 
         json_open(&writer->part, NULL, '[');
         json_add_go_string(&writer->part, NULL, modes.items[i].text);
