@@ -42,7 +42,7 @@ bool advice_is_listed(const char *list, struct bytes word, bool in_any_case)
 static const struct {
     const char *typed;
     const char *instead;
-} habits[] = {
+} foreign_commands[] = {
     {"keys list scan find tree", "get --prefix --keys-only lists keys"},
     {"dir ll \\d \\dt \\dn \\l", "ls lists keys"},
     {"cd pwd",
@@ -103,8 +103,8 @@ static const struct {
 
 const char *advice_on_habit(struct bytes name)
 {
-    for (size_t i = 0; i < sizeof(habits) / sizeof(habits[0]); i++)
-        if (advice_is_listed(habits[i].typed, name, true)) return habits[i].instead;
+    for (size_t i = 0; i < sizeof(foreign_commands) / sizeof(foreign_commands[0]); i++)
+        if (advice_is_listed(foreign_commands[i].typed, name, true)) return foreign_commands[i].instead;
     return NULL;
 }
 
@@ -189,6 +189,7 @@ void advice_on_flag(struct buf *out, const struct command_path *path, const stru
         buf_printf(out, "--%s takes %s", flags->unread->name, values[flags->unread->type]);
         return;
     }
+
     const struct flag *near =
         flags->unknown != NULL ? nearest_flag(flags, bytes_from_string(flags->unknown)) : NULL;
     buf_append_bytes(out, mistake);

@@ -4,7 +4,7 @@
 #include "client/times.h"
 #include "net/loop.h"
 
-/* For a watch in the background, which may be the first command of a session. */
+/* Replaces --command-timeout before that is read: a background watch may be the first command of a session. */
 #define BACKGROUND_TIMEOUT (5 * SECOND)
 
 static int fail(struct shell *shell, const char *flag, struct error *error)

@@ -1,7 +1,7 @@
-/* at: the flag --at TIME, which stands beside --rev REVISION. base/moment.h has the forms of a time.
+/* at: turns --at TIME into a revision, for commands that also take --rev REVISION. base/moment.h parses the time,
+ * and the cluster says which revision it had then.
  *
- * The functions take the names of both flags. They return SHELL_OK, or an exit code after the error was printed.
- */
+ * The functions take the names of the two flags. They return SHELL_OK, or an exit code after printing the error. */
 #ifndef SHELL_BASE_AT_H
 #define SHELL_BASE_AT_H
 

@@ -90,7 +90,7 @@ static bool ends_in_slash(struct bytes word)
 }
 
 /* Where the search continues: after everything below the segment, or after this one key. */
-static struct bytes behind(struct completions *completions, struct bytes segment)
+static struct bytes key_after(struct completions *completions, struct bytes segment)
 {
     if (ends_in_slash(segment) && segment.size > completions->typed.size)
         return key_prefix_end(segment, completions->arena);
@@ -105,7 +105,7 @@ bool completions_want_keys(struct completions *completions, const struct access 
     if (completions->has_all_keys ||
         (completions->is_cut && completions->common.size <= completions->typed.size))
         return false;
-    /* After a cut, the first key beyond the common beginning shows how much of it the rest shares. */
+    /* Once the list is full, only the common prefix is still needed. The first key beyond that prefix shortens it. */
     struct bytes from =
         completions->is_cut ? key_prefix_end(completions->common, completions->arena) : completions->from;
     if (bytes_compare(from, completions->searched) < 0) from = completions->searched;
@@ -132,12 +132,12 @@ static void add_segments(struct completions *completions, const Etcdserverpb__Ra
         if (completions->count > 0 && bytes_equal(segment, completions->words[completions->count - 1]))
             continue;
         completions_add(completions, segment);
-        completions->from = behind(completions, segment);
+        completions->from = key_after(completions, segment);
     }
     completions->is_cut = completions->count == COMPLETIONS_MAX;
     if (completions->is_cut || (page->more && page->n_kvs > 0)) return;
 
-    /* On to the next readable range, unless the last segment reaches into it. */
+    /* Continue in the next readable range, unless the last segment reaches into it. */
     completions->has_all_keys = key_is_open_end(completions->part_end);
     if (bytes_compare(completions->from, completions->part_end) < 0)
         completions->from = completions->part_end;

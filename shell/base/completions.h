@@ -20,17 +20,17 @@ enum { COMPLETIONS_MAX = 100 };
 
 struct completions {
     struct arena *arena;
-    struct bytes typed; /* the beginning of each candidate */
-    struct bytes from;  /* the key at which the search begins; after a cut, that for the next portion */
+    struct bytes typed; /* the partial word before the cursor */
+    struct bytes from;  /* the key at which the next page starts */
     struct bytes words[COMPLETIONS_MAX];
     size_t count;
-    bool is_cut;     /* there are more candidates */
-    const char *gap; /* why others may be missing; or NULL */
+    bool is_cut;     /* the list omits some candidates */
+    const char *gap; /* why the list may be incomplete, such as a refusal; or NULL */
     /* the common beginning of all candidates, including those that were cut off; valid unless count is 0 */
     struct bytes common;
     bool has_all_keys;
-    struct bytes part_end; /* of the readable range that was last asked for */
-    struct bytes searched; /* after a cut: up to here, no key shortens `common` */
+    struct bytes part_end; /* the end of the range in the last request */
+    struct bytes searched; /* if is_cut: no key before this one shortens `common` */
 };
 
 void completions_init(struct completions *completions, struct arena *arena, struct bytes typed);
@@ -56,7 +56,7 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
  * `access` allows; NULL allows all. */
 bool completions_want_keys(struct completions *completions, const struct access *access,
                            Etcdserverpb__RangeRequest *request);
-/* NULL: the page could not be read. */
+/* Adds the keys of a response. Pass NULL if the request failed. */
 void completions_take_keys(struct completions *completions, const Etcdserverpb__RangeResponse *page);
 
 #endif

@@ -61,7 +61,7 @@ static struct error *read_document(const char *path, struct arena *arena, const 
     return error;
 }
 
-/* A list becomes its items with commas between them. NULL: it is neither that nor a text. */
+/* Returns a YAML scalar as text, and a list joined with commas. Returns NULL for a mapping. */
 static const char *text_of(const struct document_value *value, struct arena *arena)
 {
     if (value->kind == DOCUMENT_BLOCK) return NULL;
@@ -198,7 +198,8 @@ static bool is_typed(const struct shell *shell, const struct flag_value *value)
     return value->changed && (shell->session != NULL || variable == NULL);
 }
 
-/* What the environment or the session has was meant for another cluster, so it gives way. */
+/* Sets an option unless the command line has it. A value from the environment or the session is replaced, because it
+ * was meant for another cluster. */
 static struct error *set_option(struct shell *shell, struct flag_set *flags, const char *name,
                                 const char *text)
 {
@@ -223,7 +224,7 @@ static struct error *set_options(struct shell *shell, struct flag_set *flags, co
     return NULL;
 }
 
-/* `name` is NULL for the current one, of which there may be none. */
+/* Applies the named context. If `name` is NULL, applies the current context, if any. */
 static struct error *take_context(struct shell *shell, struct flag_set *flags, const char *name)
 {
     struct contexts contexts;
@@ -257,6 +258,7 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
     if (!is_found)
         return is_asked ? error_new(ERROR_NOT_FOUND, "no member is running or configured on this host")
                         : NULL;
+
     struct buf note = {0};
     visible_line(&note, bytes_from_string(access.note));
     shell->found.note = arena_string(shell->arena, buf_bytes(&note));
@@ -265,6 +267,7 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
     buf_deinit(&note);
     if (is_asked && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);
     shell_print_error(shell, "%s %s\n", access.is_complete ? "Using" : "Warning:", shell->found.note);
+
     const char *const taken[][2] = {{"endpoints", access.endpoint},
                                     {"cacert", access.ca},
                                     {"cert", access.cert},
@@ -283,7 +286,7 @@ static bool is_any_changed(const struct flag_set *flags, const char *const *name
 
 static struct error *apply(struct shell *shell, const struct invocation *line)
 {
-    /* With these, the user has a cluster in mind, if only the one at the default endpoint. */
+    /* Any of these options means that the user has chosen a cluster, even if it is at the default endpoint. */
     static const char *const deciding[] = {"endpoints",
                                            "discovery-srv",
                                            "cacert",
@@ -301,10 +304,12 @@ static struct error *apply(struct shell *shell, const struct invocation *line)
     bool has_endpoints = is_typed(shell, flag_find(flags, "endpoints"));
     if (wants_local && is_typed(shell, local) && (has_endpoints || is_typed(shell, context)))
         return error_new(ERROR_INVALID, "--local cannot be combined with --endpoints or --context");
-    /* The line comes before the environment. */
+
+    /* Options on the command line override the environment. */
     if (names_context && (is_typed(shell, context) || !(has_endpoints || is_typed(shell, local))))
         return take_context(shell, flags, context->string);
     if (wants_local && !has_endpoints) return take_local(shell, flags, true);
+
     bool finds = (invocation_traits(line).properties & COMMAND_FINDS_CLUSTER) != 0 &&
                  shell->session == NULL && shell->streams.manner != SHELL_SCRIPTED;
     if (!finds || is_any_changed(flags, deciding)) return NULL;
@@ -328,19 +333,21 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
     options->recipients = host_trusted_users(&host);
     host_deinit(&host);
     options->is_authority_found = shell->guess.is_found;
+
     bool is_verified =
         !shell->guess.is_found && options->tls.ca_file != NULL && !options->tls.insecure_skip_verify;
     bool is_guessed =
         options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
     if (is_guessed && is_verified) return NULL;
     if (is_guessed) {
-        /* A stranger may name an address that is not its own, and an authority that vouches for anybody. */
+        /* Another user's process could advertise any address, and a CA that signs anything. */
         uid_t owner = shell->guess.stranger;
         if (owner == 0) (void)host_find_owner(options->endpoints[0], &owner);
         if (peer_users_has(&options->recipients, owner)) return NULL;
         return error_wrap(peer_users_refuse(owner), "%s is not trusted", options->endpoints[0]);
     }
-    /* Who runs a member that was named may run the others, too. */
+
+    /* A user who runs an explicitly named member is trusted to run the other members, too. */
     for (size_t i = 0; i < options->endpoint_count; i++) {
         uid_t owner;
         if (host_find_owner(options->endpoints[i], &owner)) peer_users_add(&options->recipients, owner);
@@ -355,7 +362,7 @@ static bool follows_guess(struct shell *shell, const struct flag_set *flags, boo
 {
     const struct flag_value *endpoints = flag_find(flags, "endpoints");
     bool is_named = endpoints->changed && shell->found.note == NULL;
-    /* With options for TLS the host is not looked at, but nobody has named the default endpoint either. */
+    /* TLS options turn off the search of this host, but the default endpoint is still only a guess. */
     if (is_ours && shell->session == NULL && !endpoints->changed)
         snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s", endpoints->flag->initial);
     if (is_named && endpoints->list_size == 1 && strcmp(endpoints->list[0], shell->guess.endpoint) == 0)

@@ -47,24 +47,24 @@ struct context {
     const char *values[CONTEXT_OPTIONS]; /* NULL: the default */
 };
 
-/* Whether it has endpoints, or a domain to find them in. */
+/* Whether the context has endpoints, or a domain for DNS discovery. */
 bool context_names_cluster(const struct context *context);
 
-/* All memory is in the arena. */
+/* The contents of contexts.yaml, allocated in the caller's arena. */
 struct contexts {
-    const char *path;      /* NULL: there is no home */
-    const char *current;   /* "": none */
-    struct context *items; /* has room for one more */
+    const char *path;      /* NULL if HOME is not set */
+    const char *current;   /* the name of the current context, or "" */
+    struct context *items; /* has room for one more context */
     size_t count;
 };
 
-/* A file that does not exist has no contexts. */
+/* Reads contexts.yaml. A missing file counts as empty. */
 struct error *contexts_read(struct contexts *contexts, struct arena *arena, char **environment)
     __attribute__((warn_unused_result));
 struct error *contexts_write(const struct contexts *contexts) __attribute__((warn_unused_result));
-/* NULL if there is none. */
+/* Returns NULL if no context has this name. */
 struct context *contexts_find(const struct contexts *contexts, const char *name);
-/* Says that there is no such context, and which there are. */
+/* Returns the error for an unknown context, which lists the known ones. */
 struct error *contexts_refuse(const struct contexts *contexts, const char *name)
     __attribute__((returns_nonnull, warn_unused_result));
 
@@ -72,10 +72,12 @@ struct error *contexts_refuse(const struct contexts *contexts, const char *name)
  * COMMAND_FINDS_CLUSTER takes the current context, or else the local member. Options on the line stay. Sets
  * shell->found. SHELL_OK, or an exit code after the error was printed. */
 int context_apply(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
-/* The rule for where a password or token goes when the tools find endpoints by themselves, on this host or in the
- * member list: to those that the operator has named, and on this host otherwise only to the sockets of
- * host_trusted_users. Fails at once if the endpoint that was found is another's, and sets options->recipients for all
- * later connections. etcd's one-shot commands behave as etcd's unless they have --local. */
+/* Keeps passwords and tokens from untrusted local processes when endpoints are discovered, on this host or in the
+ * member list. Credentials go to endpoints that the user named; any other local socket must belong to one of
+ * host_trusted_users.
+ *
+ * Fails if the discovered endpoint is untrusted, and sets options->recipients for later connections. One-shot
+ * commands that etcd also has are guarded only with --local. */
 int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
     __attribute__((warn_unused_result));
 

@@ -13,13 +13,13 @@ struct reader {
     size_t at;
     struct arena *arena;
     struct line *line;
-    struct line_statement *statement; /* the current one, or NULL */
+    struct line_statement *statement; /* the statement being read, or NULL */
     size_t statement_start;
-    enum line_link link; /* for the next statement */
+    enum line_link link; /* the operator before the next statement */
     struct buf *reason;
-    struct line_mark mark; /* of the last word */
-    bool in_parentheses;   /* a closing one ends the word */
-    bool in_quotes;        /* they stand round the parentheses, as in NAME="$(COMMAND)" */
+    struct line_mark mark; /* position and quoting of the last word */
+    bool in_parentheses;   /* inside ( ), where ")" ends a word */
+    bool in_quotes;        /* the parentheses are quoted, as in NAME="$(COMMAND)" */
 };
 
 static bool is_blank(int byte)
@@ -99,10 +99,11 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
         if (quote == '"' && peek(reader, 0) == '\\' && peek(reader, 1) >= 0) reader->at++;
     if (peek(reader, 0) < 0) return stays_open(reader, (char)quote, start - 1);
     struct bytes inside = bytes_of(reader->text.data + start, reader->at++ - start);
-    /* The quote that seems to close this one opens another text. */
+    /* A quote on a later line with text right after it probably opens a new string. */
     if (!ends_word(peek(reader, 0)) && strchr("\"'\\;)", peek(reader, 0)) == NULL &&
         bytes_find_byte(inside, '\n') != NULL)
         return mistake_at(reader, start - 1, "this quote does not seem to be closed on this line");
+
     if (reader->mark.quote != '\'') reader->mark.quote = quote == '"' ? '"' : '\'';
     if (quote != '"') {
         buf_append_bytes(word, inside);
@@ -190,6 +191,7 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
         if (outcome != LINE_MISTAKE) return outcome;
         outcome = LINE_COMPLETE;
     }
+
     while (outcome == LINE_COMPLETE && !ends_word(peek(reader, 0))) {
         int byte = peek(reader, 0);
         bool quotes = (byte == '"' || byte == '\'') && takes_quote(word, after_quoted);
@@ -293,7 +295,7 @@ struct line_statement *line_add_item(struct line_part *part, struct arena *arena
     return &part->items[part->count++];
 }
 
-/* Adds the bytes from here on that are in the set as a word. */
+/* Reads a run of bytes from `set`, and adds it as a word. Returns false if the run is empty. */
 static bool add_span(struct reader *reader, struct line_statement *item, const char *set)
 {
     size_t start = reader->at;
@@ -323,6 +325,7 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
     struct line_statement *item = line_add_item(part, reader->arena, reader->at);
     if (!add_span(reader, item, "abcdefghijklmnopqrstuvwxyz") || peek(reader, 0) != '(')
         return mistake_at(reader, item->at, "expected a comparison such as value(\"key\") = \"text\"");
+
     reader->at++;
     reader->in_parentheses = true;
     enum line_outcome outcome = add_operand(reader, item, word);
@@ -332,6 +335,7 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
     if (peek(reader, 0) != ')') return mistake(reader, "expected ) after the key");
     reader->at++;
     skip_blanks(reader);
+
     if (!add_span(reader, item, "=!<>")) return mistake(reader, "expected one of = != < >");
     bool has_value = !ends_word(peek(reader, 0)) && peek(reader, 0) != ';' && !at_any_keyword(reader);
     outcome = has_value ? add_operand(reader, item, word) : LINE_COMPLETE;
@@ -421,7 +425,7 @@ static enum line_outcome read_transaction(struct reader *reader, struct buf *wor
     return outcome;
 }
 
-/* Whether the statement so far is `txn` with options, and its explicit form follows. Moves on to that. */
+/* Whether the statement so far is `txn` with options, and `if` or `then` follows. If so, advances to that keyword. */
 static bool finds_transaction(struct reader *reader)
 {
     const struct line_statement *statement = reader->statement;
@@ -476,6 +480,7 @@ static bool read_separator(struct reader *reader, enum line_outcome *outcome)
     bool doubled = (byte == '&' || byte == '|') && next == byte;
     bool background = byte == '&' && ends_word(next);
     if (!doubled && !background && byte != ';' && byte != '\n') return false;
+
     *outcome = LINE_COMPLETE;
     if (reader->statement == NULL && byte != '\n' && byte != ';') {
         *outcome = mistake(reader, "a command is missing before ");
@@ -490,6 +495,7 @@ static bool read_separator(struct reader *reader, enum line_outcome *outcome)
         *outcome = mistake(reader, "$( ) takes one command");
         return true;
     }
+
     size_t end = reader->at;
     if (background) reader->statement->in_background = true;
     reader->at += doubled ? 2 : 1;
@@ -519,6 +525,7 @@ static enum line_outcome read_program(struct reader *reader)
         reader->at++;
     }
     if (quote != 0) return stays_open(reader, quote, start);
+
     struct bytes program = bytes_of(reader->text.data + start, reader->at - start);
     while (program.size > 0 && is_blank(program.data[0]))
         program = bytes_of(program.data + 1, program.size - 1);
@@ -561,7 +568,8 @@ size_t line_name_size(struct bytes text)
     return size > 0 && isdigit(text.data[0]) ? 0 : size;
 }
 
-/* Reads NAME=$( or NAME= at the start of a statement. ETCDCTL_API=3 stands before commands that were copied. */
+/* Reads NAME=$( or NAME= at the start of a statement. ETCDCTL_API=3, as in commands copied from a manual, is not an
+ * assignment. */
 static bool read_assignment(struct reader *reader)
 {
     struct line_statement *statement = reader->statement;
@@ -632,6 +640,7 @@ static enum line_outcome read_statements(struct reader *reader, bool ends_with_l
     }
     buf_deinit(&word);
     if (outcome != LINE_COMPLETE) return outcome;
+
     bool ended = line->ended;
     if (reader->in_parentheses) return mistake(reader, "a ) is missing");
     if (reader->statement == NULL && line->count > 0 && reader->link != LINE_ALWAYS)

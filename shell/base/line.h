@@ -32,20 +32,21 @@ enum {
     LINE_SIZE_MAX = 64 * 1024 * 1024,
 };
 
-/* When a statement runs, by how the one before it ended. */
+/* The operator before a statement: ; or && or ||. */
 enum line_link { LINE_ALWAYS, LINE_AFTER_SUCCESS, LINE_AFTER_FAILURE };
 
 /* How a word was typed. */
 struct line_mark {
-    size_t at;  /* its offset in the text */
-    char quote; /* 0: none; '"'; '\'' also for JSON */
+    size_t at;  /* the word's offset in the text */
+    char quote; /* the opening quote, or 0; JSON counts as single-quoted */
 };
 
 struct line_statement;
 
 enum line_part_name { LINE_IF, LINE_THEN, LINE_ELSE, LINE_PARTS };
 
-/* The operations of a transaction's branch, or its comparisons. Each of those has the words below. */
+/* One part of a transaction: its comparisons, or the operations of a branch. The enum below indexes the four words
+ * of a comparison. */
 struct line_part {
     struct line_statement *items;
     size_t count;
@@ -57,33 +58,33 @@ struct line_statement {
     struct words words;
     struct line_mark *marks; /* one for each word */
     size_t at;
-    const char *text; /* as it was typed */
+    const char *text; /* the statement as it was typed */
     enum line_link link;
     bool in_background;
-    bool appends;            /* to output_file */
-    const char *input_file;  /* or NULL */
-    const char *output_file; /* or NULL */
-    const char *program;     /* for /bin/sh, or NULL */
+    bool appends;            /* the redirection is >> */
+    const char *input_file;  /* the file after <, or NULL */
+    const char *output_file; /* the file after > or >>, or NULL */
+    const char *program;     /* the text after |, for /bin/sh; or NULL */
     const char *variable;    /* gets the result of the command, or NULL. NAME=TEXT becomes \set NAME TEXT */
-    struct line_part *parts; /* LINE_PARTS of them for a transaction, else NULL */
+    struct line_part *parts; /* the three parts of a transaction, else NULL */
 };
 
 struct line {
     struct line_statement statements[LINE_STATEMENTS_MAX];
     size_t count;
-    /* The offset of the next line, of the mistake, or of what is open. */
+    /* The offset where parsing stopped: at the next line, the error, or the unclosed construct. */
     size_t at;
-    char open;  /* of LINE_OPEN: '\'' '"' '{' '\\', or 't' for a transaction */
+    char open;  /* what is unclosed after LINE_OPEN: a quote, '{', '\\', or 't' for a transaction */
     bool ended; /* the last statement was closed by an operator: what comes next begins a new one */
 };
 
 enum line_outcome {
-    LINE_COMPLETE, /* with no statements: whitespace or a comment */
-    LINE_OPEN,     /* goes on on the next line: append "\n" and that, and parse again */
+    LINE_COMPLETE, /* a blank line or a comment is complete, too */
+    LINE_OPEN,     /* the text is unfinished: append "\n" and the next line, and parse again */
     LINE_MISTAKE,
 };
 
-/* Memory is taken from the arena. */
+/* Splits the text into statements in the arena. After LINE_MISTAKE, `reason` says what is wrong. */
 enum line_outcome line_parse(struct bytes text, struct arena *arena, struct line *line, struct buf *reason)
     __attribute__((warn_unused_result));
 
@@ -102,8 +103,8 @@ bool line_escapes_dollars(struct bytes typed, struct bytes word);
 /* The size of the name of a variable at the start of the text; 0 if there is none. */
 size_t line_name_size(struct bytes text);
 
-/* The words of the statement that `text` ends in the middle of, for the completion of the next one. *in_file
- * is set when a file's name comes next (behind > or <); false when a program does (behind |). */
+/* Returns the words of the unfinished statement at the end of `text`, for Tab completion. Sets *in_file after > or
+ * <. Returns false after |, where a program follows. */
 bool line_words_before(struct bytes text, struct arena *arena, struct words *words, bool *in_file);
 
 /* Appends `word` so that line_parse reads it as one word again. `quote`: an open quote that stands before it

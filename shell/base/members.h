@@ -10,8 +10,7 @@
         "by-name", 0, FLAG_BOOL, "false", "identify the member by name instead of id", NULL                  \
     }
 
-/* The cluster's members, which opens the client. NULL after the error was printed. The memory is in the
- * shell's arena. */
+/* Connects and reads the member list into the shell's arena. Returns NULL after printing an error. */
 const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const struct invocation *line,
                                                      int *status);
 

@@ -38,7 +38,7 @@ struct progress {
  * interactive shell. */
 void progress_begin(struct progress *progress, struct shell *shell, const struct invocation *line,
                     const char *what, enum progress_unit unit);
-/* May be called on any thread. */
+/* Updates the numbers shown. Any thread may call it. */
 void progress_set(struct progress *progress, uint64_t done, uint64_t total);
 void progress_end(struct progress *progress);
 

@@ -69,7 +69,7 @@ static bool has_failed(const struct survey *survey, const char *endpoint)
     return false;
 }
 
-/* `member`: who should have answered; 0: anyone. */
+/* Records a call's response or failure. `member` is the id that must have answered, or 0 for any. */
 static void take_result(struct survey *survey, const struct call *call, uint64_t member)
 {
     struct survey_failure failure = {.endpoint = call->options.endpoint, .code = GRPC_UNAVAILABLE};
@@ -82,6 +82,7 @@ static void take_result(struct survey *survey, const struct call *call, uint64_t
         ARRAY_ADD_IN(survey->arena, survey->failures, survey->failure_count, failure);
         return;
     }
+
     Etcdserverpb__ResponseHeader header = header_of(call->response);
     if (member != 0 &&
         (header.member_id != member || header.cluster_id != header_of(&survey->members->base).cluster_id)) {

@@ -1,9 +1,8 @@
-/* survey: asks every member the same question, for what each of them knows only about itself.
+/* survey: sends one request to every member, for data that each member keeps locally, such as its clients.
  *
- * The given endpoints are asked first, all at once, because a member's advertised address may not lead to it from
- * here. Then those members are asked that have not answered yet. The question must change nothing: an advertised
- * address may belong to another cluster, whose answer is dropped. No leader is needed.
- */
+ * The first round goes to the configured endpoints in parallel, because advertised addresses may be unreachable from
+ * here. The second goes to the members that have not answered. The request must be read-only: an advertised address
+ * may belong to another cluster, whose response is dropped. No leader is needed. */
 #ifndef SHELL_BASE_SURVEY_H
 #define SHELL_BASE_SURVEY_H
 
@@ -12,11 +11,11 @@
 #include "rpc.pb-c.h"
 
 struct survey_question {
-    enum client_rpc rpc; /* its response begins with a header */
+    enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
     int64_t timeout;       /* for each of the two rounds */
-    bool only_given;       /* ask no other members */
-    bool is_worth_waiting; /* ask them even if the endpoints are an original etcd, as they may all be */
+    bool only_given;       /* skip the second round */
+    bool is_worth_waiting; /* make the second round even if the endpoints lack the method */
 };
 
 struct survey_failure {
@@ -26,8 +25,8 @@ struct survey_failure {
 
 struct survey {
     struct blocking_client *client;
-    struct arena *arena; /* has the rest */
-    size_t count;        /* of the members that have answered, each once */
+    struct arena *arena; /* holds the responses and failures */
+    size_t count;        /* the number of distinct members that answered */
     void **responses;
     const char **endpoints;
     size_t failure_count;
@@ -35,7 +34,7 @@ struct survey {
     const Etcdserverpb__MemberListResponse *members; /* NULL: unknown */
 };
 
-/* The result has an answer or a failure at least. */
+/* Blocks until both rounds end. The result has at least one response or failure. */
 struct survey survey_members(struct blocking_client *client, const struct survey_question *question,
                              struct arena *arena);
 /* The member's name, or else its id. */

@@ -14,7 +14,7 @@ struct error *tar_open(const char *path, struct tar **tar) __attribute__((warn_u
 /* Names are relative paths of at most 99 bytes; longer ones are cut off. `modified` is in seconds since
  * 1970. The text passes through base/visible.h. */
 void tar_add(struct tar *tar, const char *name, struct bytes text, int64_t modified);
-/* Only now does the file get its name, unless anything could not be written. */
+/* Finishes and frees the archive. The file appears under its name only if every write succeeded. */
 struct error *tar_close(struct tar *tar) __attribute__((warn_unused_result));
 
 #endif

@@ -46,7 +46,7 @@ static void detect_encoding(struct text_file *file)
     const uint8_t *start = file->raw.data;
     file->encoding = TEXT_FILE_BYTES;
     if (file->raw.size < 2 || drop_mark(file, BYTES_LITERAL("\xef\xbb\xbf"))) return;
-    /* Without a mark, UTF-16 shows in the zero byte of its first character. */
+    /* Without a byte order mark, UTF-16 is recognised by the zero byte in its first character. */
     if (drop_mark(file, BYTES_LITERAL("\xff\xfe")) || (start[0] != 0 && start[1] == 0))
         file->encoding = TEXT_FILE_UTF16_LE;
     else if (drop_mark(file, BYTES_LITERAL("\xfe\xff")) || (start[0] == 0 && start[1] != 0))

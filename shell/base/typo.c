@@ -7,11 +7,11 @@
 
 enum sign { SIGN_OTHER, SIGN_DASH, SIGN_QUOTE, SIGN_BLANK, SIGN_PUNCTUATION };
 
-/* The first row that has a character counts. */
+/* Unicode characters that resemble ASCII punctuation. The first matching row wins. */
 static const struct {
     uint32_t first, last;
     enum sign sign;
-} signs[] = {
+} lookalikes[] = {
     {0x2010, 0x2015, SIGN_DASH},        {0x2212, 0x2212, SIGN_DASH},
     {0x2e3a, 0x2e3b, SIGN_DASH},        {0xfe58, 0xfe58, SIGN_DASH},
     {0xfe63, 0xfe63, SIGN_DASH},        {0xff0d, 0xff0d, SIGN_DASH},
@@ -31,7 +31,7 @@ static const struct {
 struct character {
     enum sign sign;
     uint32_t code_point;
-    size_t size; /* 0: there is none */
+    size_t size; /* in bytes; 0 at the end of the word */
 };
 
 static struct character character_at(struct bytes word, size_t at)
@@ -48,9 +48,9 @@ static struct character character_at(struct bytes word, size_t at)
                                                         : SIGN_OTHER;
         return (struct character){sign, byte, 1};
     }
-    for (size_t i = 0; character.code_point >= 0x80 && i < sizeof(signs) / sizeof(signs[0]); i++)
-        if (character.code_point >= signs[i].first && character.code_point <= signs[i].last)
-            return (struct character){signs[i].sign, character.code_point, character.size};
+    for (size_t i = 0; character.code_point >= 0x80 && i < sizeof(lookalikes) / sizeof(lookalikes[0]); i++)
+        if (character.code_point >= lookalikes[i].first && character.code_point <= lookalikes[i].last)
+            return (struct character){lookalikes[i].sign, character.code_point, character.size};
     return character;
 }
 
@@ -67,7 +67,7 @@ static struct bytes without_dashes(struct bytes word)
     return word;
 }
 
-/* The option that the word would be with the right dashes, if it differs in at most so many letters. */
+/* Returns the option that the word resembles, ignoring its dashes and up to `distance` typos; or NULL. */
 static const char *option_like(struct bytes word, const struct flag_set *flags, size_t distance,
                                struct arena *arena)
 {
@@ -119,7 +119,7 @@ const char *typo_in_word(struct bytes word, const struct flag_set *flags, struct
 const char *typo_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
                               struct arena *arena)
 {
-    /* prefix1 prefix5, order order0 */
+    /* An end that resembles the key is intended, as in `prefix1 prefix5` or `order order0`. */
     if (word.size > 2 && bytes_starts_with(key, bytes_of(word.data, word.size - 1))) return NULL;
     static const char *const comments[] = {"#", "//", "/*", "(", "%", "<"};
     const char *option = option_like(word, flags, word.size >= 5 ? 1 : 0, arena), *likely = NULL;
@@ -137,7 +137,7 @@ const char *typo_in_range_end(struct bytes key, struct bytes word, const struct 
     return likely;
 }
 
-/* z, zzz, ~ and the bytes behind them stand for the end of all keys. */
+/* Whether the word is a customary upper bound for all keys, such as z, zzz or ~. */
 static bool is_end_of_all(struct bytes word)
 {
     struct character first = character_at(word, 0);
@@ -154,7 +154,7 @@ const char *typo_in_deletion_end(struct bytes key, struct bytes word)
                "commands.";
     uint8_t start = key.data[0], end = word.data[0];
     struct character first = character_at(word, 0);
-    /* One character is a bound, as in "/app/ 0". Behind a key such as /count, it is rather its value. */
+    /* A single character is a range end, as in "/app/ 0". After a key such as /count, it is more likely a value. */
     bool is_bound = word.size == 1 && (start != '/' || key.data[key.size - 1] == '/');
     if (start == end || is_bound) return NULL;
     bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));
@@ -168,7 +168,7 @@ bool typo_is_command(struct bytes line)
     size_t size = 0;
     while (size < line.size && line.data[size] != ' ' && line.data[size] != '\t') size++;
     struct bytes name = bytes_of(line.data, size);
-    /* Other names of commands are ordinary words, too. */
+    /* Only these commands count without arguments; the other names could be passwords. */
     if (advice_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
     if (size == line.size) return false;
     for (size_t i = 0; command_root.children[i] != NULL; i++)

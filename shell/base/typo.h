@@ -10,19 +10,20 @@
 
 bool typo_begins_with_quote(struct bytes word);
 
-/* Finds only blanks that cannot be seen. */
+/* Finds invisible characters, such as a no-break space. */
 const char *typo_in_whitespace(struct bytes word, struct arena *arena);
-/* For any word that is not a value. `flags` are those of its command, or NULL. */
+/* Finds typographic dashes and quotes, and invisible characters, in a word that is not a value. `flags` are the
+ * command's, or NULL. */
 const char *typo_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena);
 /* A value may be any text, so this finds only an option with a typographic dash. */
 const char *typo_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena);
-/* For the word that would end the range that begins at `key`, besides typo_in_word. Returns what is likely. */
+/* Finds an option or a comment that would be taken as the end of the range starting at `key`. */
 const char *typo_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
                               struct arena *arena);
-/* For the end of a range that is deleted, besides that: a word of a comment, a value, a second key, or the rest of a
- * key with a blank. */
+/* A stricter check for the range end of a deletion. It also finds a value, a second key, or the rest of a key that
+ * contains a space. */
 const char *typo_in_deletion_end(struct bytes key, struct bytes word);
-/* Whether a line that stands in place of a password is rather a command or a comment. */
+/* Whether a script line that should be a password looks like a command or a comment. */
 bool typo_is_command(struct bytes line);
 
 #endif

@@ -1,5 +1,5 @@
-/* values: how the shell shows values, by the options --show-secrets, --show-managed-fields and
- * --encryption-config. The file of the last one is read once for a shell, so it may be a pipe. */
+/* values: reads the options for displaying values: --show-secrets, --show-managed-fields and --encryption-config. A
+ * shell reads each encryption configuration only once, so the file may be a pipe. */
 #ifndef SHELL_BASE_VALUES_H
 #define SHELL_BASE_VALUES_H
 

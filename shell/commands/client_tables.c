@@ -147,6 +147,7 @@ static void print_client(struct print_target *target, const void *response, cons
     buf_append_string(&text, "\n\n");
     print_visible(target->out, buf_bytes(&text));
     buf_deinit(&text);
+
     print_kinds(target, client->requests, client->n_requests);
     if (client->n_connections > 0) {
         buf_append_byte(target->out, '\n');

@@ -4,12 +4,12 @@
 
 #include "shell/present/printer.h"
 
-/* For a Cetcdpb__ClientListResponse from accounting/summary.h. detail: the struct survey that it comes from. */
+/* These print a Cetcdpb__ClientListResponse from accounting/summary.h. Pass its struct survey as the detail. */
 extern const struct presentation present_clients, present_connections, present_request_kinds, present_client,
     present_locks;
-/* The same for a Cetcdpb__SlowLogResponse. */
+/* Prints a Cetcdpb__SlowLogResponse. Pass its struct survey as the detail. */
 extern const struct presentation present_slow_log;
-/* For a Cetcdpb__ClientKillResponse. */
+/* Prints a Cetcdpb__ClientKillResponse. */
 extern const struct presentation present_client_kill;
 
 #endif

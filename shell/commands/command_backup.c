@@ -1,4 +1,4 @@
-/* backup follow. */
+/* etcdctl backup follow: checks the options, and runs transfer/archive_follow.h. */
 #include "base/duration.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/archive_follow.h"

@@ -1,4 +1,4 @@
-/* bundle: collects everything needed to judge a cluster elsewhere in one archive. `diagnose FILE` reads it again. */
+/* etcdctl bundle: packs reports, metrics, logs and flight recorders into a tar file, which `diagnose FILE` reads. */
 #include "base/duration.h"
 #include "base/secret.h"
 #include "base/text.h"
@@ -13,9 +13,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_LIMIT = 32 * 1024 * 1024 }; /* of each member on this host */
+enum { LOG_LIMIT = 32 * 1024 * 1024 }; /* bytes of log for each member on this host */
 
-struct packing {
+struct bundle {
     struct tar *tar;
     const char *page; /* name of the file for the page that is being requested */
     int64_t now;      /* seconds since 1970 */
@@ -23,7 +23,7 @@ struct packing {
 };
 
 /* A member chooses its name, so only plain characters of it are used for its folder. */
-static void make_plain(char *name)
+static void sanitize_name(char *name)
 {
     for (; *name != 0; name++)
         if (strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_", *name) == NULL)
@@ -32,20 +32,19 @@ static void make_plain(char *name)
 
 static void pack_page(void *context, const struct model_member *member, struct bytes page, const char *error)
 {
-    const struct packing *packing = context;
+    const struct bundle *bundle = context;
     struct model_label label = model_member_label(member);
     char name[100];
-    make_plain(label.text);
+    sanitize_name(label.text);
     snprintf(name, sizeof(name), BUNDLE_FOLDER "%.40s-%llx/%s", label.text, (unsigned long long)member->id,
-             packing->page);
+             bundle->page);
     struct buf content = {0};
     secret_mask_text(&content, error == NULL ? page : bytes_from_string(error));
-    tar_add(packing->tar, name, buf_bytes(&content), packing->now);
+    tar_add(bundle->tar, name, buf_bytes(&content), bundle->now);
     buf_deinit(&content);
 }
 
-static void pack(struct examination *examination, const struct report_program *program,
-                 struct packing *packing)
+static void pack(struct examination *examination, const struct report_program *program, struct bundle *bundle)
 {
     static const char *const pages[][2] = {{"/metrics", "metrics.txt"},
                                            {"/version", "version.json"},
@@ -55,45 +54,44 @@ static void pack(struct examination *examination, const struct report_program *p
     struct buf text = {0}, json = {0};
     report_text(model, program, &text);
     report_json(model, &json);
-    tar_add(packing->tar, BUNDLE_FOLDER "report.txt", buf_bytes(&text), packing->now);
-    tar_add(packing->tar, BUNDLE_FOLDER BUNDLE_REPORT, buf_bytes(&json), packing->now);
+    tar_add(bundle->tar, BUNDLE_FOLDER "report.txt", buf_bytes(&text), bundle->now);
+    tar_add(bundle->tar, BUNDLE_FOLDER BUNDLE_REPORT, buf_bytes(&json), bundle->now);
     buf_clear(&text);
     report_facts(model, &text);
-    tar_add(packing->tar, BUNDLE_FOLDER "facts.tsv", buf_bytes(&text), packing->now);
+    tar_add(bundle->tar, BUNDLE_FOLDER "facts.tsv", buf_bytes(&text), bundle->now);
     buf_deinit(&text);
     buf_deinit(&json);
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
-        packing->page = pages[i][1];
-        examine_pages(examination, pages[i][0], pack_page, packing);
+        bundle->page = pages[i][1];
+        examine_pages(examination, pages[i][0], pack_page, bundle);
     }
 }
 
-static void pack_local(const struct host *host, const struct host_member *member,
-                       const struct packing *packing)
+static void pack_local(const struct host *host, const struct host_member *member, const struct bundle *bundle)
 {
     char folder[41], name[100];
     struct member_log log = {0};
     struct buf text = {0};
     snprintf(folder, sizeof(folder), "%s", member->settings[HOST_NAME]);
-    make_plain(folder);
+    sanitize_name(folder);
     member_log_read(&log, host, member);
     postmortem_describe(member, &text);
     buf_printf(&text, "log: %s\n", log.count > 0 ? log.source : log.problem);
     snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/facts.txt", folder);
-    tar_add(packing->tar, name, buf_bytes(&text), packing->now);
+    tar_add(bundle->tar, name, buf_bytes(&text), bundle->now);
 
-    /* The end of the log is always there, even if the member has been down for longer. */
+    /* Always include the end of the log, even if the member stopped before --since. */
     buf_clear(&text);
     member_log_copy(host, member,
-                    log.count > 0 && log.lines[0].wall < packing->since ? log.lines[0].wall : packing->since,
+                    log.count > 0 && log.lines[0].wall < bundle->since ? log.lines[0].wall : bundle->since,
                     LOG_LIMIT, &text);
     snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/log.txt", folder);
-    tar_add(packing->tar, name, buf_bytes(&text), packing->now);
+    tar_add(bundle->tar, name, buf_bytes(&text), bundle->now);
     buf_deinit(&text);
     member_log_deinit(&log);
 }
 
-static void pack_past(struct inspection *inspection, const struct packing *packing)
+static void pack_history(struct inspection *inspection, const struct bundle *bundle)
 {
     const struct host *host = &inspection->postmortem.host;
     const struct model *model = examine_model(inspection->examination);
@@ -101,15 +99,15 @@ static void pack_past(struct inspection *inspection, const struct packing *packi
         const struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
         const struct host_member *member =
             host_member_at(host, subject.endpoint, subject.name, subject.peer_url);
-        if (member != NULL) pack_local(host, member, packing);
+        if (member != NULL) pack_local(host, member, bundle);
     }
 
-    struct incident *incident = incident_new((struct span){packing->since, INT64_MAX}, NULL, NULL);
+    struct incident *incident = incident_new((struct span){bundle->since, INT64_MAX}, NULL, NULL);
     struct flights *flights = incident_flights(incident);
     struct buf content = {0};
     incident_read_cluster(incident, inspection->examination, host);
     timeline_report_text(incident_timeline(incident), true, &content);
-    tar_add(packing->tar, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), packing->now);
+    tar_add(bundle->tar, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), bundle->now);
     for (size_t i = 0; i < flights_count(flights); i++) {
         char name[100];
         snprintf(name, sizeof(name), BUNDLE_FOLDER "recorders/%zu-%" PRIx64 BUNDLE_FLIGHT, i + 1,
@@ -119,7 +117,7 @@ static void pack_past(struct inspection *inspection, const struct packing *packi
         flights_export(flights, i, &binary);
         text_base64(&content, buf_bytes(&binary));
         buf_deinit(&binary);
-        tar_add(packing->tar, name, buf_bytes(&content), packing->now);
+        tar_add(bundle->tar, name, buf_bytes(&content), bundle->now);
     }
     buf_deinit(&content);
     incident_free(incident);
@@ -128,22 +126,22 @@ static void pack_past(struct inspection *inspection, const struct packing *packi
 static int run_bundle(struct shell *shell, const struct invocation *line)
 {
     struct inspection inspection;
-    struct packing packing = {.now = clock_wall() / SECOND};
+    struct bundle bundle = {.now = clock_wall() / SECOND};
     char made[64];
     if (line->words.count > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "bundle takes one file name at most");
-    snprintf(made, sizeof(made), "etcd-bundle-%lld.tar.gz", (long long)packing.now);
+    snprintf(made, sizeof(made), "etcd-bundle-%lld.tar.gz", (long long)bundle.now);
     const char *path = line->words.count == 1 ? word_string(&line->words, 0) : made;
-    int status = inspection_time(shell, line, "since", &packing.since);
+    int status = inspection_time(shell, line, "since", &bundle.since);
     if (status == SHELL_OK) status = inspection_open(&inspection, shell, line);
     if (status != SHELL_OK) return status;
 
-    struct error *error = tar_open(path, &packing.tar);
+    struct error *error = tar_open(path, &bundle.tar);
     if (error == NULL) {
         inspection_look(&inspection);
-        pack(inspection.examination, &inspection.program, &packing);
-        pack_past(&inspection, &packing);
-        error = tar_close(packing.tar);
+        pack(inspection.examination, &inspection.program, &bundle);
+        pack_history(&inspection, &bundle);
+        error = tar_close(bundle.tar);
     }
     inspection_close(&inspection);
 

@@ -10,7 +10,8 @@
 
 #include <inttypes.h>
 
-/* A member sends its heaviest by any measure, of which the command then takes the first by one. */
+/* Request at least this many clients from each member. A member picks its busiest by any measure, while the command
+ * sorts by one. */
 enum { ASKED_LEAST = 1000 };
 
 #define CLUSTER_FLAG                                                                                         \
@@ -36,7 +37,7 @@ static const char *explain(const struct survey_failure *failure)
                                                    : failure->text;
 }
 
-/* Fails if nobody answers. Otherwise it only says who is missing. */
+/* Sends the request to all members. Fails if none answers, and otherwise warns about those that did not. */
 static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                const ProtobufCMessage *request, struct survey *survey)
 {
@@ -65,7 +66,7 @@ static int show(struct shell *shell, const struct presentation *presentation, co
     return status == SHELL_OK && survey->failure_count > 0 ? SHELL_FAILED : status;
 }
 
-/* For a message that something was not found. */
+/* Qualifies a "not found" message if some members did not answer. */
 static const char *where_searched(const struct survey *survey)
 {
     return survey->failure_count > 0 ? " on the members that answered" : "";
@@ -82,7 +83,7 @@ static int needs_words(struct shell *shell, const struct invocation *line, size_
 /* ---- lists ---- */
 
 struct order {
-    enum measure_id by; /* MEASURES: by weight */
+    enum measure_id by; /* the measure to sort by; MEASURES: the overall load */
     uint64_t limit;
     struct load all;
 };
@@ -104,7 +105,7 @@ static double rank_of(const struct order *order, const Cetcdpb__Load *message)
     return order->by == MEASURES ? load_weight(&load, &order->all) : measure_of(message, order->by);
 }
 
-/* Stores the first items in `list`, an array of pointers, and returns how many. */
+/* Sorts the items, stores up to --limit of them in the pointer array `list`, and returns their number. */
 static size_t take_first(const struct order *order, struct weighed *items, size_t count, void *list)
 {
     weighed_sort(items, count);
@@ -143,7 +144,7 @@ static void sort_clients(const struct order *order, Cetcdpb__ClientListResponse 
     sum->clients_left_out += count - sum->n_clients;
 }
 
-/* Makes a client of each connection, so that they can be put in order. */
+/* Turns each connection into a client entry, so that connections can be sorted like clients. */
 static void split_clients(Cetcdpb__ClientListResponse *sum, struct arena *arena)
 {
     size_t count = 0;
@@ -267,6 +268,7 @@ static int run_kill(struct shell *shell, const struct invocation *line)
     uint64_t found = 0;
     int status = needs_words(shell, line, 1);
     if (status != SHELL_OK) return status;
+
     request.target = arena_string(shell->arena, line->words.items[0]);
     request.dry_run = true;
     status = ask(shell, line, CLIENT_CLIENT_KILL, &request.base, &survey);
@@ -278,6 +280,7 @@ static int run_kill(struct shell *shell, const struct invocation *line)
                           "--connections` shows them. Host names are not resolved",
                           request.target, where_searched(&survey));
     if (!confirm_kill(shell, &survey, request.target, found)) return SHELL_FAILED;
+
     request.dry_run = false;
     for (size_t i = 0; i < survey.count; i++) {
         ProtobufCMessage *response;

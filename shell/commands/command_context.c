@@ -1,4 +1,4 @@
-/* context list, set, use and delete. */
+/* etcdctl context list, set, use, unset and delete: they edit the file that base/context.h describes. */
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "base/visible.h"

@@ -53,6 +53,7 @@ static struct error *make_plan(struct copy *copy)
     struct shell *shell = copy->plan.shell;
     struct records sources;
     TRY(read_sources(copy, &sources));
+
     struct plan targets = plan_of(shell);
     for (size_t i = 0; i < sources.count; i++) {
         const struct record *source = &sources.items[i], *target = target_of(copy, source);
@@ -65,6 +66,7 @@ static struct error *make_plan(struct copy *copy)
                              value_line_text(source->key, shell->arena));
         plan_add(&targets, target->key, NULL, target);
     }
+
     TRY(plan_look_up(&targets));
     for (size_t i = 0; i < sources.count; i++) {
         const struct plan_change *target = &targets.changes[i];
@@ -77,7 +79,7 @@ static struct error *make_plan(struct copy *copy)
     return NULL;
 }
 
-static int get_consent(struct copy *copy, const struct invocation *line)
+static int confirm_copy(struct copy *copy, const struct invocation *line)
 {
     struct shell *shell = copy->plan.shell;
     size_t replaced =
@@ -110,6 +112,7 @@ static int apply(struct copy *copy, const struct invocation *line)
     struct error *error = plan_apply(plan);
     plan->progress = NULL;
     progress_end(&progress);
+
     size_t done = 0, count = plan->count / 2;
     for (size_t i = 0; i < plan->count; i += 2) done += plan->changes[i + copy->moves].state == PLAN_APPLIED;
     const char *verb = copy->moves ? "moved" : "copied";
@@ -118,6 +121,7 @@ static int apply(struct copy *copy, const struct invocation *line)
     if (error != NULL && done > 0)
         error = error_wrap(error, "only %zu of %zu keys were %s", done, count, verb);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+
     shell_print(shell, "%zu key%s %s", count, count == 1 ? "" : "s", verb);
     if (plan->transactions > 1)
         shell_print(shell, " in %zu transactions, so not atomically\n", plan->transactions);
@@ -169,7 +173,7 @@ static int run_copy(struct shell *shell, const struct invocation *line)
         shell_print(shell, "%s\n", plan_summary(&copy.plan, PLAN_PENDING));
         return SHELL_OK;
     }
-    status = get_consent(&copy, line);
+    status = confirm_copy(&copy, line);
     return status == SHELL_OK ? apply(&copy, line) : status;
 }
 

@@ -13,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A plain diagnose has this much time for the past, and for the logs of members that answer. */
-#define GLANCE SECOND
+/* Without --since, diagnose spends at most this long on the history and on the logs of running members. */
+#define HISTORY_BUDGET SECOND
 
 static int explain(struct shell *shell, const char *code)
 {
@@ -33,8 +33,8 @@ struct diagnosis {
     struct shell *shell;
     const struct invocation *line;
     bool is_json, is_verbose;
-    bool wants_timeline; /* otherwise the past gets one line */
-    int64_t budget;      /* see GLANCE; 0: there is no limit */
+    bool wants_timeline; /* print the whole timeline, not a one-line summary */
+    int64_t budget;      /* nanoseconds for reading the history; 0: no limit */
     struct incident *incident;
     struct progress progress;
     struct buf out;
@@ -69,7 +69,7 @@ static bool report_bundles(struct diagnosis *diagnosis, json_t *list)
     return are_healthy;
 }
 
-/* An alias may carry these options, so they are no error. */
+/* Warns that connection options are ignored for files. They are not an error, because a shell alias may add them. */
 static void warn_of_cluster(struct shell *shell, const struct invocation *line)
 {
     static const char *const sources[] = {"endpoints", "from", "context", "local"};
@@ -133,7 +133,7 @@ static void find_member_line(void *context, const struct log_line *line)
     *(bool *)context |= line->voice == LOG_VOICE_MEMBER;
 }
 
-/* Looks without reading, since the input may be that of a loop around this command. */
+/* Whether the input holds an etcd log. It only peeks, since the input may belong to a loop around this command. */
 static bool has_log_waiting(int input)
 {
     uint8_t head[16384];
@@ -195,7 +195,8 @@ static int diagnose_cluster(struct diagnosis *diagnosis)
     if (status != SHELL_OK) return status;
 
     int64_t timeout = examine_model(inspection.examination)->intent.command_timeout;
-    if (!diagnosis->wants_timeline) diagnosis->budget = timeout > 0 && timeout < GLANCE ? timeout : GLANCE;
+    if (!diagnosis->wants_timeline)
+        diagnosis->budget = timeout > 0 && timeout < HISTORY_BUDGET ? timeout : HISTORY_BUDGET;
     inspection.postmortem.log_budget = diagnosis->budget / 2;
 
     inspection_look(&inspection);
@@ -255,7 +256,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
     diagnosis.incident = incident_new(wanted, take_progress, &diagnosis);
     status = line->words.count > 0 ? diagnose_files(&diagnosis) : diagnose_cluster(&diagnosis);
 
-    /* Half of the past would pass for all of it. */
+    /* Print nothing after an interrupt: a partial timeline would look complete. */
     if (shell->interrupted != 0 && diagnosis.out.size > 0) {
         status = shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
     } else if (diagnosis.out.size > 0) {

@@ -93,6 +93,7 @@ static struct error *compare(struct comparison *comparison, struct keys *const s
     struct record before, after;
     TRY(keys_next(sides[0], &before));
     TRY(keys_next(sides[1], &after));
+
     while (before.key.data != NULL || after.key.data != NULL) {
         if (comparison->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
         int order = before.key.data == NULL  ? 1
@@ -138,13 +139,13 @@ static int open_other(struct shell *shell, const struct invocation *line, struct
     return shell_dial(shell, &options, client);
 }
 
-/* A side that is a snapshot, a directory or an archive. */
+/* One side of the comparison, if it is a snapshot, a data directory or an archive. */
 struct stored_side {
     struct source *source;
     struct blocking_client *client;
 };
 
-/* Lets `origin` read such a file through a client. */
+/* If origin->file is a snapshot, a data directory or an archive, replaces it by a client that serves its keys. */
 static struct error *open_stored(struct shell *shell, struct keys_origin *origin, struct stored_side *side)
 {
     struct client_options options;
@@ -218,6 +219,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (line->words.count == 0 || line->words.count > 2)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "diff takes two prefixes, or one and a flag that says what to compare it with");
+
     struct comparison comparison = {.shell = shell, .keys_only = flag_bool(&line->flags, "keys-only")};
     comparison.is_json = strcmp(flag_string(&line->flags, "write-out"), "json") == 0;
     comparison.prefixes[0] = line->words.items[0];
@@ -230,6 +232,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
          .file = file_of(shell, line, "to-file"),
          .revision = flag_int(&line->flags, "to-rev")},
     };
+
     struct blocking_client *other = NULL;
     const char *const times[2] = {flag_string(&line->flags, "at"), flag_string(&line->flags, "to-at")};
     int status = at_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);
@@ -241,6 +244,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = values_prepare(shell, &line->flags);
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
+
     origins[0].client = shell->client;
     origins[1].client = other != NULL ? other : shell->client;
     origins[0].timeout = origins[1].timeout = shell->command_timeout;

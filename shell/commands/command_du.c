@@ -45,6 +45,7 @@ static int read_request(struct shell *shell, const struct invocation *line, Cetc
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--separator must be one ASCII character");
     if (strcmp(consistency, "l") != 0 && strcmp(consistency, "s") != 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--consistency must be l or s");
+
     if (line->words.count == 1) request->prefix = message_binary(line->words.items[0]);
     request->depth = (uint32_t)flag_int(flags, "depth");
     request->directories = USAGE_ROWS_MAX;
@@ -67,7 +68,8 @@ static int read_since(struct shell *shell, const struct invocation *line, Cetcdp
     return status;
 }
 
-/* After each page it rests for as long as the page took, so it keeps the member busy half of the time at most. */
+/* Reads all keys. After each page it sleeps as long as the page took, so the member is busy at most half of the
+ * time. */
 static struct client_error *read_pages(struct shell *shell, struct usage_pages *pages,
                                        struct progress *progress)
 {
@@ -80,6 +82,7 @@ static struct client_error *read_pages(struct shell *shell, struct usage_pages *
             error = client_error_canceled();
             break;
         }
+
         const struct client_call_options options = {.deadline =
                                                         client_deadline_after(shell->command_timeout)};
         Etcdserverpb__RangeResponse *page = NULL;
@@ -88,6 +91,7 @@ static struct client_error *read_pages(struct shell *shell, struct usage_pages *
         took = client_now() - start;
         if (error == NULL) usage_pages_take(pages, page);
         arena_reset(arena);
+
         uint64_t done, total;
         usage_pages_progress(pages, &done, &total);
         progress_set(progress, done, total);
@@ -96,9 +100,9 @@ static struct client_error *read_pages(struct shell *shell, struct usage_pages *
     return error;
 }
 
-static struct client_error *sum_up_here(struct shell *shell, const Cetcdpb__UsageRequest *request,
-                                        const struct access *access, struct progress *progress,
-                                        Cetcdpb__UsageResponse **response)
+static struct client_error *sum_on_client(struct shell *shell, const Cetcdpb__UsageRequest *request,
+                                          const struct access *access, struct progress *progress,
+                                          Cetcdpb__UsageResponse **response)
 {
     struct usage_pages *pages = usage_pages_new(request, access);
     struct client_error *error = read_pages(shell, pages, progress);
@@ -109,8 +113,8 @@ static struct client_error *sum_up_here(struct shell *shell, const Cetcdpb__Usag
     return error;
 }
 
-/* A large store on a slow disk takes longer than a short command may. So that a cluster which does not answer
- * is still noticed in time, a count comes first: it needs all that the sums need. */
+/* Has the member compute the usage. That may outlast the default timeout, so a quick count first checks that the
+ * cluster answers. */
 static struct client_error *ask_member(struct shell *shell, const struct invocation *line,
                                        const Cetcdpb__UsageRequest *request,
                                        Cetcdpb__UsageResponse **response)
@@ -129,7 +133,7 @@ static struct client_error *ask_member(struct shell *shell, const struct invocat
     return error;
 }
 
-/* The du of Unix takes files and patterns. */
+/* Explains an empty result to a user who passed a file or a pattern, as for Unix du. */
 static void explain_nothing(struct shell *shell, struct bytes prefix)
 {
     struct stat file;
@@ -162,7 +166,7 @@ static int run_du(struct shell *shell, const struct invocation *line)
     bool is_original = error != NULL && error->code == GRPC_UNIMPLEMENTED;
     if (is_original || is_partial) {
         client_error_free(error);
-        error = sum_up_here(shell, &request, access, &progress, &response);
+        error = sum_on_client(shell, &request, access, &progress, &response);
     }
     progress_end(&progress);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);

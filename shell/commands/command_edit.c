@@ -16,7 +16,7 @@
 
 /* ---- Formats that an edit can break ---- */
 
-/* These return NULL, or the mistake in the text. */
+/* check_json and check_yaml return the syntax error, or NULL. */
 static const char *check_json(struct bytes text, struct arena *arena)
 {
     json_error_t error;
@@ -49,14 +49,14 @@ static const char *check_yaml(struct bytes text, struct arena *arena)
 
 struct format {
     const char *name;
-    const char *ending; /* of the file, by which editors choose their colours */
+    const char *extension; /* of the temporary file, for the editor's syntax highlighting */
     const char *(*check)(struct bytes text, struct arena *arena);
 };
 
 static const struct format json = {"JSON", ".json", check_json}, yaml = {"YAML", ".yaml", check_yaml},
                            plain = {"text", "", NULL};
 
-/* NULL if the stored bytes are no text. */
+/* Detects the format of the stored value. Returns NULL if it is not text. */
 static const struct format *format_of(const struct record *record, struct arena *arena)
 {
     if (record == NULL) return &plain;
@@ -90,8 +90,8 @@ static struct error *write_file(struct edit *edit)
     const char *folder = environment_get(edit->shell->environment, "TMPDIR");
     edit->path =
         arena_printf(edit->shell->arena, "%s/etcdctl-XXXXXX%s",
-                     folder != NULL && folder[0] != 0 ? folder : temporary_folder(), edit->format->ending);
-    int descriptor = mkstemps(edit->path, (int)strlen(edit->format->ending));
+                     folder != NULL && folder[0] != 0 ? folder : temporary_folder(), edit->format->extension);
+    int descriptor = mkstemps(edit->path, (int)strlen(edit->format->extension));
     if (descriptor < 0)
         return error_system(errno, "create %s (set TMPDIR to choose the directory)", edit->path);
     struct bytes value = edit->after.value;
@@ -199,8 +199,7 @@ static void show_version(struct edit *edit, const char *heading, struct bytes va
     buf_deinit(&text);
 }
 
-/* Shows what both have made of the value that was opened. A further try is sent against `now`, which the user has
- * then seen. */
+/* Shows the other writer's change and the user's. A retry then compares against `now`, which the user has seen. */
 static int report_conflict(struct edit *edit, const struct record *now)
 {
     struct shell *shell = edit->shell;
@@ -226,7 +225,7 @@ static int put_back(struct edit *edit)
     const struct plan_change *change = plan_add(&plan, edit->after.key, edit->before, &edit->after);
     const struct record *now = NULL;
 
-    /* The end of its lease may be what has deleted the key. */
+    /* If the key is gone, its lease may have expired. */
     struct error *error = edit->before == NULL ? plan_check_leases(&plan) : NULL;
     if (error == NULL) error = plan_apply(&plan);
     if (error == NULL && change->state == PLAN_CONFLICT) error = read_key(edit, &now);
@@ -244,7 +243,8 @@ static int leave_unchanged(struct edit *edit)
     return SHELL_OK;
 }
 
-/* A broken value goes back to the editor, until that leaves it as it is. */
+/* Runs the editor. If the user declines to store invalid JSON or YAML, the editor reopens, until it exits without
+ * changes. */
 static int edit_file(struct edit *edit)
 {
     for (bool goes_back = true, is_broken = true; goes_back && is_broken && !edit->shell->interrupted;) {
@@ -297,7 +297,7 @@ static int edit_in_editor(struct edit *edit, const struct invocation *line)
 
 /* ---- A value that was typed elsewhere ---- */
 
-/* Fails if the key is no longer at the revision that the user had before them. */
+/* Fails if the key has changed since revision `opened`, which the user was editing. */
 static int check_revision(struct edit *edit, int64_t opened)
 {
     const struct record *now = edit->before;
@@ -313,7 +313,7 @@ static int check_revision(struct edit *edit, int64_t opened)
     return report_conflict(edit, now);
 }
 
-/* Gives the text back to the user. Returns false if there is no further try. */
+/* Lets the user edit the value again after a failure. Returns false if the user cancels or cannot be asked. */
 static bool ask_again(struct edit *edit)
 {
     struct shell *shell = edit->shell;
@@ -348,7 +348,7 @@ static int edit_value(struct edit *edit, const struct invocation *line)
 
 /* ---- The command ---- */
 
-static void keep_text(struct edit *edit)
+static void save_unsent_text(struct edit *edit)
 {
     struct error *error = edit->path == NULL ? write_file(edit) : NULL;
     if (error == NULL)
@@ -366,7 +366,7 @@ static int run_edit(struct shell *shell, const struct invocation *line)
     int status = flag_changed(&line->flags, "value") ? edit_value(&edit, line) : edit_in_editor(&edit, line);
     bool is_argument = flag_changed(&line->flags, "value") && shell->streams.manner == SHELL_ONE_SHOT;
     if (status != SHELL_OK && is_changed(&edit) && !is_argument)
-        keep_text(&edit);
+        save_unsent_text(&edit);
     else if (edit.path != NULL)
         unlink(edit.path);
     return status;

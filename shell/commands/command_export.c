@@ -139,6 +139,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
     int64_t revision = 0;
     if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &revision);
     if (status != SHELL_OK) return status;
+
     static const struct bytes single_key = {NULL, 0};
     target.origin = (struct keys_origin){
         .range_end = flag_bool(&line->flags, "exact") ? &single_key : NULL,
@@ -149,6 +150,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
     };
     struct error *error = export_to_output(&target, line);
     buf_deinit(&target.text);
+
     if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, SHELL_FAILED, error);
     if (error == NULL)
         shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)target.count,

@@ -23,8 +23,8 @@ struct import {
     struct plan plan;
     struct record_file file;
     struct bytes prefix;
-    bool keeps, prunes;
-    size_t same, kept, outside;
+    bool keeps_existing, prunes;
+    size_t same, skipped, outside;
 };
 
 static struct error *read_file(struct import *import, const struct invocation *line)
@@ -41,6 +41,7 @@ static struct error *read_file(struct import *import, const struct invocation *l
         shell_print_error(
             shell, "Warning: the file has duplicate keys; the last record of each wins, and %zu %s skipped\n",
             import->file.overridden, import->file.overridden == 1 ? "is" : "are");
+
     bool drops_leases = flag_bool(&line->flags, "without-leases");
     for (size_t i = 0; i < import->file.records.count; i++) {
         struct record *record = &import->file.records.items[i];
@@ -50,6 +51,7 @@ static struct error *read_file(struct import *import, const struct invocation *l
         else
             import->outside++;
     }
+
     if (import->prunes && import->file.is_partial)
         return error_new(ERROR_INVALID,
                          "get --limit left keys out of this file, and --prune would delete them");
@@ -59,8 +61,8 @@ static struct error *read_file(struct import *import, const struct invocation *l
     return NULL;
 }
 
-/* Sets `before` of the file's keys, and adds the deletions behind them: an import that fails halfway has then
- * deleted nothing. */
+/* For --prune: looks up the file's keys, and plans to delete the other keys. Deletions come last, so an import that
+ * fails halfway has deleted nothing. */
 static struct error *compare_with_prefix(struct import *import)
 {
     struct plan *plan = &import->plan;
@@ -78,7 +80,7 @@ static struct error *compare_with_prefix(struct import *import)
     return NULL;
 }
 
-/* The output of get does not tell for how long a lease was granted. */
+/* Fails unless all leases exist. The output of get has no TTLs, so they cannot be granted again. */
 static struct error *require_leases(struct plan *plan)
 {
     TRY(plan_check_leases(plan));
@@ -95,18 +97,20 @@ static struct error *make_plan(struct import *import)
 {
     struct plan *plan = &import->plan;
     TRY(import->prunes ? compare_with_prefix(import) : plan_look_up(plan));
+
     size_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_change *change = &plan->changes[i];
         if (plan_is_same(change->before, change->after))
             import->same++;
-        else if (import->keeps && change->before != NULL && change->after != NULL)
-            import->kept++;
+        else if (import->keeps_existing && change->before != NULL && change->after != NULL)
+            import->skipped++;
         else
             plan->changes[count++] = *change;
     }
     plan->count = count;
-    plan->conflicts = import->keeps ? PLAN_SKIP : PLAN_OVERWRITE;
+
+    plan->conflicts = import->keeps_existing ? PLAN_SKIP : PLAN_OVERWRITE;
     plan->grants_leases = !import->file.is_from_get;
     for (size_t i = 0; i < count && plan->grants_leases; i++) {
         const struct record *record = plan->changes[i].after;
@@ -142,14 +146,15 @@ static void show_counts(const struct import *import, enum plan_state state)
     shell_print(shell, "%zu %screated, %zu %schanged, %zu the same", counts.created, would, counts.changed,
                 would, import->same + plan_total(plan_count(&import->plan, PLAN_NEEDLESS)));
     if (import->prunes) shell_print(shell, ", %zu %sdeleted", counts.deleted, would);
-    if (import->keeps)
+    if (import->keeps_existing)
         shell_print(shell, ", %zu left as they are",
-                    import->kept + plan_count(&import->plan, PLAN_CONFLICT).created);
+                    import->skipped + plan_count(&import->plan, PLAN_CONFLICT).created);
     if (import->outside > 0) shell_print(shell, ", %zu outside the prefix", import->outside);
     shell_print(shell, "\n");
 }
 
-/* The server does not tell its limit. If a value is beyond it, the import should fail before it has changed keys. */
+/* Sends the largest value first. If it exceeds the server's unknown size limit, the import fails before it changes
+ * any key. */
 static void put_largest_first(struct plan *plan)
 {
     enum { LARGE = 16 * 1024 };
@@ -174,6 +179,7 @@ static int apply(struct import *import, const struct invocation *line)
                            deletions == 1 ? "" : "s"))
             return SHELL_FAILED;
     }
+
     put_largest_first(plan);
     struct progress progress;
     progress_begin(&progress, shell, line, "importing", PROGRESS_KEYS);
@@ -181,6 +187,7 @@ static int apply(struct import *import, const struct invocation *line)
     struct error *error = plan_apply(plan);
     plan->progress = NULL;
     progress_end(&progress);
+
     plan_show_conflicts(plan);
     if (error == NULL || plan->transactions > 0) show_counts(import, PLAN_APPLIED);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
@@ -208,10 +215,11 @@ static int run_import(struct shell *shell, const struct invocation *line)
     struct import import = {
         .plan = plan_of(shell),
         .prefix = bytes_from_string(flag_string(&line->flags, "prefix")),
-        .keeps = flag_bool(&line->flags, "keep-existing"),
+        .keeps_existing = flag_bool(&line->flags, "keep-existing"),
         .prunes = flag_bool(&line->flags, "prune"),
     };
     import.plan.operations_max = (size_t)flag_uint(&line->flags, "max-txn-ops");
+
     struct progress progress;
     progress_begin(&progress, shell, line, "checking", PROGRESS_KEYS);
     struct error *mistake = read_file(&import, line), *error = mistake == NULL ? make_plan(&import) : NULL;
@@ -220,6 +228,7 @@ static int run_import(struct shell *shell, const struct invocation *line)
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
     status = check_missing_values(&import.plan);
     if (status != SHELL_OK) return status;
+
     if (!flag_bool(&line->flags, "dry-run")) return apply(&import, line);
     plan_show(&import.plan, SIZE_MAX);
     show_counts(&import, PLAN_PENDING);

@@ -19,18 +19,18 @@
 
 #define POLL_INTERVAL (500 * MILLISECOND)
 #define PROBE_TIMEOUT (2 * SECOND)
-/* A connection counts for a change of members once it has been up for 5 s. */
-#define REFUSALS_LAST (20 * SECOND)
+/* How long to retry a refused membership change. The server counts a peer only after 5 s of connection. */
+#define RETRY_DURATION (20 * SECOND)
 
 struct replacement {
     struct shell *shell;
     const struct invocation *line;
     const char *word;        /* as typed: a name or an id */
-    const char *name;        /* of the new member */
+    const char *name;        /* the name of the new member */
     const char *peer_urls;   /* comma separated; "": not known yet */
-    const char *client_urls; /* of the old member; "": unknown */
+    const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
-    const char *endpoint; /* of a voter that stays and answers */
+    const char *endpoint; /* a working voter, which gets the requests */
 };
 
 static const char *join(struct arena *arena, char *const *items, size_t count)
@@ -45,7 +45,7 @@ static const char *peer_urls_of(const struct replacement *replacement, const Etc
     return join(replacement->shell->arena, member->peerurls, member->n_peerurls);
 }
 
-static const char *shown(const struct replacement *replacement, const char *text)
+static const char *quoted(const struct replacement *replacement, const char *text)
 {
     struct buf word = {0};
     shell_word_append(&word, text);
@@ -54,13 +54,14 @@ static const char *shown(const struct replacement *replacement, const char *text
 
 static const char *title_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
 {
-    if (member->name[0] != 0) return shown(replacement, member->name);
+    if (member->name[0] != 0) return quoted(replacement, member->name);
     return arena_printf(replacement->shell->arena, "%" PRIx64, member->id);
 }
 
 /* ---- looking at the cluster ---- */
 
-/* A member that is to be replaced may be one of the endpoints, and a learner refuses the call. */
+/* Reads the member list, from a working voter once one is known: the endpoints may include the replaced member, and
+ * a learner refuses the call. */
 static int read_members(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
@@ -95,7 +96,8 @@ static bool knows_leader(struct replacement *replacement, const char *endpoint, 
     return true;
 }
 
-/* The URLs that a member advertises may not be reachable from here. */
+/* Returns an endpoint at which the member answers, or NULL. It also tries --endpoints, since advertised URLs may be
+ * unreachable from here. */
 static const char *find_endpoint(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     const struct blocking_client *client = replacement->shell->client;
@@ -126,11 +128,12 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
             silent = arena_printf(replacement->shell->arena, "%s%s%s", silent, silent[0] != 0 ? ", " : "",
                                   title_of(replacement, member));
     }
+
     if (others == 0)
         return shell_fail(replacement->shell, SHELL_FAILED,
                           "%s is the only voting member, so no other member has a copy of its data. `etcdutl "
                           "doctor` on its data directory shows what can be done",
-                          shown(replacement, replacement->word));
+                          quoted(replacement, replacement->word));
     if (answering > others / 2) return SHELL_OK;
     return shell_fail(replacement->shell, SHELL_FAILED,
                       "only %zu of the %zu other voting members answer, which is not a quorum: bring back "
@@ -157,17 +160,19 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
                         strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
         if (member->islearner && member->name[0] == 0 && has_urls && unstarted++ == 0) waiting = member;
     }
+
     if (named > 1)
         return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id",
-                          named, shown(replacement, replacement->word));
+                          named, quoted(replacement, replacement->word));
     if (*found == NULL && unstarted == 1) {
         *found = waiting;
         shell_print(replacement->shell,
                     "No member is named %s, so continuing with the learner at %s, which has not started.\n",
-                    shown(replacement, replacement->word),
-                    shown(replacement, peer_urls_of(replacement, waiting)));
+                    quoted(replacement, replacement->word),
+                    quoted(replacement, peer_urls_of(replacement, waiting)));
     }
     if (*found != NULL || replacement->peer_urls[0] != 0) return SHELL_OK;
+
     const char *names = "";
     for (size_t i = 0; i < list->n_members; i++)
         names = arena_printf(replacement->shell->arena, "%s%s%s", names, i > 0 ? ", " : "",
@@ -175,12 +180,12 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     return shell_fail(
         replacement->shell, SHELL_BAD_ARGUMENTS,
         "there is no member %s; the members are %s. If it has already been removed, give its --peer-urls",
-        shown(replacement, replacement->word), names);
+        quoted(replacement, replacement->word), names);
 }
 
 /* ---- the steps ---- */
 
-static bool may_pass(const struct client_error *error)
+static bool is_transient(const struct client_error *error)
 {
     return client_error_is(error, API_ERROR_UNHEALTHY) ||
            client_error_is(error, API_ERROR_MEMBER_NOT_ENOUGH_STARTED) ||
@@ -198,30 +203,31 @@ static int stop(struct replacement *replacement, struct client_error *error)
     shell_fail_call(shell, SHELL_FAILED, error);
     shell_print_error(shell, "%s", remedy);
     shell_print_error(shell, "To continue: etcdctl member replace %s --peer-urls %s\n",
-                      shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));
+                      quoted(replacement, replacement->name), quoted(replacement, replacement->peer_urls));
     return SHELL_FAILED;
 }
 
-/* Repeats the call while it is refused for a reason that passes. A learner may take any time to catch up. */
+/* Makes a membership change, and retries after transient refusals. It waits without limit for a learner to catch up. */
 static int change(struct replacement *replacement, enum client_rpc rpc, const ProtobufCMessage *request,
                   ProtobufCMessage **response)
 {
     struct shell *shell = replacement->shell;
-    int64_t deadline = client_deadline_after(REFUSALS_LAST);
-    for (bool is_told = false;; is_told = true) {
+    int64_t deadline = client_deadline_after(RETRY_DURATION);
+    for (bool has_printed = false;; has_printed = true) {
         struct client_error *error =
             shell_call(shell, rpc, request, SHELL_BOUNDED, replacement->endpoint, response);
         if (error == NULL) return SHELL_OK;
         bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
-        if (!is_behind && (!may_pass(error) || client_now() > deadline)) return stop(replacement, error);
-        if (!is_told)
+        if (!is_behind && (!is_transient(error) || client_now() > deadline)) return stop(replacement, error);
+        if (!has_printed)
             shell_print(shell, "    waiting: %s\n", is_behind ? "it has not caught up yet" : error->message);
         client_error_free(error);
         if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
     }
 }
 
-/* A cluster has room for one learner by default, so the member could be removed, but not added again. */
+/* Removing a working member needs --force, and no other learner: by default a cluster allows one, so the member
+ * could not be added again. */
 static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     if (!flag_bool(&replacement->line->flags, "force"))
@@ -254,7 +260,7 @@ static int remove_member(struct replacement *replacement, const Etcdserverpb__Me
                        title_of(replacement, member)))
         return SHELL_FAILED;
     shell_print(shell, "1/4 Removing %s (id %" PRIx64 ", at %s).\n", title_of(replacement, member),
-                member->id, shown(replacement, peer_urls_of(replacement, member)));
+                member->id, quoted(replacement, peer_urls_of(replacement, member)));
     request.id = member->id;
     return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, &response);
 }
@@ -269,7 +275,7 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     if (status == SHELL_OK) status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
-    shell_print(shell, "2/4 Adding a learner at %s.\n", shown(replacement, replacement->peer_urls));
+    shell_print(shell, "2/4 Adding a learner at %s.\n", quoted(replacement, replacement->peer_urls));
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = true;
@@ -291,17 +297,18 @@ static void print_command_line(const struct replacement *replacement, uint64_t i
         for (size_t k = 0; k < member->n_peerurls; k++)
             buf_printf(&members, "%s%s=%s", members.size > 0 ? "," : "", name, member->peerurls[k]);
     }
+
     shell_print(
         shell,
         "3/4 On its host, stop the old process and move its data directory (and its --wal-dir) aside. Then\n"
         "    start it with these options, and its usual ones for directories, client URLs, listening and "
         "TLS:\n\n"
         "    etcd --name %s --initial-cluster-state existing \\\n      --initial-advertise-peer-urls %s \\\n",
-        shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));
+        quoted(replacement, replacement->name), quoted(replacement, replacement->peer_urls));
     if (replacement->client_urls[0] != 0)
         shell_print(shell, "      --advertise-client-urls %s \\\n",
-                    shown(replacement, replacement->client_urls));
-    shell_print(shell, "      --initial-cluster %s\n\n", shown(replacement, buf_string(&members)));
+                    quoted(replacement, replacement->client_urls));
+    shell_print(shell, "      --initial-cluster %s\n\n", quoted(replacement, buf_string(&members)));
     buf_deinit(&members);
 }
 
@@ -312,24 +319,24 @@ static const Etcdserverpb__Member *find_id(const struct replacement *replacement
     return NULL;
 }
 
-/* *has_started stays false with --no-wait. */
+/* Prints how to start the learner, and waits for it. With --no-wait, *has_started may stay false. */
 static int wait_for_start(struct replacement *replacement, uint64_t id, bool *has_started)
 {
     struct shell *shell = replacement->shell;
-    for (bool is_told = false;; is_told = true) {
+    for (bool has_printed = false;; has_printed = true) {
         int status = read_members(replacement);
         if (status != SHELL_OK) return status;
         const Etcdserverpb__Member *learner = find_id(replacement, id);
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
         if (*has_started) return SHELL_OK;
-        if (!is_told) print_command_line(replacement, id);
+        if (!has_printed) print_command_line(replacement, id);
         if (flag_bool(&replacement->line->flags, "no-wait")) {
             shell_print(shell, "    Once it is running, continue with: etcdctl member replace %s\n",
-                        shown(replacement, replacement->name));
+                        quoted(replacement, replacement->name));
             return SHELL_OK;
         }
-        if (!is_told)
+        if (!has_printed)
             shell_print(shell, "    waiting for it to start; you may interrupt this and run it again\n");
         if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
     }
@@ -350,7 +357,8 @@ static int promote(struct replacement *replacement, uint64_t id)
     return status;
 }
 
-/* A learner that has started and no longer answers is replaced itself. */
+/* Whether the member is the learner that an earlier run added. One that started but no longer answers must be
+ * replaced again. */
 static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     bool has_urls = strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
@@ -358,7 +366,7 @@ static bool is_successor(struct replacement *replacement, const Etcdserverpb__Me
            (member->name[0] == 0 || find_endpoint(replacement, member) != NULL);
 }
 
-/* The cluster would refuse them only after the removal. */
+/* Checks that no other member has the new peer URLs. The cluster would notice only after the old member is removed. */
 static int check_urls_are_free(struct replacement *replacement, const Etcdserverpb__Member *subject,
                                const struct member_peer_urls *urls)
 {
@@ -369,7 +377,7 @@ static int check_urls_are_free(struct replacement *replacement, const Etcdserver
                 return shell_fail(replacement->shell, SHELL_FAILED,
                                   "%s has the peer URL %s: give the new member a different one",
                                   title_of(replacement, other),
-                                  shown(replacement, urls->items[k % urls->count]));
+                                  quoted(replacement, urls->items[k % urls->count]));
     }
     return SHELL_OK;
 }
@@ -394,6 +402,7 @@ static int run_replace(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1 || line->words.items[0].size == 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "member replace expects the name or the id of one member");
+
     struct replacement replacement = {.shell = shell,
                                       .line = line,
                                       .word = word_string(&line->words, 0),
@@ -409,6 +418,7 @@ static int run_replace(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = find_subject(&replacement, &subject);
     if (status == SHELL_OK) status = check_urls_are_free(&replacement, subject, &urls);
     if (status != SHELL_OK) return status;
+
     if (subject != NULL && subject->name[0] != 0) replacement.name = subject->name;
     if (subject != NULL && replacement.peer_urls[0] == 0) {
         replacement.peer_urls = peer_urls_of(&replacement, subject);

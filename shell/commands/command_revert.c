@@ -31,12 +31,12 @@ struct revert {
     struct plan plan;
     const struct invocation *line;
     struct bytes key, range_end;
-    int64_t revision; /* 0: the newest one of the stored data */
-    struct records then;
-    size_t changed, moved, added; /* since then, and left as they are; moved: to another lease */
+    int64_t revision; /* the revision to restore; 0: the newest one in --from */
+    struct records old;
+    size_t changed, moved, added; /* keys left alone: with another value, another lease, or new */
 };
 
-/* ---- Whether stored data is of the cluster's history ---- */
+/* ---- Checking that --from shares the cluster's history ---- */
 
 static bool is_same_write(const struct record *a, const struct record *b)
 {
@@ -49,8 +49,8 @@ static struct error *read_range(struct paced paced, Etcdserverpb__RangeRequest r
     return paced_error(paced_range(paced, &request, arena, response));
 }
 
-/* Histories that have parted do not meet again. So a key that both have from the same write, at the revision or
- * later, shows that they agree up to there. */
+/* Diverged histories never rejoin. So if the backup and the cluster share a write at or after the revision, they
+ * agree up to that revision. */
 static struct error *compare_samples(const struct revert *revert, struct paced stored, bool *agree)
 {
     struct shell *shell = revert->plan.shell;
@@ -66,23 +66,24 @@ static struct error *compare_samples(const struct revert *revert, struct paced s
         one.key = samples->kvs[i]->key;
         TRY(read_range(stored, one, shell->arena, &found));
         if (found->n_kvs == 0) return NULL;
-        const struct record live = paced_record(samples->kvs[i]), kept = paced_record(found->kvs[0]);
-        if (!is_same_write(&live, &kept)) return NULL;
+        const struct record live = paced_record(samples->kvs[i]), saved = paced_record(found->kvs[0]);
+        if (!is_same_write(&live, &saved)) return NULL;
     }
     *agree = samples->n_kvs > 0;
     return NULL;
 }
 
-/* In another cluster, or before a restore, the same revision stands for another moment. */
+/* Checks that the revision has the same keys in the backup and in the cluster. It does not if the backup is from
+ * another cluster, or from before a restore. */
 static struct error *check_history(const struct revert *revert, struct paced stored)
 {
     struct shell *shell = revert->plan.shell;
     struct records live = {0};
     struct error *unread = keys_read_range(plan_paced(shell), revert->key, revert->range_end,
                                            revert->revision, SIZE_MAX, shell->arena, &live);
-    bool agree = unread == NULL && live.count == revert->then.count;
+    bool agree = unread == NULL && live.count == revert->old.count;
     for (size_t i = 0; agree && i < live.count; i++)
-        agree = is_same_write(&live.items[i], &revert->then.items[i]);
+        agree = is_same_write(&live.items[i], &revert->old.items[i]);
     if (unread != NULL) error_free(compare_samples(revert, stored, &agree));
     const char *advice = unread == NULL ? "but with different keys: this is from another cluster, or from "
                                           "before a restore. Leave out --from, or use --rev"
@@ -97,7 +98,7 @@ static struct error *check_history(const struct revert *revert, struct paced sto
 
 /* ---- The keys as they were ---- */
 
-static struct error *read_then(struct revert *revert, struct paced paced)
+static struct error *read_old_keys(struct revert *revert, struct paced paced)
 {
     struct shell *shell = revert->plan.shell;
     const char *at = flag_string(&revert->line->flags, "at");
@@ -112,9 +113,11 @@ static struct error *read_then(struct revert *revert, struct paced paced)
         if (again == NULL) error = NULL;
     }
     if (error != NULL) return error;
+
     error = keys_read_range(paced, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
-                            &revert->then);
+                            &revert->old);
     if (error == NULL) return asks_cluster ? check_history(revert, paced) : NULL;
+
     if (paced.client != shell->client &&
         strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {
         error_free(error);
@@ -138,7 +141,7 @@ static struct error *read_stored(struct revert *revert, const char *path)
     struct client_error *no_login = NULL;
     TRY(shell_open_stored(revert->plan.shell, path, &source, &options));
     struct error *error = blocking_new(&options, &client, &no_login);
-    if (error == NULL) error = read_then(revert, (struct paced){client, HOUR});
+    if (error == NULL) error = read_old_keys(revert, (struct paced){client, HOUR});
     blocking_free(client);
     source_close(source);
     return error == NULL ? NULL : error_wrap(error, "%s", path);
@@ -148,20 +151,20 @@ static struct error *read_stored(struct revert *revert, const char *path)
 
 /* A key that differs only in its lease goes back to the former one, unless that has ended: its owner has probably
  * taken a new lease, and without one the key would never expire. */
-static void sort_out_moved(struct revert *revert, bool overwrites)
+static void filter_lease_changes(struct revert *revert, bool overwrites)
 {
     struct plan *plan = &revert->plan;
-    size_t kept = 0;
+    size_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_change change = plan->changes[i];
         bool has_moved = change.before != NULL && change.after != NULL &&
                          bytes_equal(change.before->value, change.after->value);
         if (!has_moved || (overwrites && !change.loses_lease))
-            plan->changes[kept++] = change;
+            plan->changes[count++] = change;
         else if (!change.loses_lease)
             revert->moved++;
     }
-    plan->count = kept;
+    plan->count = count;
 }
 
 static struct error *make_plan(struct revert *revert)
@@ -169,30 +172,32 @@ static struct error *make_plan(struct revert *revert)
     struct plan *plan = &revert->plan;
     bool overwrites = flag_bool(&revert->line->flags, "overwrite"),
          prunes = flag_bool(&revert->line->flags, "prune");
-    if (revert->then.count == 0 && (!prunes || revert->range_end.size > 0))
+    if (revert->old.count == 0 && (!prunes || revert->range_end.size > 0))
         return error_new(ERROR_NOT_FOUND, "%s; try an earlier time",
                          revert->range_end.size > 0
                              ? "no key had this prefix then"
                              : "this key did not exist then (--prefix selects all keys with that prefix)");
+
     struct records now;
     TRY(plan_read(plan, revert->key, revert->range_end, &now));
-    for (size_t i = 0; i < revert->then.count; i++) {
-        const struct record *then = &revert->then.items[i], *present = records_find(&now, then->key);
-        if (present != NULL && plan_is_same(present, then)) continue;
-        if (present == NULL || overwrites || bytes_equal(present->value, then->value))
-            plan_add(plan, then->key, present, then);
+    for (size_t i = 0; i < revert->old.count; i++) {
+        const struct record *old = &revert->old.items[i], *present = records_find(&now, old->key);
+        if (present != NULL && plan_is_same(present, old)) continue;
+        if (present == NULL || overwrites || bytes_equal(present->value, old->value))
+            plan_add(plan, old->key, present, old);
         else
             revert->changed++;
     }
     for (size_t i = 0; i < now.count; i++) {
-        if (records_find(&revert->then, now.items[i].key) != NULL) continue;
+        if (records_find(&revert->old, now.items[i].key) != NULL) continue;
         if (prunes)
             plan_add(plan, now.items[i].key, &now.items[i], NULL);
         else
             revert->added++;
     }
+
     TRY(plan_check_leases(plan));
-    sort_out_moved(revert, overwrites);
+    filter_lease_changes(revert, overwrites);
     return NULL;
 }
 
@@ -222,14 +227,17 @@ static int run_revert(struct shell *shell, const struct invocation *line)
 {
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
+
     struct revert revert = {.plan = plan_of(shell), .line = line, .key = line->words.items[0]};
     if (flag_bool(&line->flags, "prefix")) revert.range_end = key_prefix_end(revert.key, shell->arena);
     revert.plan.conflicts = PLAN_SKIP;
     revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
     const char *from = flag_string(&line->flags, "from");
-    struct error *error = from[0] != 0 ? read_stored(&revert, from) : read_then(&revert, plan_paced(shell));
+    struct error *error =
+        from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_paced(shell));
     if (error == NULL) error = make_plan(&revert);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+
     if (revert.changed > 0)
         shell_print(shell,
                     "Keys that now have a different value: %zu. They are kept unless you use --overwrite.\n",
@@ -249,6 +257,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
                               from);
         return SHELL_OK;
     }
+
     if (!flag_bool(&line->flags, "dry-run")) return carry_out(&revert);
     plan_show(&revert.plan, SIZE_MAX);
     shell_print(shell, "%s\n", plan_summary(&revert.plan, PLAN_PENDING));

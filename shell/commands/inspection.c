@@ -30,11 +30,13 @@ static struct report_program program_of(struct shell *shell, const struct invoca
         shell_word_append(&name, arena_string(shell->arena, bytes_of(text, size)));
         buf_deinit(&value);
     }
+
     for (size_t i = 0; i < shell->options.endpoint_count; i++)
         buf_printf(&endpoints, "%s%s", i > 0 ? "," : "", shell->options.endpoints[i]);
     const char *list = arena_string(shell->arena, buf_bytes(&endpoints));
     buf_clear(&endpoints);
     shell_word_append(&endpoints, list);
+
     struct report_program program = {.name = arena_string(shell->arena, buf_bytes(&name)),
                                      .endpoints = arena_string(shell->arena, buf_bytes(&endpoints)),
                                      .option = shell->found.option};

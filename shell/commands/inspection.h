@@ -1,4 +1,5 @@
-/* inspection: one look at the cluster and at this host, with which diagnose and bundle both begin. */
+/* inspection: the first step of `diagnose` and `bundle`. It connects, observes the cluster for a few seconds, and
+ * scans this host for members. */
 #ifndef SHELL_COMMANDS_INSPECTION_H
 #define SHELL_COMMANDS_INSPECTION_H
 
@@ -9,15 +10,15 @@
 #include "tools/triage/report/report.h"
 
 struct inspection {
-    struct postmortem postmortem; /* first, so that both hooks have one context */
+    struct postmortem postmortem; /* must be first: the hooks cast their context to either type */
     struct shell *shell;
     struct examination *examination;
     struct report_program program;
 };
 
-/* Returns a shell status. Only after SHELL_OK does it need inspection_close. */
+/* Returns an exit code. Call inspection_close only after SHELL_OK. */
 int inspection_open(struct inspection *inspection, struct shell *shell, const struct invocation *line);
-/* Takes up to ten seconds. Afterwards the host is scanned. */
+/* Observes the cluster for up to ten seconds, and scans this host. */
 void inspection_look(struct inspection *inspection);
 void inspection_close(struct inspection *inspection);
 

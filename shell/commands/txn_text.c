@@ -65,7 +65,7 @@ void txn_text_item(struct buf *out, enum line_part_name part, const struct words
         [LINE_TARGET] = "", [LINE_KEY] = "(", [LINE_OPERATOR] = ") ", [LINE_VALUE] = " "};
     for (size_t i = 0; i < words->count; i++) {
         buf_append_string(out, part == LINE_IF ? before[i] : i > 0 ? " " : "");
-        /* Quotes say that the end of a range is meant. */
+        /* Keep the user's quotes: they exempt a range end from the typo check. */
         bool is_quoted = part == LINE_IF
                              ? i == LINE_KEY || i == LINE_VALUE
                              : !is_bare(words->items[i]) || (marks != NULL && marks[i].quote != 0);

@@ -1,5 +1,5 @@
-/* txn_text: writes the parts of a transaction for people: so that they could have typed them, and what the keys in
- * them hold. There is no I/O here. */
+/* txn_text: formats comparisons and operations in the shell's syntax, and the values that they refer to, for
+ * display. It does no I/O. */
 #ifndef SHELL_COMMANDS_TXN_TEXT_H
 #define SHELL_COMMANDS_TXN_TEXT_H
 
@@ -7,11 +7,11 @@
 #include "shell/transfer/record.h"
 #include "tools/value/value.h"
 
-/* Quotes the word if it needs that. Variables in it are not replaced when it is read. */
+/* Writes the word, quoted if necessary, so that the parser reads it back without expanding variables. */
 void txn_text_word(struct buf *out, struct bytes word);
-/* The same, but always in quotes. */
+/* Like txn_text_word, but always writes quotes. */
 void txn_text_quoted(struct buf *out, struct bytes word);
-/* Writes a comparison or an operation. With `marks`, variables stay what they were when the words were typed. */
+/* Writes a comparison or an operation. With `marks`, a $NAME that was typed as a variable remains one. */
 void txn_text_item(struct buf *out, enum line_part_name part, const struct words *words,
                    const struct line_mark *marks);
 /* Writes the comparisons and operations as `txn if ... then ... else ... end`, without the word txn. */
@@ -22,7 +22,7 @@ void txn_text_value(struct buf *out, const struct record *record, const struct v
 /* Writes the number that a comparison with this target sees. NULL: the key does not exist. */
 void txn_text_number(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                      const struct record *record);
-/* One of these two. */
+/* Writes the value or the number that a comparison with this target sees. */
 void txn_text_compared(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                        const struct record *record, const struct value_options *options);
 

@@ -57,7 +57,7 @@ size_t coloured_run_end(const struct coloured *coloured, size_t start)
 
 /* ---- JSON ---- */
 
-/* The text has been found valid. */
+/* Colours the tokens between the offsets, which must be valid JSON. */
 static void paint_json_tokens(struct coloured *coloured, size_t start, size_t end)
 {
     struct bytes rest = bytes_of(coloured->text.data + start, end - start);
@@ -86,7 +86,7 @@ size_t coloured_paint_json(struct coloured *coloured, size_t start)
 
 /* ---- YAML ---- */
 
-/* libyaml counts lines and characters. This moves on to the byte that a mark means. */
+/* Converts libyaml's line and column to a byte offset, scanning on from `reached`. */
 static size_t offset_of(struct bytes text, yaml_mark_t *reached, yaml_mark_t mark)
 {
     while (reached->index < text.size &&
@@ -111,7 +111,7 @@ static enum colour colour_of_scalar(const yaml_token_t *token)
 
 void coloured_paint_yaml(struct coloured *coloured, size_t start)
 {
-    enum { DEPTH_MAX = 64 }; /* of brackets; libyaml's time grows with their square */
+    enum { DEPTH_MAX = 64 }; /* libyaml takes quadratic time in the depth of brackets */
     struct bytes text = buf_bytes(&coloured->text);
     yaml_parser_t parser;
     if (start == text.size || !yaml_parser_initialize(&parser)) return;
@@ -151,7 +151,7 @@ void colour_write(struct buf *out, const struct coloured *coloured, bool has_col
         [COLOUR_STRING] = "32", [COLOUR_NUMBER] = "35",   [COLOUR_GOOD] = "32",
         [COLOUR_BAD] = "31",    [COLOUR_DANGER] = "1;31", [COLOUR_MISTAKE] = "4;31",
     };
-    /* More terminals know grey than faint. */
+    /* More terminals support grey than the "faint" attribute. */
     const char *terminal = getenv("TERM");
     bool has_grey = terminal != NULL && strstr(terminal, "256color") != NULL;
     for (size_t at = 0, end = 0; at < coloured->text.size; at = end) {

@@ -1,7 +1,7 @@
-/* colour: text whose parts have colours, by what they mean.
+/* colour: text with a semantic colour, such as keyword or error, for each byte.
  *
- * The colours are kept beside the text, so that no text can bring its own. Only colour_write turns them into a
- * terminal's codes; etcdtop maps them to its theme. */
+ * Colours are stored apart from the text, so a value cannot inject escape sequences. colour_write converts them to
+ * terminal codes; etcdtop maps them to its theme. */
 #ifndef SHELL_PRESENT_COLOUR_H
 #define SHELL_PRESENT_COLOUR_H
 
@@ -10,8 +10,8 @@
 enum colour {
     COLOUR_PLAIN,
     COLOUR_DIM,
-    COLOUR_KEYWORD, /* commands, too */
-    COLOUR_NAME,    /* of an option, a variable or a member in JSON */
+    COLOUR_KEYWORD, /* keywords and command names */
+    COLOUR_NAME,    /* names of options, variables and JSON fields */
     COLOUR_STRING,
     COLOUR_NUMBER,
     COLOUR_GOOD,
@@ -21,7 +21,7 @@ enum colour {
     COLOURS,
 };
 
-/* Zero-initialised is empty. */
+/* A text and its colours. A zeroed struct is empty. */
 struct coloured {
     struct buf text;
     struct buf colours; /* one for each byte of the text */

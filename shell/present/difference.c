@@ -61,6 +61,7 @@ static void compare_middle(struct difference *difference, struct lines before, s
                                                 ? lengths[(row + 1) * width + column + 1] + 1
                                                 : (down > right ? down : right);
         }
+
     while (fits && i < before.count && j < after.count) {
         if (bytes_equal(before.items[i], after.items[j])) {
             add(difference, ' ', before.items[i++]);

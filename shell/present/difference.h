@@ -25,16 +25,16 @@ enum { DIFFERENCE_CONTEXT = 2 };
  * lines are only written near a change. Writes nothing if the texts are equal, and only a note if they have
  * millions of lines. */
 void difference_lines(struct buf *out, struct bytes before, struct bytes after);
-/* The same for two values of a key. Those with fields (tools/value/value.h) get a line for each changed field, such as
- * "spec.replicas 3 → 5" with the given arrow. JSON is formatted first, with one member per line. Of values that
- * cannot be read, only the sizes are written. */
+/* Appends the difference between two values of a key. Structured values (tools/value/value.h) get a line for each
+ * changed field, such as "spec.replicas 3 → 5" with the given arrow. JSON is indented first. Opaque values show only
+ * their sizes. */
 void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,
                        const struct value_options *options, const char *arrow);
 /* Writes one changed key: "~ KEY" followed by the indented result of difference_values. Without `before` "+
  * KEY", without `after` "- KEY". Control characters are made visible. */
 void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
                     const struct value_options *options);
-/* Appends the lines with so many blanks in front. */
+/* Appends the lines, each indented by `blanks` spaces. */
 void difference_indent(struct buf *out, struct bytes lines, int blanks);
 
 #endif

@@ -55,7 +55,7 @@ static void print_size(struct buf *out, const char *sign, uint64_t size, bool is
     buf_deinit(&text);
 }
 
-/* All columns but the name. */
+/* Prints all columns of a row except its name. */
 static void print_numbers(struct buf *out, const struct report *report, const struct usage *usage)
 {
     int64_t growth = usage_growth(usage);
@@ -103,10 +103,12 @@ static void usage_simple(struct print_target *target, const void *response, cons
     }
     if (usage_size(&report.others) + report.others.bytes_before > 0)
         print_row(out, &report, &report.others, BYTES_EMPTY, "(smaller ones)");
+
     print_numbers(out, &report, &report.total);
     buf_printf(out, "total at revision %" PRId64, revision_of(&report));
     if (report.detail->knows_growth) buf_printf(out, ", growth since %" PRId64, report.response->since);
     buf_append_string(out, report.response->n_keys > 0 ? "\n\n" : "\n");
+
     if (report.response->n_keys > 0) print_heading(out, "LARGEST KEYS");
     for (size_t i = 0; i < report.response->n_keys; i++) {
         struct usage usage = usage_of(report.response->keys[i]);
@@ -118,7 +120,7 @@ static void usage_simple(struct print_target *target, const void *response, cons
 
 /* ---- for programs ---- */
 
-/* Writes the members that end an object. What is not known is left out. */
+/* Adds the known numbers to the open JSON object, and closes it. */
 static void print_numbers_json(struct buf *out, const struct report *report, const struct usage *usage)
 {
     json_add_uint(out, "keys", usage->keys);

@@ -7,7 +7,7 @@
 struct usage_detail {
     struct bytes prefix;
     uint64_t least; /* bytes that a directory needs for a row of its own */
-    size_t rows;    /* at most; the others are summed up in one */
+    size_t rows;    /* the row limit; further prefixes are summed in one row */
     bool knows_history, knows_growth;
 };
 

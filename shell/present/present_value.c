@@ -26,7 +26,7 @@ static void print_bytes_on_terminal(struct buf *out, struct bytes bytes)
         buf_printf(out, "(%zu more bytes; > FILE writes them all)\n", bytes.size - BYTES_ON_TERMINAL);
 }
 
-/* What is said about the value is a comment, so that an object stays YAML. */
+/* Prints a decoded value. Labels and notes are # comments, so the output stays valid YAML. */
 static void print_decoded(struct buf *out, const struct value *value)
 {
     enum value_form form = value_form(value);

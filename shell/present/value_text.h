@@ -1,5 +1,5 @@
-/* value_text: the bytes of a key or value on one line, to be read or edited. tools/value/value.h tells what a value
- * says. */
+/* value_text: converts a key or value to one editable line and back, quoting it if necessary. For decoding, see
+ * tools/value/value.h. */
 #ifndef SHELL_PRESENT_VALUE_TEXT_H
 #define SHELL_PRESENT_VALUE_TEXT_H
 

@@ -1,4 +1,4 @@
-/* The words of a statement that name files. */
+/* Finds the file names in a statement, expands ~ in them, and detects those that mean the terminal. */
 #include "shell/repl/repl_internal.h"
 
 #include "shell/base/advice.h"
@@ -36,7 +36,7 @@ const char *repl_find_files(struct line_statement *statement, const struct comma
     struct words words = {0};
 
     for (size_t i = 0; i < statement->words.count; i++) {
-        /* The option of a word stands before it, or before its = sign. */
+        /* A path belongs to the option in the previous word, or to the one before its = sign. */
         const char *word = word_string(&statement->words, i);
         const char *sign = has_options && word[0] == '-' ? strchr(word, '=') : NULL,
                    *path = sign != NULL ? sign + 1 : word;

@@ -1,5 +1,5 @@
-/* The program after |, where the terminal belongs to the face. It runs without a controlling terminal, and a thread
- * passes its output to the face. */
+/* Runs the program after | when a frontend such as etcdtop owns the terminal. The program has no controlling
+ * terminal, and a thread forwards its output to the frontend. */
 #include "shell/repl/repl_internal.h"
 
 #include "base/memory.h"
@@ -18,7 +18,7 @@ struct repl_filter {
     struct repl *repl;
     pid_t process, outer_group;
     int output;
-    _Atomic(bool) stops_command; /* when the program ends */
+    _Atomic(bool) stops_command; /* interrupt the command when the program exits */
     pthread_t thread;
 };
 
@@ -37,7 +37,7 @@ static void *pass_output(void *context)
     }
     if (repl_was_interrupted()) kill(-filter->process, SIGKILL);
 
-    /* In `watch k | head -1`, the watch would go on for nobody. */
+    /* In `watch k | head -1`, the watch must stop when head exits. */
     siginfo_t end;
     while (waitid(P_PID, (id_t)filter->process, &end, WEXITED | WNOWAIT) != 0 && errno == EINTR) {
     }

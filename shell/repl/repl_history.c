@@ -1,4 +1,4 @@
-/* Commands of the interactive shell about keys: listing, and earlier values. */
+/* The interactive shell's \ls, which lists keys, and \history, which shows a key's earlier values. */
 #include "shell/repl/repl_internal.h"
 
 #include "accounting/summary.h"
@@ -45,6 +45,7 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         buf_clear(&from);
         buf_append_bytes(&from, completions.from);
     }
+
     int status = error != NULL            ? repl_fail_call(repl, error)
                  : repl_was_interrupted() ? repl_fail(repl, "context canceled")
                                           : SHELL_OK;
@@ -81,7 +82,7 @@ int repl_list(struct repl *repl, const struct words *words)
     return status;
 }
 
-/* ---- \history: a watch from the oldest revision on knows them all ---- */
+/* ---- \history: replays the key's events with a watch from the oldest revision ---- */
 
 enum { HISTORY_BYTES_MAX = 256 * 1024 * 1024 };
 
@@ -92,7 +93,7 @@ struct history {
     int64_t compacted; /* revisions up to this one were compacted; 0: none */
 };
 
-static void keep_event(struct history *history, const Mvccpb__Event *event)
+static void add_event(struct history *history, const Mvccpb__Event *event)
 {
     struct buf packed = {0};
     message_pack(&packed, &event->base);
@@ -114,6 +115,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
                                                  .start_revision = from,
                                                  .reports_catch_up = true};
     blocking_watch(inbox, &options, NULL);
+
     struct client_error *error = NULL;
     int64_t reached = 0, compacted = 0;
     bool ended = false;
@@ -129,7 +131,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
         } else {
             const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
             if (response->compact_revision != 0) compacted = response->compact_revision;
-            for (size_t i = 0; i < response->n_events; i++) keep_event(history, response->events[i]);
+            for (size_t i = 0; i < response->n_events; i++) add_event(history, response->events[i]);
             bool reports = response->n_events == 0 && !response->canceled && !response->created;
             if (reports) reached = now;
             if (response->n_events > 0 && last_change > 0 &&
@@ -138,6 +140,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
         }
         blocking_event_deinit(&event);
     }
+
     blocking_inbox_free(inbox);
     if (compacted != 0) history->compacted = compacted;
     return error;
@@ -150,12 +153,14 @@ static struct client_error *collect(struct repl *repl, struct bytes key, struct 
     request.key = message_binary(key);
     struct client_error *error = repl_call(repl, CLIENT_RANGE, &request.base, 0, history->arena, &response);
     if (error != NULL) return error;
+
     int64_t now = response->header != NULL ? response->header->revision : 1;
     int64_t last_change = response->n_kvs > 0 ? response->kvs[0]->mod_revision : 0;
     error = collect_from(repl, key, 1, now, last_change, history);
     if (!client_error_is(error, API_ERROR_COMPACTED) || history->compacted == 0) return error;
     client_error_free(error);
     error = collect_from(repl, key, history->compacted, now, last_change, history);
+
     /* The compaction has removed the event of this value, but the value itself still exists. */
     request.revision = history->compacted;
     struct client_error *ignored = repl_call(repl, CLIENT_RANGE, &request.base, 0, history->arena, &response);
@@ -164,9 +169,10 @@ static struct client_error *collect(struct repl *repl, struct bytes key, struct 
         (history->count == 0 || history->events[0]->kv->mod_revision != response->kvs[0]->mod_revision);
     client_error_free(ignored);
     if (!has_oldest) return error;
+
     Mvccpb__Event oldest = MVCCPB__EVENT__INIT;
     oldest.kv = response->kvs[0];
-    keep_event(history, &oldest);
+    add_event(history, &oldest);
     Mvccpb__Event *last = history->events[history->count - 1];
     memmove(history->events + 1, history->events, (history->count - 1) * sizeof(last));
     history->events[0] = last;
@@ -184,7 +190,7 @@ static bool fits_a_line(const Mvccpb__KeyValue *kv, const struct value_options *
     return fits;
 }
 
-/* `old` is the version before; NULL: there is none. */
+/* Formats a version of a key as its change from `old`, or as its value if `old` is NULL. */
 static void format_version(struct repl *repl, struct buf *line, const Mvccpb__KeyValue *kv,
                            const Mvccpb__KeyValue *old)
 {
@@ -207,7 +213,7 @@ static void format_version(struct repl *repl, struct buf *line, const Mvccpb__Ke
     buf_append_byte(line, '\n');
 }
 
-/* Only our members know them, and only tell root. Any other answer just leaves them out. */
+/* Asks who made each change. Only cetcd members know that, and they tell only root; failures are ignored. */
 static struct survey ask_for_authors(struct repl *repl, const struct history *history)
 {
     enum { NEWEST = 1000 };
@@ -256,7 +262,7 @@ static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvcc
     buf_deinit(&line);
 }
 
-/* One for each event; 0: it is not known. */
+/* Returns the time of each event, or 0 where it is unknown. */
 static const int64_t *ask_for_times(struct repl *repl, const struct history *history)
 {
     int64_t *revisions = arena_alloc(history->arena, (history->count + 1) * sizeof(*revisions));

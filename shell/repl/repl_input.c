@@ -19,11 +19,11 @@
 
 enum {
     READ_SIZE = 4096,
-    LONG_TEXT = 16, /* is inserted at once, and not drawn key by key */
+    LONG_TEXT = 16, /* longer text is inserted at once, not key by key */
     PASTE_MAX = 64 * 1024 * 1024,
-    QUIET_MILLISECONDS = 400, /* end an unmarked paste */
-    MARK_MILLISECONDS = 50,   /* between the bytes of a mark */
-    KEY_MILLISECONDS = 30,    /* nobody types a line faster than this for each key */
+    QUIET_MILLISECONDS = 400, /* this much silence ends an unmarked paste */
+    MARK_MILLISECONDS = 50,   /* the longest gap within an escape sequence */
+    KEY_MILLISECONDS = 30,    /* input with less time per key is a paste */
     FOREVER = -1,
 };
 
@@ -31,8 +31,8 @@ static struct {
     struct buf queue;
     bool has_ended, keeps_to_lines;
     int interrupt;
-    uint8_t last;    /* the byte that readline has had last */
-    int64_t arrival; /* of the newest bytes */
+    uint8_t last;    /* the last byte given to readline */
+    int64_t arrival; /* when the newest bytes arrived */
 
     /* The line that is being read. */
     int64_t start;
@@ -83,7 +83,7 @@ static int get_byte(FILE *stream)
     return input.last;
 }
 
-/* readline learns of further bytes only within a sequence of keys. Otherwise it would read ahead by itself. */
+/* Reports pending input to readline only within an escape sequence. Otherwise readline would read ahead by itself. */
 static int has_byte(void)
 {
     if (input.last != '\x1b' && !RL_ISSTATE(RL_STATE_MULTIKEY)) return false;
@@ -92,7 +92,7 @@ static int has_byte(void)
 
 /* ---- Pastes ---- */
 
-/* The bytes at the start of the queue that are text, and no keys for editing. */
+/* Counts the bytes at the start of the queue, up to the first editing key. */
 static size_t text_size(void)
 {
     size_t size = 0;
@@ -186,7 +186,7 @@ static bool is_faster_than_typing(void)
            input.arrival - input.start < (int64_t)input.keys * KEY_MILLISECONDS * MILLISECOND;
 }
 
-static bool trickles(void)
+static bool is_slow_paste(void)
 {
     return input.reads > 3 && is_faster_than_typing();
 }
@@ -197,7 +197,7 @@ static bool begins_unmarked_paste(void)
     uint8_t first = input.queue.data[0];
     /* A Tab must not complete anything in the first line of a paste. */
     bool is_tab_in_line = first == '\t' && input.queue.data[input.queue.size - 1] == '\r';
-    bool may_go_on = is_tab_in_line || input.has_unmarked_paste || trickles() ||
+    bool may_go_on = is_tab_in_line || input.has_unmarked_paste || is_slow_paste() ||
                      (first == '\r' && is_faster_than_typing());
     while (!has_text_after_break()) {
         bool is_last = (is_break(first) || is_tab_in_line) && text_size() == input.queue.size;
@@ -246,6 +246,7 @@ void repl_input_feed(void)
 {
     if (input.queue.size == 0 && !fill(0) && !input.has_ended) return;
     if (input.keys == 0) input.start = input.arrival;
+
     bool is_between_keys = begins_key();
     if (is_between_keys && begins_with(PASTE_BEGIN)) {
         struct buf text = {0};
@@ -253,7 +254,8 @@ void repl_input_feed(void)
         insert_text(&text);
     } else if (is_between_keys && begins_unmarked_paste()) {
         take_unmarked_paste();
-    } else if (is_between_keys && input.queue.data[0] == '\t' && (trickles() || input.has_unmarked_paste)) {
+    } else if (is_between_keys && input.queue.data[0] == '\t' &&
+               (is_slow_paste() || input.has_unmarked_paste)) {
         insert(1);
     } else if (is_between_keys && printable_size() > LONG_TEXT) {
         input.keys += printable_size();
@@ -281,8 +283,8 @@ static const struct {
     {"\x18", REPL_KEY_FINISH},   {"\x0c", REPL_KEY_CLEAR_SCREEN},
 };
 
-/* The bytes at the start of the queue that readline must not take for keys: text that has come in one piece, with the
- * Tabs within it, and any that is not ASCII, of which readline might hold bytes back. */
+/* Counts the queued bytes to insert directly, bypassing readline's key bindings: text that arrived in one piece,
+ * including inner Tabs, and non-ASCII text, which readline might hold back. */
 static size_t typed_text_size(void)
 {
     size_t size = text_size(), line = 0;
@@ -303,7 +305,8 @@ enum repl_key repl_input_key(struct buf *pasted)
         insert(typed_text_size());
         return REPL_KEY_NONE;
     }
-    /* For a one-shot command as for etcd's, each of the two ends a line. */
+
+    /* CRLF is one line break, except in a one-shot command: as in etcd, CR and LF each end a line there. */
     if (!input.keeps_to_lines && bytes_starts_with(buf_bytes(&input.queue), BYTES_LITERAL("\r\n")))
         buf_consume(&input.queue, 1);
     for (size_t i = 0; begins_key() && i < sizeof(keys) / sizeof(keys[0]); i++) {
@@ -335,7 +338,7 @@ void repl_input_keep_to_lines(void)
     input.keeps_to_lines = true;
 }
 
-/* ---- The others ---- */
+/* ---- State, setup and cleanup ---- */
 
 bool repl_input_ends_line(void)
 {

@@ -1,9 +1,9 @@
-/* repl_input: the bytes from the terminal on their way to readline, and which of them are a paste.
+/* repl_input: reads the terminal for readline, and tells pastes from typing.
  *
- * A paste must reach the parser whole. Most terminals put marks around it. Without marks, as with screen or a
- * serial console, it shows in its speed: more text follows a line break at once. It then counts as over when
- * the terminal has been quiet for a moment. Either way it becomes the text of one edited line; an unmarked
- * paste that ends in a line break is also entered.
+ * A paste must reach the parser whole. Most terminals mark it with escape sequences (bracketed paste). An unmarked
+ * paste, as from screen or a serial console, is detected by its speed: more text follows a line break at once. It
+ * ends when the terminal is quiet for a moment. Either kind becomes one edited line; an unmarked paste that ends in
+ * a line break is also entered.
  *
  * There is one terminal, so the state is static. */
 #ifndef SHELL_REPL_REPL_INPUT_H
@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 
-/* Takes over readline's input. No wait lasts while `interrupt_descriptor` is readable. */
+/* Takes over readline's input. Any wait ends when `interrupt_descriptor` becomes readable. */
 void repl_input_open(int interrupt_descriptor);
 void repl_input_close(void);
 
@@ -29,7 +29,7 @@ bool repl_input_ends_line(void);
 /* ---- For the editor of transactions, which takes a paste without marks key by key, as etcd does ---- */
 
 enum repl_key {
-    REPL_KEY_NONE, /* or one that readline has had */
+    REPL_KEY_NONE, /* no key, or one that readline has handled */
     REPL_KEY_ENTER,
     REPL_KEY_TAB,
     REPL_KEY_UP,
@@ -38,15 +38,15 @@ enum repl_key {
     REPL_KEY_NEWER,
     REPL_KEY_FINISH,
     REPL_KEY_CLEAR_SCREEN,
-    REPL_KEY_END, /* of the input */
+    REPL_KEY_END, /* end of input, or Ctrl-D */
     REPL_KEY_PASTE,
 };
 
-/* In place of repl_input_feed. The text of a marked paste is appended to `pasted`. */
+/* Like repl_input_feed, but returns the editor's special keys. A marked paste is appended to `pasted`. */
 enum repl_key repl_input_key(struct buf *pasted);
 /* Whether more input comes within this time. */
 bool repl_input_follows(int milliseconds);
-/* The same for text or a line break, and not a key for editing. It reads ahead. */
+/* Whether text or a line break, not an editing key, arrives within this time. It reads ahead. */
 bool repl_input_text_follows(int milliseconds);
 /* From now on, nothing beyond the end of a line is read: it may be meant for the program that runs next. */
 void repl_input_keep_to_lines(void);

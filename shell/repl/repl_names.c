@@ -30,8 +30,8 @@ struct client_error *repl_add_keys(struct repl *repl, struct completions *comple
     return error;
 }
 
-/* Frees the error, which may be NULL. */
-static void note_gap(struct completions *completions, struct client_error *error)
+/* Records why the candidates are incomplete. Frees the error, which may be NULL. */
+static void note_failure(struct completions *completions, struct client_error *error)
 {
     if (error != NULL)
         completions->gap =
@@ -45,7 +45,7 @@ static void add_keys(struct repl *repl, struct completions *completions)
     const struct access *access = repl_access(repl);
     if (access_to_prefix(access, completions->typed) != ACCESS_TO_ALL)
         completions->gap = access_text(access, completions->arena);
-    note_gap(completions, repl_add_keys(repl, completions, REPL_TAB_PATIENCE));
+    note_failure(completions, repl_add_keys(repl, completions, REPL_TAB_PATIENCE));
 }
 
 /* Makes a call whose request has no fields set. Returns the response, or NULL after noting the failure. */
@@ -53,7 +53,8 @@ static const void *read_list(struct repl *repl, struct completions *completions,
 {
     const ProtobufCMessage *request = message_new(client_method(rpc)->request, completions->arena),
                            *response = NULL;
-    note_gap(completions, repl_call(repl, rpc, request, REPL_TAB_PATIENCE, completions->arena, &response));
+    note_failure(completions,
+                 repl_call(repl, rpc, request, REPL_TAB_PATIENCE, completions->arena, &response));
     return response;
 }
 
@@ -95,7 +96,7 @@ static void add_roles(struct repl *repl, struct completions *completions)
 void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind)
 {
     static const char *const permissions[] = {"read", "write", "readwrite"};
-    /* A change of the access lets refused lists try again. */
+    /* Refresh the user's permissions: if they have changed, a list that was refused is requested again. */
     if (kind == WORD_LEASE || kind == WORD_USER || kind == WORD_ROLE) (void)repl_access(repl);
 
     if (kind == WORD_KEY) add_keys(repl, completions);

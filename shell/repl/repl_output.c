@@ -65,7 +65,7 @@ void repl_write_out(void *context, struct bytes bytes)
     } else if (!is_broken &&
                !write_to(repl, output->file != NULL ? output->file : stdout, COLOUR_PLAIN, bytes)) {
         output->failure = errno;
-        /* Otherwise a watch would continue for nobody. */
+        /* Stop the command, or a watch would run on without a reader. */
         shell_interrupt(repl->shell);
     }
 }
@@ -161,7 +161,8 @@ static const char *pager_program(void)
     return program_exists("less") ? "less" : NULL;
 }
 
-/* The output of an endless command is never whole, so its file grows under its name, like one after >>. */
+/* Opens the file or program that the statement is redirected to. A file is replaced atomically, except after >> or
+ * for an endless command such as watch. */
 static bool open_target(struct repl *repl, const struct line_statement *statement, bool endless)
 {
     struct repl_output *output = &repl->output;
@@ -171,6 +172,7 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         repl_fail(repl, "cannot use > before |: put > after the program to redirect its output");
         return false;
     }
+
     output->replacement = (struct replacement){0};
     struct error *error = NULL;
     if (path == NULL && repl->face->write != NULL) {
@@ -184,6 +186,7 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         error = replacement_open(&output->replacement, path, 0);
         output->file = output->replacement.stream;
     }
+
     output->path = path;
     output->is_program = path == NULL;
     output->is_own = error == NULL;
@@ -205,6 +208,7 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     }
     /* A command that ends by itself must not be canceled because its program was quicker. */
     output->pipe = may_be_endless && output->is_program ? fileno(output->file) : 0;
+
     bool owns_terminal = repl->face->write == NULL;
     bool for_people = owns_terminal ? repl->has_terminal : repl->line.columns > 0;
     size_t columns = owns_terminal ? repl_columns() : repl->line.columns;

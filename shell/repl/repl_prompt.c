@@ -8,11 +8,11 @@
 #include <stdlib.h>
 
 /* The prompt waits at most this long for an answer, and an answer is reused for this long. */
-#define PATIENCE    (300 * MILLISECOND)
-#define STILL_HOLDS SECOND
+#define PROMPT_TIMEOUT  (300 * MILLISECOND)
+#define PROMPT_LIFETIME SECOND
 
 /* An endpoint that has not answered is asked for its member again after this time. */
-#define ASKS_AGAIN (30 * SECOND)
+#define RETRY_INTERVAL (30 * SECOND)
 
 enum { NAMES_SHOWN_MAX = 3 };
 
@@ -41,7 +41,7 @@ static const char *member_name(struct repl *repl, uint64_t id)
     struct arena *arena = arena_new();
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     struct client_error *error =
-        repl_call(repl, CLIENT_MEMBER_LIST, &request.base, PATIENCE, arena, &names->members);
+        repl_call(repl, CLIENT_MEMBER_LIST, &request.base, PROMPT_TIMEOUT, arena, &names->members);
     client_error_free(error);
     if (error != NULL) names->members = NULL;
     arena_free(names->arena);
@@ -60,9 +60,9 @@ static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResp
         const Etcdserverpb__StatusResponse *answer = count == 1 ? status : NULL;
         int64_t asked = repl->names->endpoints[i].asked;
         if (answer == NULL && repl->names->endpoints[i].member == 0 &&
-            (asked == 0 || client_now() - asked > ASKS_AGAIN)) {
+            (asked == 0 || client_now() - asked > RETRY_INTERVAL)) {
             Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-            const struct client_call_options options = {.deadline = client_deadline_after(PATIENCE),
+            const struct client_call_options options = {.deadline = client_deadline_after(PROMPT_TIMEOUT),
                                                         .endpoint = blocking_endpoint(client, i)};
             client_error_free(
                 blocking_call_into(client, CLIENT_STATUS, &request.base, &options, arena, &answer));
@@ -74,7 +74,7 @@ static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResp
     }
 }
 
-/* "m1,m2,m3": commands go to each of them in turn. */
+/* Writes the members that commands go to, such as "m1,m2,m3". */
 static void write_members(const struct repl *repl, struct buf *out)
 {
     struct blocking_client *client = repl->shell->session;
@@ -112,7 +112,7 @@ static const char *user_of(const struct repl *repl)
     return flag_string(&repl->shell->session_flags, "user");
 }
 
-/* "root@m2 [NOSPACE]> ", or "127.0.0.1:2379?> " if no member answers. */
+/* Builds a prompt such as "root@m2 [NOSPACE]> ", or "127.0.0.1:2379?> " if no member answers. */
 static void write_prompt(struct repl *repl, const Etcdserverpb__StatusResponse *status)
 {
     struct buf text = {0};
@@ -140,13 +140,14 @@ static void connect_now(void *context, struct client *client)
 const char *repl_prompt(struct repl *repl)
 {
     int64_t now = client_now();
-    if (repl->prompt_time != 0 && now - repl->prompt_time < STILL_HOLDS) return buf_string(&repl->prompt);
+    if (repl->prompt_time != 0 && now - repl->prompt_time < PROMPT_LIFETIME) return buf_string(&repl->prompt);
     /* The client reconnects rarely after a long outage, but here a user is waiting. */
     if (repl->is_out_of_contact) blocking_run(repl->shell->session, connect_now, NULL);
     struct arena *arena = arena_new();
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *status = NULL;
-    struct client_error *error = repl_call(repl, CLIENT_STATUS, &request.base, PATIENCE, arena, &status);
+    struct client_error *error =
+        repl_call(repl, CLIENT_STATUS, &request.base, PROMPT_TIMEOUT, arena, &status);
     repl->is_out_of_contact = error != NULL && !client_error_is_refusal(error);
     client_error_free(error);
     identify_endpoints(repl, status, arena);
@@ -193,6 +194,7 @@ void repl_greet(struct repl *repl)
                   arena, &status);
     repl->is_out_of_contact = error != NULL && !client_error_is_refusal(error);
     identify_endpoints(repl, status, arena);
+
     if (error == NULL) {
         print_banner(repl, status);
     } else {
@@ -206,6 +208,7 @@ void repl_greet(struct repl *repl)
         buf_deinit(&text);
         client_error_free(error);
     }
+
     write_prompt(repl, status);
     repl->prompt_time = client_now();
     arena_free(arena);

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 struct repl_region_row {
-    struct bytes codes; /* as they were written */
+    struct bytes codes; /* the row as it was written, with escape sequences */
     size_t width;
 };
 
@@ -17,7 +17,7 @@ void repl_region_forget(struct repl_region *region)
     *region = (struct repl_region){0};
 }
 
-/* Going down by newlines scrolls at the bottom of the terminal. */
+/* Moves the cursor to a row. It moves down with newlines, so that the terminal scrolls at the bottom. */
 static void move_to_row(struct repl_region *region, struct buf *out, size_t row)
 {
     if (row < region->cursor_row) buf_printf(out, "\x1b[%zuA", region->cursor_row - row);
@@ -26,7 +26,7 @@ static void move_to_row(struct repl_region *region, struct buf *out, size_t row)
     buf_append_byte(out, '\r');
 }
 
-/* Terminals break the rows that no longer fit when they become narrower. */
+/* Erases the region after a resize. A terminal that became narrower has wrapped the long rows. */
 static void erase_after_resize(struct repl_region *region, struct buf *out, size_t columns)
 {
     size_t above = region->cursor_column / columns;
@@ -43,6 +43,7 @@ static void write_rows(struct repl_region *region, struct buf *out, const struct
     size_t columns = repl_columns();
     if (region->count > 0 && columns > 0 && columns != region->columns)
         erase_after_resize(region, out, columns);
+
     struct arena *arena = arena_new();
     struct repl_region_row *written = arena_alloc(arena, (count + 1) * sizeof(*written));
     struct buf codes = {0};
@@ -61,6 +62,7 @@ static void write_rows(struct repl_region *region, struct buf *out, const struct
         move_to_row(region, out, count);
         buf_append_string(out, "\x1b[J");
     }
+
     buf_deinit(&codes);
     arena_free(region->arena);
     region->arena = arena;
@@ -104,6 +106,7 @@ void repl_region_draw(struct repl_region *region, const struct txn_layout *layou
     if (row < region->top + margin) region->top = row > margin ? row - margin : 0;
     if (row + margin >= region->top + count) region->top = row + margin + 1 - count;
     if (region->top + count > body) region->top = body - count;
+
     struct buf out = {0};
     if (prints_all) print_rows_above(region, &out, layout);
     struct txn_row *rows = mem_zalloc(count + footer + 1, sizeof(*rows)), *mark = &rows[count + footer];
@@ -117,6 +120,7 @@ void repl_region_draw(struct repl_region *region, const struct txn_layout *layou
     write_rows(region, &out, rows, count + footer + is_cut);
     coloured_deinit(&mark->text);
     free(rows);
+
     if (out.size > 0 || region->cursor_row != row - region->top ||
         region->cursor_column != layout->cursor_column) {
         move_to_row(region, &out, row - region->top);

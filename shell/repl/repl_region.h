@@ -1,5 +1,5 @@
-/* repl_region: the last rows of the terminal, redrawn in place. What stands above them stays, and so do they when the
- * region is left. Only the rows that differ are written, so a program that reads the output sees each prompt once. */
+/* repl_region: draws the transaction editor in the bottom rows of the terminal, and updates it in place. Earlier
+ * output stays visible. Only changed rows are rewritten, so a program that reads the output sees each prompt once. */
 #ifndef SHELL_REPL_REPL_REGION_H
 #define SHELL_REPL_REPL_REGION_H
 
@@ -12,10 +12,10 @@ struct repl_region {
     struct arena *arena;
     struct repl_region_row *rows;
     size_t count;
-    size_t top;       /* the row of the layout that is the first one here */
+    size_t top;       /* the first visible row of the layout */
     uint64_t printed; /* the version of the layout that went into the scrollback */
     size_t cursor_row, cursor_column;
-    size_t columns; /* of the terminal at that time */
+    size_t columns; /* the terminal's width at the last draw */
 };
 
 /* Shows as many rows around the cursor as the terminal has, and says how many that leaves out. The `footer` last rows of
@@ -24,7 +24,7 @@ void repl_region_draw(struct repl_region *region, const struct txn_layout *layou
                       bool prints_all);
 /* Shows all rows, and leaves the cursor below them. The region is then empty. */
 void repl_region_leave(struct repl_region *region, const struct txn_layout *layout);
-/* For when something else has written to the terminal: the next rows are drawn below that. */
+/* Starts a new region at the cursor. Call it after something else has written to the terminal. */
 void repl_region_forget(struct repl_region *region);
 
 #endif

@@ -18,16 +18,16 @@
 /* The exit code after Ctrl-C, as in other shells. */
 enum { ENDED_BY_INTERRUPT = 128 + SIGINT };
 
-/* A script on its way. */
+/* The state of a running script. */
 struct run {
     struct repl *repl;
     const struct script *script;
-    const char *name; /* of the file; NULL: it comes from the terminal */
+    const char *name; /* the file's name; NULL for terminal input */
     bool keeps_going;
-    int status;        /* of the last statement that ran */
-    bool is_false;     /* that was a transaction whose comparisons failed */
-    int first_failure; /* that no || has handled */
-    size_t number;     /* of the line of that statement */
+    int status;              /* the exit code of the last statement */
+    bool comparisons_failed; /* the last statement was a txn that took its else branch */
+    int first_failure;       /* the first exit code that no || has handled */
+    size_t number;           /* the line number of the last statement */
 };
 
 static const char *const paste_name = "the paste";
@@ -109,7 +109,7 @@ static int read_file(struct repl *repl, const char *path, struct bytes start, st
     return status;
 }
 
-/* NULL for the shell's own commands, unless they are other names for those of the table. */
+/* Finds the statement's command. Returns NULL for a backslash command, unless it is an alias of a regular one. */
 static const struct command *command_in(const struct words *words, struct arena *arena)
 {
     struct command_path path;
@@ -121,7 +121,7 @@ static const struct command *command_in(const struct words *words, struct arena 
 
 bool repl_may_write(const struct line_statement *statement, struct arena *arena)
 {
-    /* Nobody knows what a program does. */
+    /* A program after | could do anything. */
     if (statement->program != NULL) return true;
 
     struct words words = statement->words;
@@ -136,12 +136,12 @@ bool repl_may_write(const struct line_statement *statement, struct arena *arena)
            (invocation_traits(&line).properties & (COMMAND_ONLY_READS | COMMAND_CHANGES_CLUSTER)) == 0;
 }
 
-/* A look at the files that a script needs, before it starts. It must not delete keys and then fail to import their
- * new values. */
-struct preview {
+/* Checks the files that a script needs before it starts, so that it does not delete keys and then fail to import
+ * their new values. */
+struct preflight {
     struct repl *repl;
-    bool may_miss;   /* a missing file is no mistake: it may be written first, or failures are handled */
-    bool may_change; /* so the files for \i cannot be checked yet */
+    bool may_miss;   /* allow missing files: the script may create them, or handles failures */
+    bool may_change; /* the script writes files, so later ones cannot be checked yet */
 };
 
 static int refuse_statement(struct repl *repl, const struct script *script, const char *name,
@@ -153,16 +153,17 @@ static int refuse_statement(struct repl *repl, const struct script *script, cons
     return repl_refuse(repl, &refused, name);
 }
 
-static int preview_script(struct preview *preview, const struct script *script, const char *name, int depth);
+static int preflight_script(struct preflight *preflight, const struct script *script, const char *name,
+                            int depth);
 
 /* With a depth of -1, the file may never run. Then only its text is checked, not the files that it needs. */
-static int preview_file(struct preview *preview, const char *path, int depth, struct arena *arena)
+static int preflight_file(struct preflight *preflight, const char *path, int depth, struct arena *arena)
 {
-    struct repl *repl = preview->repl;
+    struct repl *repl = preflight->repl;
     struct stat file;
     /* A pipe can be read only once. */
     if (stat(path, &file) != 0 || !S_ISREG(file.st_mode)) {
-        preview->may_miss = true;
+        preflight->may_miss = true;
         return SHELL_OK;
     }
     struct bytes text;
@@ -173,18 +174,19 @@ static int preview_file(struct preview *preview, const char *path, int depth, st
     int status = read_file(repl, path, BYTES_EMPTY, arena, &text);
     if (status != SHELL_OK) return status;
     if (parse(text, &context, arena, &script) != LINE_COMPLETE) return repl_refuse(repl, &script, path);
-    if (depth >= 0) return preview_script(preview, &script, path, depth);
-    preview->may_miss = true;
+    if (depth >= 0) return preflight_script(preflight, &script, path, depth);
+    preflight->may_miss = true;
     return SHELL_OK;
 }
 
-/* `depth` counts the files that lead to this script with \i. */
-static int preview_script(struct preview *preview, const struct script *script, const char *name, int depth)
+/* Checks the files that a script reads. `depth` is its level of nesting through \i. */
+static int preflight_script(struct preflight *preflight, const struct script *script, const char *name,
+                            int depth)
 {
     struct arena *arena = arena_new();
     int status = SHELL_OK;
-    bool is_sure = true; /* that the script gets this far, unless it fails */
-    for (size_t i = 0; i < script->count && status == SHELL_OK && !preview->may_change; i++) {
+    bool is_sure = true; /* no exit comes before this statement */
+    for (size_t i = 0; i < script->count && status == SHELL_OK && !preflight->may_change; i++) {
         const struct line_statement *statement = &script->statements[i].line;
         const struct command *command = command_in(&statement->words, arena);
         bool includes = is_named(statement, "\\i");
@@ -195,20 +197,22 @@ static int preview_script(struct preview *preview, const struct script *script, 
         if (path != NULL && strchr(path, '$') != NULL) path = NULL;
         bool is_plain = statement->link == LINE_ALWAYS && (!includes || statement->words.count == 2) &&
                         (i + 1 == script->count || script->statements[i + 1].line.link == LINE_ALWAYS);
+
         const char *mistake = NULL;
-        if (path != NULL && is_plain && !preview->may_miss && (i > 0 || depth > 0) && access(path, R_OK) != 0)
+        if (path != NULL && is_plain && !preflight->may_miss && (i > 0 || depth > 0) &&
+            access(path, R_OK) != 0)
             mistake = strerror(errno);
         else if (path != NULL && includes && is_plain && is_sure && depth == REPL_SCRIPTS_MAX)
             mistake = too_deep;
-        if (statement->output_file != NULL || statement->program != NULL) preview->may_change = true;
+        if (statement->output_file != NULL || statement->program != NULL) preflight->may_change = true;
         if (mistake != NULL)
-            status = refuse_statement(preview->repl, script, name,
+            status = refuse_statement(preflight->repl, script, name,
                                       (struct script_message){statement->at,
                                                               arena_printf(arena, "%s: %s", path, mistake)});
-        else if (includes && path != NULL && !preview->may_change)
-            status = preview_file(preview, path, is_plain && is_sure ? depth + 1 : -1, arena);
+        else if (includes && path != NULL && !preflight->may_change)
+            status = preflight_file(preflight, path, is_plain && is_sure ? depth + 1 : -1, arena);
         else if (includes || (command != NULL && (command->properties & COMMAND_RUNS_DRY) == 0))
-            preview->may_miss = true;
+            preflight->may_miss = true;
         is_sure = is_sure && !is_named(statement, "\\q");
         arena_reset(arena);
     }
@@ -311,6 +315,7 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
                                                        : REPL_ENDS;
     struct repl_output outer;
     if (!repl_output_open(repl, statement, pace, &outer)) return SHELL_FAILED;
+
     struct buf unwanted = {0};
     bool is_quiet =
         repl->shell->dry_run != NULL && command != NULL && (command != &command_get || repl->depth > 0);
@@ -320,6 +325,7 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
                                              : run_words(repl, &statement->words);
     int64_t took = client_now() - start;
     buf_deinit(&unwanted);
+
     bool is_whole = status == SHELL_OK || (command != NULL && repl->shell->has_reported);
     status = repl_output_close(repl, &outer, status, is_whole);
     if (repl->timing && repl->line.title == NULL && word_string(&statement->words, 0)[0] != '\\')
@@ -345,14 +351,14 @@ static bool trim_for_dry_run(struct run *run, struct line_statement *statement, 
     return runs;
 }
 
-/* How a statement bears on the cluster that the session is connected to. */
-struct bearing {
+/* Whether a statement needs or changes the session's connection. */
+struct session_effect {
     bool needs_session;
     bool changes_cluster;
     const char *context; /* the name after `context use`, or NULL */
 };
 
-static struct bearing bearing_of(const struct line_statement *statement, struct arena *arena)
+static struct session_effect session_effect_of(const struct line_statement *statement, struct arena *arena)
 {
     if (script_is_own(&statement->words)) {
         /* \connect, \endpoints and \login USER connect by themselves. */
@@ -361,17 +367,18 @@ static struct bearing bearing_of(const struct line_statement *statement, struct 
         bool connects = is_endpoints || (has_word && is_named(statement, "\\login"));
         bool is_local = is_named(statement, "\\i") || is_named(statement, "\\set") ||
                         is_named(statement, "\\?") || is_named(statement, "\\q");
-        return (struct bearing){.needs_session = !connects && !is_local,
-                                .changes_cluster = is_endpoints && has_word};
+        return (struct session_effect){.needs_session = !connects && !is_local,
+                                       .changes_cluster = is_endpoints && has_word};
     }
     struct invocation line;
-    if (!command_parse(&statement->words, arena, &line)) return (struct bearing){0};
+    if (!command_parse(&statement->words, arena, &line)) return (struct session_effect){0};
     unsigned properties = invocation_traits(&line).properties;
     if ((properties & COMMAND_IS_LOCAL) == 0)
-        return (struct bearing){.needs_session = flag_string(&line.flags, "context")[0] == 0};
+        return (struct session_effect){.needs_session = flag_string(&line.flags, "context")[0] == 0};
     bool uses =
         (properties & COMMAND_CHANGES_CLUSTER) != 0 && line.words.count == 1 && line.words.items[0].size > 0;
-    return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&line.words, 0) : NULL};
+    return (struct session_effect){.changes_cluster = uses,
+                                   .context = uses ? word_string(&line.words, 0) : NULL};
 }
 
 bool repl_wants_editor(const struct line_statement *statement, struct arena *arena)
@@ -391,7 +398,7 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
         return repl_fail(repl, "%s means the terminal, which is in use: name a file", terminal);
     if (repl->shell->dry_run != NULL && !trim_for_dry_run(run, statement, command)) return SHELL_OK;
 
-    /* Every statement passes here with its last words, whatever file, variable or repetition has brought it. */
+    /* Enforce --read-only here: every statement arrives with its variables expanded, even from \i or \watch. */
     if (repl->line.is_read_only && repl->shell->dry_run == NULL && repl_may_write(statement, arena))
         return repl_fail(repl, "%s",
                          statement->program != NULL
@@ -422,7 +429,8 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
             journal_name(repl->shell->journal,
                          title != NULL ? title : repl_without_secret(statement->text, arena));
         status = run_with_output(repl, statement, command);
-        run->is_false = command == &command_txn && status == SHELL_OK && repl->shell->comparisons_failed;
+        run->comparisons_failed =
+            command == &command_txn && status == SHELL_OK && repl->shell->comparisons_failed;
         if (statement->input_file != NULL) close(descriptor);
     }
     repl->given = BYTES_EMPTY;
@@ -436,22 +444,22 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
                           struct buf *input, struct arena *arena)
 {
     struct repl *repl = run->repl;
-    struct bearing bearing = bearing_of(statement, arena);
-    int status = bearing.needs_session ? repl_follow_context(repl) : SHELL_OK;
+    struct session_effect session_effect = session_effect_of(statement, arena);
+    int status = session_effect.needs_session ? repl_follow_context(repl) : SHELL_OK;
     if (status != SHELL_OK) {
         repl->has_missed_cluster = true;
         return status;
     }
-    if (bearing.needs_session) status = repl_follow_route(repl);
+    if (session_effect.needs_session) status = repl_follow_route(repl);
     if (status == SHELL_OK) status = run_expanded(run, statement, answers, input, arena);
-    if (status == SHELL_OK && bearing.context != NULL) {
-        repl->next_context = arena_string(repl->arena, bytes_from_string(bearing.context));
+    if (status == SHELL_OK && session_effect.context != NULL) {
+        repl->next_context = arena_string(repl->arena, bytes_from_string(session_effect.context));
         if (repl->has_terminal && repl->shell->dry_run == NULL) {
             status = repl_follow_context(repl);
             repl->next_context = NULL;
         }
     }
-    if (bearing.changes_cluster) repl->has_missed_cluster = status != SHELL_OK;
+    if (session_effect.changes_cluster) repl->has_missed_cluster = status != SHELL_OK;
     return status;
 }
 
@@ -461,13 +469,14 @@ static int run_statement(struct run *run, const struct script_statement *source)
     struct arena *arena = arena_new();
     struct line_statement statement = source->line;
     struct buf input = {0};
-    run->is_false = false;
+    run->comparisons_failed = false;
     run->number = source->number;
     const char *refusal = script_expand(&statement, &repl->variables, arena, &input);
     if (statement.variable != NULL) variables_declare(&repl->variables, statement.variable)->is_set = false;
     int status = refusal != NULL ? repl_fail(repl, "%s", refusal)
                                  : run_on_cluster(run, &statement, source->answers, &input, arena);
-    if (refusal != NULL && bearing_of(&source->line, arena).changes_cluster) repl->has_missed_cluster = true;
+    if (refusal != NULL && session_effect_of(&source->line, arena).changes_cluster)
+        repl->has_missed_cluster = true;
     /* A command that failed may have changed what the prompt shows. */
     if (status != SHELL_OK) repl->prompt_time = 0;
     buf_deinit(&input);
@@ -500,7 +509,7 @@ int repl_run_exact(struct repl *repl, const struct repl_line *line)
 
 /* ---- A script ---- */
 
-/* Keeps the statements of a line that stand before the first \watch, unless all of them are the shell's own. */
+/* Saves a line's statements for \watch to repeat, unless they are all backslash commands. */
 static void keep_for_watch(struct repl *repl, const struct script *script, size_t first)
 {
     static const char *const links[] = {
@@ -527,6 +536,7 @@ static bool end_chain(struct run *run, bool is_last)
         run->repl->has_missed_cluster = false;
         return true;
     }
+
     if (run->first_failure == SHELL_OK) run->first_failure = status;
     if (repl_was_interrupted()) return false;
     if (run->repl->has_missed_cluster) {
@@ -556,7 +566,8 @@ static int run_statements(struct run *run)
         enum line_link link = statement->line.link;
         if (link == LINE_ALWAYS && !end_chain(run, false)) return run->first_failure;
         if (statement->begins_line && run->name == NULL && !repl->repeats) keep_for_watch(repl, script, i);
-        if (link == (run->status == SHELL_OK && !run->is_false ? LINE_AFTER_FAILURE : LINE_AFTER_SUCCESS))
+        if (link ==
+            (run->status == SHELL_OK && !run->comparisons_failed ? LINE_AFTER_FAILURE : LINE_AFTER_SUCCESS))
             continue;
         if (run->name == NULL && !script->is_one_line)
             repl_say(repl, "%s%.*s\n", repl_prompt(repl), (int)strcspn(statement->line.text, "\n"),
@@ -586,15 +597,17 @@ static int run_script(struct run *run, bool is_dry)
 {
     struct repl *repl = run->repl;
     const struct script *script = run->script;
-    struct preview preview = {.repl = repl, .may_miss = run->keeps_going};
-    int status = script->count > 1 ? preview_script(&preview, script, run->name, 0) : SHELL_OK;
+    struct preflight preflight = {.repl = repl, .may_miss = run->keeps_going};
+    int status = script->count > 1 ? preflight_script(&preflight, script, run->name, 0) : SHELL_OK;
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < script->warning_count; i++)
         print_message(repl, script, run->name, &script->warnings[i]);
-    /* The journal costs a call for each write, which a file does not pay without need. */
+
+    /* The undo journal costs one more call per write, so a file gets one only if it uses undo. */
     if (repl->shell->journal == NULL && repl->shell->dry_run == NULL && needs_journal(script))
         journal_begin(repl->shell);
     if (!is_dry || repl->shell->dry_run != NULL) return run_statements(run);
+
     struct variables real = repl->variables;
     repl->variables = (struct variables){0};
     variables_copy(&repl->variables, &real);
@@ -603,6 +616,7 @@ static int run_script(struct run *run, bool is_dry)
     dry_run_begin(repl->shell);
     status = run_statements(run);
     dry_run_end(repl->shell);
+
     variables_deinit(&repl->variables);
     repl->variables = real;
     int returned = repl_return_to(repl, connection);

@@ -25,7 +25,7 @@ static enum reading read_statement(const struct line_statement *statement, struc
 
 static enum reading read_line(const char *line, struct arena *arena)
 {
-    /* The words behind a mistake in a longer text are unknown. */
+    /* After a syntax error in a text of several lines, the remaining words are unknown. */
     struct script script;
     bool is_whole = repl_look_at(line, arena, &script) == LINE_COMPLETE || script.is_one_line;
     enum reading worst = is_whole && script.count > 0 ? UNDERSTOOD : UNKNOWN;
@@ -40,7 +40,7 @@ static enum reading read_line(const char *line, struct arena *arena)
 
 #define SEPARATORS " \t\r\n;|&<>()=`#"
 
-/* In lower case, and without quotes, backslashes and continuations. */
+/* Returns the line in lower case, without quotes, backslashes and line continuations. */
 static char *flatten(const char *line, struct arena *arena)
 {
     char *flat = arena_zalloc(arena, strlen(line) + 1), *end = flat;
@@ -53,7 +53,7 @@ static char *flatten(const char *line, struct arena *arena)
     return flat;
 }
 
-/* Whether the word is the name with one typo at most, or at least so many of its first letters. */
+/* Whether the word is `name` with at most one typo, or a prefix of it with `least` letters or more. */
 static bool resembles(const char *word, const char *name, size_t least)
 {
     size_t same = 0;
@@ -65,7 +65,7 @@ static bool resembles(const char *word, const char *name, size_t least)
     return is_swapped || command_distance(name, bytes_from_string(word)) <= 1;
 }
 
-/* NAME:PASSWORD, but not a key or JSON. */
+/* Whether the word looks like NAME:PASSWORD, and not like a key or JSON. */
 static bool is_login(const char *word)
 {
     return strchr("/{[", word[0]) == NULL && strchr(word, ':') != NULL;
@@ -79,14 +79,14 @@ static bool is_secret_option(const char *word, bool is_understood)
            resembles(last, "token", 3);
 }
 
-static bool has_telling_words(char *flat, bool is_understood)
+static bool has_suspicious_words(char *flat, bool is_understood)
 {
-    /* So many words have followed the first of its kind; -1: there was none. */
+    /* Count the words since the first "user", "login" or account command; -1 until it is seen. */
     long after_user = -1, after_login = -1, after_account = -1;
     char *rest = NULL;
     for (char *word = strtok_r(flat, SEPARATORS, &rest); word != NULL;
          word = strtok_r(NULL, SEPARATORS, &rest)) {
-        word += strspn(word, ":"); /* as the guides write etcdtop's commands */
+        word += strspn(word, ":"); /* etcdtop's commands may be written with a leading colon */
         after_user += after_user >= 0;
         after_login += after_login >= 0;
         after_account += after_account >= 0;
@@ -108,7 +108,7 @@ static bool has_telling_words(char *flat, bool is_understood)
     return false;
 }
 
-/* `user add NAME` and `user passwd NAME`, and nothing else, ask for the password. */
+/* Whether the line is exactly `user add NAME` or `user passwd NAME`, which prompt for the password. */
 static bool only_names_user(const char *line)
 {
     char verb[8] = "";
@@ -126,7 +126,8 @@ bool repl_is_secret(const char *line)
     enum reading reading = read_line(line, arena);
     bool is_secret = reading == TAKES_SECRET || strstr(flat, "passw") != NULL ||
                      strstr(flat, "--user") != NULL || strstr(flat, "--auth-jwt") != NULL ||
-                     secret_is_in(bytes_from_string(line)) || has_telling_words(flat, reading == UNDERSTOOD);
+                     secret_is_in(bytes_from_string(line)) ||
+                     has_suspicious_words(flat, reading == UNDERSTOOD);
     arena_free(arena);
     return is_secret;
 }

@@ -12,8 +12,8 @@
 bool repl_is_secret(const char *line);
 /* The line itself or, if it is secret, the name of its command and a mask. */
 const char *repl_without_secret(const char *line, struct arena *arena);
-/* Whether an earlier line sets a variable that the secret text uses. It then becomes a part of that text, so go through
- * a history from its end. */
+/* Whether the line `earlier` sets a variable that `secret` uses. If so, appends it to `secret`; walk the history
+ * backwards to follow a chain of variables. */
 bool repl_secret_comes_from(struct buf *secret, const char *earlier);
 
 #endif

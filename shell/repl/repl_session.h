@@ -1,9 +1,9 @@
-/* repl_session: the one session behind the interactive shell, files of commands and etcdtop.
+/* repl_session: the interpreter behind the interactive shell, script files and etcdtop's command line.
  *
- * It reads the shell's language and keeps all that lasts from one command to the next: cluster, login, variables,
- * settings and the journal for undo. It uses neither readline nor curses, and reaches the user through a face.
+ * It runs lines in the shell's language, and holds the state between them: cluster, login, variables, settings and
+ * the undo journal. It uses neither readline nor curses, and reaches the user through the callbacks of a frontend.
  *
- * A process has one session at a time, and one thread at a time uses it. The results are exit codes. */
+ * A process has one session at a time, used by one thread at a time. Results are exit codes. */
 #ifndef SHELL_REPL_REPL_SESSION_H
 #define SHELL_REPL_REPL_SESSION_H
 
@@ -14,29 +14,29 @@
 struct endpoint_hashes;
 struct repl;
 
-/* All functions are optional. */
+/* The callbacks through which the session talks to the user. Each may be NULL. */
 struct repl_face {
     void *context;
-    /* Takes all that the user is to read, also from other threads. With it, the terminal belongs to the face: no
-     * statement and no program after | can read it. NULL: the session uses the standard streams. */
+    /* Receives all output, possibly from other threads. If it is set, the frontend owns the terminal, and no
+     * statement or piped program can read that. NULL: the session uses the standard streams. */
     void (*write)(void *context, struct bytes text);
 
-    /* As in shell_streams. */
+    /* These interact with the user; struct shell_streams documents them. */
     bool (*confirm)(void *context, const char *question);
     bool (*ask)(void *context, enum shell_question kind, const char *prompt, struct buf *answer);
     bool (*run_editor)(void *context, const char *line);
     int (*edit_transaction)(void *context, const struct invocation *line, struct buf *text);
 
-    /* Is offered each statement that was typed or read, once it is expanded and allowed. Returns true with *status if it
-     * has carried that out in a way of its own. */
+    /* Lets the frontend run a statement itself, after expansion and the read-only check. Returns true and sets
+     * *status if it did. */
     bool (*take_over)(void *context, const struct line_statement *statement, int *status);
-    /* Is told that the cluster or the user has changed. With it, a change needs a member that answers, and drops the
-     * journal and the passwords that were entered. */
+    /* Called after the cluster or the user has changed. If it is set, such a change needs a member that answers, and
+     * drops the journal and the entered passwords. */
     void (*on_switch)(void *context);
 };
 
-/* For a face with `write`. The shell and the face are borrowed. The shell needs a session (shell_inherit) before
- * the first line. Returns NULL if the process has no descriptors left. */
+/* Creates a session for a frontend that has `write`. Both arguments are borrowed. Call shell_inherit before the
+ * first line. Returns NULL if the process has no descriptors left. */
 struct repl *repl_new(struct shell *shell, const struct repl_face *face, bool utf8)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
@@ -44,13 +44,13 @@ void repl_free(struct repl *repl);
 
 struct repl_line {
     const char *text;
-    /* NULL: the user has typed the text. Otherwise it is one command that a program has put together, with its words quoted
-     * as in Go. They mean just what they say, whatever the variables and the format are. Undo shows this title. */
+    /* The name that undo shows for a generated command; NULL for a typed line. A generated command has Go-quoted
+     * words, and ignores the session's variables and output format. */
     const char *title;
-    struct bytes input; /* for such a command */
-    size_t columns;     /* of the output for people; 0: it is for a program, and nothing is confirmed */
+    struct bytes input; /* standard input for a generated command */
+    size_t columns;     /* output width; 0: plain output for a program, and no confirmations */
     bool is_read_only;
-    const char *route;   /* for shell_route */
+    const char *route;   /* the endpoints to use; see shell_route */
     const char *refusal; /* why there is no route; or NULL. Statements that need no cluster still run */
 };
 
@@ -62,15 +62,15 @@ struct repl_outcome {
 
 struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line);
 
-/* Stops the line that runs, and those that follow until repl_forget_interrupt. For any thread or signal handler. */
+/* Stops the running line, and later ones until repl_forget_interrupt. Safe in any thread or signal handler. */
 void repl_interrupt(struct repl *repl);
 void repl_forget_interrupt(void);
 
 /* ---- Without a session ---- */
 
-/* Parses a typed line ahead of its time: any variable may be set when it runs. */
+/* Parses a typed line without running it. Unknown variables are accepted, since they may be set by then. */
 enum line_outcome repl_look_at(const char *text, struct arena *arena, struct script *script);
-/* Whether the statement itself may change a cluster. Those that it runs (\i, \watch) are judged in their turn. */
+/* Whether the statement may change a cluster. Statements nested through \i or \watch are checked when they run. */
 bool repl_may_write(const struct line_statement *statement, struct arena *arena);
 /* Replaces a leading ~ by the home directory. Accepts NULL. */
 const char *repl_expand_home(const char *path, struct arena *arena);

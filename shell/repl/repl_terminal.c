@@ -137,7 +137,7 @@ static bool advance(struct bytes text, size_t columns, size_t *row, size_t *colu
     return true;
 }
 
-/* readline knows no colours. So the line that it has drawn is written over, with the same characters. */
+/* readline cannot colour its line, so this overwrites the line with the same text in colour. */
 static void colour_edited_line(void)
 {
     int rows = 0, columns = 0;
@@ -146,6 +146,7 @@ static void colour_edited_line(void)
                     (size_t)columns == repl_columns() && !RL_ISSTATE(RL_STATE_ISEARCH | RL_STATE_NSEARCH) &&
                     rl_end < rows * columns;
     if (running->statement == NULL || rl_end == 0 || !is_plain || !colour_is_wanted(STDOUT_FILENO)) return;
+
     size_t start_row = 0, start = 0;
     if (!advance(bytes_from_string(rl_prompt), (size_t)columns, &start_row, &start)) return;
     size_t row = 0, column = start, earlier = running->statement->size;
@@ -154,12 +155,14 @@ static void colour_edited_line(void)
     fits = fits && advance(bytes_of(rl_line_buffer + rl_point, (size_t)(rl_end - rl_point)), (size_t)columns,
                            &row, &column);
     if (!fits || row + 1 >= (size_t)rows) return;
+
     struct coloured text = {0};
     coloured_add(&text, COLOUR_PLAIN, buf_bytes(running->statement));
     coloured_add(&text, COLOUR_PLAIN, bytes_of(rl_line_buffer, (size_t)rl_end));
     (void)highlight_statements(&text);
     buf_consume(&text.text, earlier);
     buf_consume(&text.colours, earlier);
+
     struct buf out = {0};
     buf_append_string(&out, "\x1b"
                             "7");
@@ -209,6 +212,7 @@ enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const cha
     repl_release_held(repl);
     if (repl_was_interrupted()) repl_input_drop();
     repl_forget_interrupt();
+
     line_is_finished = false;
     finished_line = NULL;
     repl->prefill = prefill;
@@ -222,6 +226,7 @@ enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const cha
         fflush(stdout);
         return repl_was_interrupted() ? REPL_INTERRUPTED : REPL_END;
     }
+
     buf_append_string(line, finished_line);
     free(finished_line);
     if (!text_is_utf8(buf_bytes(line))) {
@@ -325,7 +330,7 @@ static void open_history(struct repl *repl)
     read_history(repl->history_file);
 }
 
-/* Other shells and `txn -i` may have added to the file meanwhile. */
+/* Merges this session's history with the file, to which other shells may have added meanwhile. */
 static void take_in_other_entries(struct repl *repl)
 {
     struct arena *arena = arena_new();
@@ -372,12 +377,14 @@ bool repl_terminal_open(struct repl *repl)
     }
     running = repl;
     repl->utf8 = utf8_locale_is_announced();
+
     const struct sigaction interrupt = {.sa_handler = on_interrupt}, broken = {.sa_handler = on_broken_pipe},
                            child = {.sa_handler = on_child_end, .sa_flags = SA_RESTART};
     sigaction(SIGINT, &interrupt, &interrupt_before);
     sigaction(SIGPIPE, &broken, &pipe_before);
     sigaction(SIGCHLD, &child, &child_before);
     if (!repl->has_terminal) return true;
+
     guard_terminal();
     terminfo_provide();
     make_readline_use_utf8();

@@ -10,7 +10,7 @@ struct lexer {
     struct bytes text;
     size_t at;
     bool has_operators;
-    const struct command *command; /* as far as the words name one; NULL: the rest are arguments */
+    const struct command *command; /* the command named so far; NULL: only arguments follow */
     struct highlight_end end;
 };
 
@@ -86,8 +86,8 @@ static bool begins_a_name(const struct command *group, struct bytes word)
     return false;
 }
 
-/* The word since `start` stands where the name of a command does. */
-static void judge_name(struct lexer *lexer, size_t start)
+/* Colours the word from `start` as a known or unknown command name. */
+static void paint_command_name(struct lexer *lexer, size_t start)
 {
     const struct command *group = lexer->command;
     struct bytes word = since(lexer, start);
@@ -153,7 +153,7 @@ static void take_next(struct lexer *lexer)
         take_comparison(lexer);
     } else {
         take_word(lexer, word_ends(lexer));
-        if (is_name) judge_name(lexer, start);
+        if (is_name) paint_command_name(lexer, start);
     }
 }
 

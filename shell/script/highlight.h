@@ -8,14 +8,14 @@
 #include "shell/base/line.h"
 #include "shell/present/colour.h"
 
-/* Where a text ends. */
+/* The syntactic position at the end of a text, for Tab completion. */
 struct highlight_end {
-    enum line_part_name part; /* of a transaction; LINE_PARTS: in none */
+    enum line_part_name part; /* the open part of a transaction, or LINE_PARTS */
     size_t item;              /* the offset of the comparison or operation that is being typed */
 };
 
 struct highlight_end highlight_statements(struct coloured *text);
-/* For one comparison or operation in etcd's form, where there are no keywords and no operators. */
+/* Colours one comparison or operation in etcd's form, which has no keywords or shell operators. */
 void highlight_item(struct coloured *text, enum line_part_name part);
 
 #endif

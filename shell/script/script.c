@@ -40,7 +40,7 @@ bool script_is_own(const struct words *words)
     return script_is_own_name(words->items[0]);
 }
 
-/* ---- The spelling of commands ---- */
+/* ---- Normalising commands ---- */
 
 /* Lines copied from a manual begin with "$ ETCDCTL_API=3 ./etcdctl". */
 static void drop_program_name(struct line_statement *statement)
@@ -71,7 +71,7 @@ static void lower_name(struct words *words, struct arena *arena)
     words->items[0] = bytes_of(lower, name.size);
 }
 
-/* They also have `export ENDPOINTS=...`, which is not about keys. */
+/* Manuals also contain sh's `export ENDPOINTS=...`. That sets a variable, and does not export keys. */
 static void turn_export_into_set(struct line_statement *statement, struct arena *arena)
 {
     size_t at = statement->words.count == 3 && strcmp(word_string(&statement->words, 0), "$") == 0;
@@ -95,7 +95,7 @@ static void turn_export_into_set(struct line_statement *statement, struct arena 
     line_add_word(statement, arena, value, mark);
 }
 
-static void respell(struct line_statement *statement, struct arena *arena)
+static void normalize(struct line_statement *statement, struct arena *arena)
 {
     turn_export_into_set(statement, arena);
     drop_program_name(statement);
@@ -107,7 +107,7 @@ static void respell(struct line_statement *statement, struct arena *arena)
 
 /* ---- Passwords ---- */
 
-/* Whether a login as NAME or NAME:PASSWORD asks. A session asks once for each user. */
+/* Whether logging in as NAME or NAME:PASSWORD prompts for a password. A session prompts once per user. */
 static bool asks_to_log_in(struct script_parser *parser, const char *user, bool has_password)
 {
     struct bytes name = bytes_of(user, strcspn(user, ":"));
@@ -177,7 +177,7 @@ static void note_variables(struct script_parser *parser, const struct line_state
         variables_declare(&parser->variables, statement->variable)->is_set = false;
     if (strcmp(name, "\\set") == 0 && statement->words.count > 2) {
         const char *variable = word_string(&statement->words, 1), *text = word_string(&statement->words, 2);
-        /* Text that is known now takes part in the checks. script_expand has its own words for a dash. */
+        /* A constant value is used in later checks. One that starts with a dash is left for script_expand to report. */
         variables_set(&parser->variables, variable, statement->words.items[2]);
         variables_declare(&parser->variables, variable)->is_set =
             statement->link == LINE_ALWAYS && strchr(text, '$') == NULL && text[0] != '-';
@@ -206,7 +206,7 @@ static bool complete_statement(struct script_parser *parser, struct script_state
     return true;
 }
 
-static bool leaves(const struct line_statement *statement)
+static bool is_exit(const struct line_statement *statement)
 {
     const char *name = word_string(&statement->words, 0);
     return statement->link == LINE_ALWAYS &&
@@ -218,7 +218,7 @@ static bool add_statements(struct script_parser *parser, struct line *line, size
     struct script *script = parser->script;
     size_t first = script->count;
     for (size_t i = 0; i < line->count; i++) {
-        respell(&line->statements[i], parser->arena);
+        normalize(&line->statements[i], parser->arena);
         if (line->statements[i].words.count == 0) continue;
         struct script_statement statement = {.line = line->statements[i],
                                              .number = number,
@@ -230,7 +230,7 @@ static bool add_statements(struct script_parser *parser, struct line *line, size
     for (size_t i = first; i < script->count; i++) {
         if (!complete_statement(parser, &script->statements[i])) return false;
         /* What follows is never run, and need not be commands. */
-        if (leaves(&script->statements[i].line)) parser->at = script->text.size;
+        if (is_exit(&script->statements[i].line)) parser->at = script->text.size;
     }
     return true;
 }
@@ -359,20 +359,22 @@ static const char *expand_words(struct line_statement *statement, bool allows_em
     const char *refusal = NULL;
     for (size_t i = 0; i < statement->words.count && refusal == NULL; i++) {
         struct bytes typed = statement->words.items[i];
-        struct expansion met = {0};
+        struct expansion expansion = {0};
         buf_clear(&word);
-        if (statement->marks[i].quote != '\'') met = variables_expand(variables, typed, &word);
-        words_add(&words, arena, met.count > 0 ? buf_bytes(&word) : typed);
-        if (met.unset.size > 0)
+        if (statement->marks[i].quote != '\'') expansion = variables_expand(variables, typed, &word);
+        words_add(&words, arena, expansion.count > 0 ? buf_bytes(&word) : typed);
+        if (expansion.unset.size > 0)
             refusal = arena_printf(arena, "$%s has no value: the command that sets it failed or has not run",
-                                   arena_string(arena, met.unset));
-        else if (met.empty.size > 0 && !(allows_empty && i > 1 && word.size == 0))
-            refusal = arena_printf(arena, "$%s is empty", arena_string(arena, met.empty));
-        else if (has_options && met.count > 0 && typed.data[0] != '-' && word.size > 1 && word.data[0] == '-')
+                                   arena_string(arena, expansion.unset));
+        else if (expansion.empty.size > 0 && !(allows_empty && i > 1 && word.size == 0))
+            refusal = arena_printf(arena, "$%s is empty", arena_string(arena, expansion.empty));
+        else if (has_options && expansion.count > 0 && typed.data[0] != '-' && word.size > 1 &&
+                 word.data[0] == '-')
             refusal =
                 arena_printf(arena, "%s starts with a dash, like an option: put -- before it", typed.data);
         if (bytes_equal(typed, BYTES_LITERAL("--"))) has_options = false;
     }
+
     buf_deinit(&word);
     statement->words = words;
     return refusal;

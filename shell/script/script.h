@@ -21,7 +21,7 @@ enum { SCRIPT_SIZE_MAX = 256 * 1024 * 1024 };
 
 struct script_statement {
     struct line_statement line; /* the first word is the command's name, also after "$ etcdctl" */
-    size_t number;              /* of its line */
+    size_t number;              /* the line number */
     bool begins_line;
     const char *needs;    /* the file after <, or that of an import; or NULL */
     struct bytes answers; /* the lines with its passwords */
@@ -33,40 +33,40 @@ struct script_message {
 };
 
 struct script {
-    struct bytes text; /* with LF for CRLF */
+    struct bytes text; /* the source, with CRLF converted to LF */
     struct script_statement *statements;
     size_t count;
-    bool is_one_line; /* with its continuation lines */
+    bool is_one_line; /* continuation lines do not count */
 
     struct script_message *warnings;
     size_t warning_count;
-    struct script_message mistake; /* also for LINE_OPEN */
-    int status;                    /* the exit code for it */
-    char open;                     /* as in struct line */
+    struct script_message mistake; /* set after LINE_MISTAKE and LINE_OPEN */
+    int status;                    /* the exit code for the mistake */
+    char open;                     /* what is unclosed; see struct line */
     /* The only mistake is that the text ends within the blocks of a `txn` in its first line. */
     bool is_unfinished_transaction;
 };
 
 struct script_context {
-    /* It comes from a terminal. So passwords are asked for there, and a line by itself may leave a value or a
-     * transaction to be typed. */
+    /* The text comes from a terminal. Passwords are then prompted for, and a single line may omit a value or a
+     * transaction, to be typed next. */
     bool is_typed;
     const struct variables *variables;
-    const struct shell_login *logins; /* whose passwords are known */
+    const struct shell_login *logins; /* users whose passwords are known */
     /* Checks a command of the interactive shell itself. Returns NULL, or what is wrong. May be NULL. */
     const char *(*check_own)(const struct words *words, struct arena *arena);
-    bool lacks_variables; /* the text is checked ahead of its time, so any variable may be set when it runs */
+    bool lacks_variables; /* accept unknown variables, which may be set before the text runs */
 };
 
-/* After a mistake, the statements up to it are there, but must not run. */
+/* Parses and checks the text. After a mistake, the script holds the earlier statements, which must not run. */
 enum line_outcome script_parse(struct bytes text, const struct script_context *context, struct arena *arena,
                                struct script *script) __attribute__((warn_unused_result));
 /* Reads the file of `txn < FILE`, which has the three blocks and nothing else, into a script of one statement. */
 enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, struct script *script)
     __attribute__((warn_unused_result));
 
-/* Reads one comparison or operation in etcd's form, which is not blank, into its words with the variables replaced.
- * These may be NULL. Returns false after a mistake. Only the script's mistake and warnings are set. */
+/* Parses one non-blank comparison or operation in etcd's form into words, and expands `variables` (may be NULL).
+ * Returns false after a mistake. Only the script's mistake and warnings are set. */
 bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
                        struct arena *arena, struct script *script, struct words *words)
     __attribute__((warn_unused_result));

@@ -14,7 +14,8 @@ static size_t offset_of(const struct script_parser *parser, struct bytes part)
     return (size_t)(part.data - parser->script->text.data);
 }
 
-/* The JSON value with spaces in it that begins the line, of which etcd would make several words; or nothing. */
+/* Returns the JSON value at the start of the line if it contains spaces, where etcd would split it. Otherwise
+ * returns nothing. */
 static struct bytes json_at(struct bytes line)
 {
     if (line.data[0] != '{' && line.data[0] != '[') return BYTES_EMPTY;
@@ -38,10 +39,12 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
             line = txn_trim(bytes_of(line.data + json.size, line.size - json.size));
             continue;
         }
+
         while (quote == 0 && size < line.size && (line.data[size] >= 0x80 || !isspace(line.data[size])))
             size++;
         size_t needed = item->words.count > 0 && word_string(&item->words, 0)[0] == 'p' ? 3 : 2;
         if (line.data[0] == '#' && item->words.count >= needed && (size == 1 || needed == 3)) break;
+
         struct words word;
         if (size == 0)
             return script_refuse(parser, SHELL_BAD_INPUT, at, "this quote is not closed on this line");
@@ -83,11 +86,13 @@ bool script_read_item(struct script_parser *parser, struct bytes line, enum line
         return script_refuse(parser, SHELL_BAD_INPUT, at, "found a comparison among the operations: %s",
                              parser->is_editor ? "Up goes back to the comparisons"
                                                : "is there an extra blank line above?");
+
     if (name != LINE_IF) return read_operation(parser, line, part);
     if (operation_of(line) != NULL)
         return script_refuse(parser, SHELL_BAD_INPUT, at, "found an operation among the comparisons: %s",
                              parser->is_editor ? "an empty line ends them"
                                                : "is a blank line missing above?");
+
     struct buf reason = {0};
     bool good = line_parse_comparison(bytes_of(parser->script->text.data, at + line.size), &at, parser->arena,
                                       part, &reason) ||
@@ -115,7 +120,8 @@ static struct bytes key_of(enum line_part_name part, const struct line_statement
     return BYTES_EMPTY;
 }
 
-/* How many of the operations write, and how many of those a key that the first two parts name. */
+/* Counts the writes among the operations. *related counts those whose key also appears in the comparisons or the
+ * success branch. */
 static size_t count_writes(const struct line_part *parts, const struct line_part *operations, size_t *related)
 {
     enum { COMPARED_MAX = 1000 };
@@ -134,8 +140,8 @@ static size_t count_writes(const struct line_part *parts, const struct line_part
     return writes;
 }
 
-/* The text has ended in this part. Editors drop a last blank line, so the third part may do without it, unless its
- * lines could as well be the next commands. Without comparisons there is no use for a third part. */
+/* Checks a transaction whose text ends within `part`. Editors drop a final blank line, so the failure branch may
+ * lack it, unless its lines could be separate commands. Without comparisons, no failure branch is needed. */
 static bool check_early_end(struct script_parser *parser, const struct line_statement *statement,
                             enum line_part_name part)
 {
@@ -155,7 +161,8 @@ static bool check_early_end(struct script_parser *parser, const struct line_stat
         EXPLICIT_FORM);
 }
 
-/* A terminal can leave the rest to the editor of transactions, which does not read prompts. */
+/* Handles text that ends inside a transaction. On a terminal the editor can finish it, unless it contains etcd's
+ * prompts. */
 static bool end_early(struct script_parser *parser, const struct line_statement *statement,
                       enum line_part_name part, bool has_prompt)
 {
@@ -166,13 +173,13 @@ static bool end_early(struct script_parser *parser, const struct line_statement 
     return false;
 }
 
-/* With an empty branch, what follows may be the part for failure after a blank line too many. */
-static bool check_sequel(struct script_parser *parser, const struct line_part *parts)
+/* If a branch is empty, checks that the next lines are not a failure branch that an extra blank line has cut off. */
+static bool check_following_lines(struct script_parser *parser, const struct line_part *parts)
 {
     if (parts[LINE_IF].count == 0 || (parts[LINE_THEN].count > 0 && parts[LINE_ELSE].count > 0)) return true;
     struct script ignored = *parser->script;
     struct script_parser ahead = *parser;
-    struct line_part sequel = {0};
+    struct line_part following = {0};
     struct bytes line;
     bool is_closed = false;
     ahead.script = &ignored;
@@ -180,16 +187,18 @@ static bool check_sequel(struct script_parser *parser, const struct line_part *p
     while (!is_closed && script_next_line(&ahead, &line)) {
         line = txn_trim(line);
         is_closed = line.size == 0;
-        if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &sequel))) return true;
+        if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &following)))
+            return true;
     }
-    size_t related = 0, unused = 0, writes = count_writes(parts, &sequel, &related);
+
+    size_t related = 0, unused = 0, writes = count_writes(parts, &following, &related);
     if (is_closed && parts[LINE_ELSE].count > 0 &&
         writes + count_writes(parts, &parts[LINE_ELSE], &unused) > 0)
         return script_refuse(parser, SHELL_BAD_INPUT, parts[LINE_ELSE].items[0].at,
                              "this would run if the comparisons fail, and nothing if they hold: is there an "
                              "extra blank line above? If not, write %s",
                              EXPLICIT_FORM);
-    if (writes == 0 || (!is_closed && related < sequel.count)) return true;
+    if (writes == 0 || (!is_closed && related < following.count)) return true;
     return script_refuse(parser, SHELL_BAD_INPUT, parser->at,
                          "this would run after the transaction, whatever its outcome: is there an extra "
                          "blank line above? If not, put a comment above this line, or write %s",
@@ -211,5 +220,5 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
             if (!script_read_item(parser, line, part, &statement->parts[part])) return false;
         }
     }
-    return check_sequel(parser, statement->parts);
+    return check_following_lines(parser, statement->parts);
 }

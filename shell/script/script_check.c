@@ -14,12 +14,12 @@
 
 enum { WARNINGS_MAX = 20 };
 
-/* A statement, or an item of a transaction. */
+/* The state of checking one statement, or one line of a transaction. */
 struct check {
     struct script_parser *parser;
     const struct line_statement *statement;
-    struct words words; /* with the variables replaced, as far as that is possible yet */
-    bool is_unsure;     /* a value is known only when the script runs */
+    struct words words;     /* the words, with the known variables expanded */
+    bool has_unknown_value; /* a variable gets its value only when the script runs */
     bool in_transaction;
     struct command_path path;
     struct invocation line;
@@ -54,7 +54,7 @@ static void warn(const struct check *check, size_t index, const char *text)
                                          arena_string(check->parser->arena, bytes_from_string(text))});
 }
 
-/* JSON counts as quoted, but nobody has typed quotes round it. */
+/* Whether the word is unquoted JSON, which the parser marks as single-quoted. */
 static bool is_json(const struct check *check, size_t index)
 {
     struct line_mark mark = check->statement->marks[index];
@@ -72,8 +72,9 @@ static bool has_substitution(const char *word)
            (strncmp(word, "$(", 2) == 0 && islower((uint8_t)word[2]));
 }
 
-/* Finds what sh would replace, but is text here. It may be meant so in a file, which only gets a warning. */
-static bool check_dollars(struct check *check, size_t index, struct expansion met)
+/* Reports expansions that sh would make, but that are literal text here. A file may intend that, so it often gets
+ * only a warning. */
+static bool check_dollars(struct check *check, size_t index, struct expansion expansion)
 {
     static const char substitution[] =
         "a command's output is captured only by NAME=$(COMMAND); use '...' for literal text";
@@ -85,22 +86,24 @@ static bool check_dollars(struct check *check, size_t index, struct expansion me
             return refuse(check, SHELL_FAILED, index, substitution);
         warn(check, index, substitution);
     }
-    if (met.count > 0 && check->statement->marks[index].quote == 0 && word[0] != '{' && word[0] != '[' &&
-        strstr(word, "\"$") != NULL)
+
+    if (expansion.count > 0 && check->statement->marks[index].quote == 0 && word[0] != '{' &&
+        word[0] != '[' && strstr(word, "\"$") != NULL)
         return refuse(check, SHELL_FAILED, index,
                       "quotes inside a word are literal: remove them, or quote the whole word");
     const char *brace = strstr(word, "${");
     size_t size = brace != NULL ? line_name_size(bytes_from_string(brace + 2)) : 0;
     if (size > 0 && brace[2 + size] != '}')
         warn(check, index, "only $NAME and ${NAME} are expanded; this stays literal, as it does in '...'");
-    if (met.unknown.size == 0 || check->parser->includes) return true;
+
+    if (expansion.unknown.size == 0 || check->parser->includes) return true;
     const char *unknown = arena_printf(arena, "there is no variable $%s; use '...' for a literal $",
-                                       arena_string(arena, met.unknown));
+                                       arena_string(arena, expansion.unknown));
     /* Once there are variables, an unknown one is a misspelled one. */
     if (check->parser->variables.first != NULL) return refuse(check, SHELL_FAILED, index, unknown);
     const char *dollar = strchr(word, '$');
     if (dollar != NULL && (dollar[1] == '{' || ((dollar == word || strchr("/=", dollar[-1]) != NULL) &&
-                                                (const uint8_t *)dollar + 1 == met.unknown.data)))
+                                                (const uint8_t *)dollar + 1 == expansion.unknown.data)))
         warn(check, index, unknown);
     return true;
 }
@@ -114,19 +117,22 @@ static bool replace_variables(struct check *check)
     bool good = true;
     for (size_t i = 0; i < statement->words.count && good; i++) {
         struct bytes typed = statement->words.items[i];
-        struct expansion met = {0};
+        struct expansion expansion = {0};
         buf_clear(&word);
         if (statement->marks[i].quote != '\'' || is_json(check, i))
-            met = variables_expand(&parser->variables, typed, &word);
+            expansion = variables_expand(&parser->variables, typed, &word);
         if (statement->marks[i].quote != '\'') {
-            good = check_dollars(check, i, met);
+            good = check_dollars(check, i, expansion);
         } else {
-            if (met.count > 0) warn(check, i, "variables are not expanded in JSON; they are in \"...\"");
-            met = (struct expansion){0};
+            if (expansion.count > 0)
+                warn(check, i, "variables are not expanded in JSON; they are in \"...\"");
+            expansion = (struct expansion){0};
         }
-        words_add(&check->words, parser->scratch, met.count > 0 ? buf_bytes(&word) : typed);
-        check->is_unsure = check->is_unsure || met.unset.size > 0 || (has_variables && met.unknown.size > 0);
+        words_add(&check->words, parser->scratch, expansion.count > 0 ? buf_bytes(&word) : typed);
+        check->has_unknown_value = check->has_unknown_value || expansion.unset.size > 0 ||
+                                   (has_variables && expansion.unknown.size > 0);
     }
+
     buf_deinit(&word);
     return good;
 }
@@ -139,6 +145,7 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
     const char *typo = typo_in_word(name, NULL, arena), *word = arena_string(arena, name);
     bool is_keyword = strcmp(word, "if") == 0 || strcmp(word, "then") == 0 || strcmp(word, "else") == 0 ||
                       strcmp(word, "end") == 0;
+
     if (check->parser->asks)
         buf_append_string(
             reason, "pasted text cannot answer a prompt: leave the password out, and type it when prompted");
@@ -182,15 +189,16 @@ static bool parse_command(struct check *check, struct buf *reason)
     const struct command *root = check->in_transaction ? &command_transaction_root : &command_root;
     struct words rest;
     struct bytes unknown = check->words.items[0];
-    /* The bullet of a list would become the command's first word. */
+    /* A "-" pasted from a bulleted list is not a command. */
     if (unknown.size == 0 || bytes_equal(unknown, BYTES_LITERAL("-")) ||
         !command_find(root, &check->words, arena, &check->path, &rest, &unknown) ||
         (check->in_transaction && check->path.depth == 1))
         return refuse_name(check, unknown, reason);
+
     command_flags(&check->path, arena, !check->in_transaction, &line->flags);
     enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, reason);
     if (outcome == FLAG_MISTAKE)
-        return (check->is_unsure && line->flags.unread != NULL) || refuse_flag(check, reason);
+        return (check->has_unknown_value && line->flags.unread != NULL) || refuse_flag(check, reason);
     if (outcome == FLAG_PARSED && check->path.depth == 1 && line->words.count > 0)
         return refuse_name(check, check->words.items[0], reason);
     const struct flag_value *version = flag_find(&line->flags, "version");
@@ -199,6 +207,7 @@ static bool parse_command(struct check *check, struct buf *reason)
             check, SHELL_FAILED, 0,
             "these options have no command; if they belong to the line above, end that line with \\");
     if (outcome == FLAG_HELP || check->path.depth == 1) return true;
+
     if (command_of(&check->path)->run == NULL) {
         struct bytes name = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY;
         advice_on_group(reason, &check->path, name, arena);
@@ -211,7 +220,7 @@ static bool parse_command(struct check *check, struct buf *reason)
 
 /* ---- Typos ---- */
 
-/* A value may be any text. */
+/* Warns of suspicious characters in a value. They are not errors, since a value may be any text. */
 static void warn_of_value(struct check *check, size_t index)
 {
     struct bytes word = check->words.items[index];
@@ -221,7 +230,7 @@ static void warn_of_value(struct check *check, size_t index)
         warn(check, index, typo_in_whitespace(word, check->parser->scratch));
 }
 
-/* The positional words that are not those of a program. */
+/* Counts the positional arguments, without those of a program that the command runs. */
 static size_t count_own_words(const struct invocation *line)
 {
     for (size_t i = 0; i < line->words.count && i < COMMAND_WORDS_MAX; i++)
@@ -229,7 +238,7 @@ static size_t count_own_words(const struct invocation *line)
     return line->words.count - (line->command == &command_watch ? line->flags.separated.count : 0);
 }
 
-/* The index among the positional words of the one that would end a range; 0: none, or --range says that it is meant. */
+/* Returns the position of the range end among the arguments. Returns 0 if there is none, or if --range confirms it. */
 static size_t range_end_of(const struct invocation *line)
 {
     const struct flag_value *is_meant = flag_find(&line->flags, "range");
@@ -265,22 +274,23 @@ static bool check_range_end(struct check *check, size_t end)
     const char *likely = is_typed_bare ? typo_in_range_end(key, word, &line->flags, arena) : NULL;
     if (likely == NULL && is_typed_bare && line->flags.separated.count == line->words.count - end)
         likely = "a comment starts with # and a space, not with --.";
-    /* Quotes say that a word is meant. But a put that was made into a del may still have its value, whose quotes
-     * are there for its blanks. */
+
+    /* Quotes normally turn off the typo check. But a put that was edited into a del may still have its quoted value. */
     bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
     bool may_be_value = is_as_typed && (is_json(check, index) || bytes_find_byte(word, ' ') != NULL);
-    /* Of a key with a value that is not known yet, only the beginning is sure. */
-    if (check->is_unsure && key.size > 0) key.size = key.data[0] == '/';
+    /* If the key may contain an unknown variable, rely only on its leading slash. */
+    if (check->has_unknown_value && key.size > 0) key.size = key.data[0] == '/';
     bool is_range = line->words.count == 2 && deletes && !flag_bool(&line->flags, "prefix");
     if (likely == NULL && is_range && (is_typed_bare || may_be_value))
         likely = typo_in_deletion_end(key, word);
+
     return likely == NULL ||
            refuse(check, SHELL_BAD_ARGUMENTS, index,
                   arena_printf(arena, "this word would be the end of a range; %s If a range is intended, %s",
                                likely, deletes ? "add --range" : "quote the word"));
 }
 
-/* get and del say this afterwards, if they find nothing. */
+/* Warns of a key that ends in a slash, without --prefix. get and del give that hint themselves if they find nothing. */
 static void warn_of_folder(const struct check *check)
 {
     const struct invocation *line = &check->line;
@@ -319,7 +329,7 @@ static bool check_typos(struct check *check)
 static bool check_choices(const struct check *check)
 {
     const struct flag_set *flags = &check->line.flags;
-    for (size_t i = 0; i < flags->count && !check->is_unsure; i++) {
+    for (size_t i = 0; i < flags->count && !check->has_unknown_value; i++) {
         const struct flag_value *value = &flags->values[i];
         const struct flag *flag = value->flag;
         if (!value->changed || !advice_is_listed("write-out format", bytes_from_string(flag->name), false) ||
@@ -362,7 +372,7 @@ static int build_request(struct check *check, struct buf *reason)
                : SHELL_OK;
 }
 
-/* For the commands whose first word is a number. Their own messages for it are etcd's. */
+/* Checks a TTL, lease id or revision in the first argument, with a clearer message than etcd's. */
 static const char *check_number(const struct invocation *line, struct arena *arena)
 {
     if (line->words.count == 0) return NULL;
@@ -379,7 +389,8 @@ static const char *check_number(const struct invocation *line, struct arena *are
     return NULL;
 }
 
-/* etcd's text does not say where a permission belongs. */
+/* Runs the command's own check. For a permission it adds the usage, because etcd's message omits the order of the
+ * arguments. */
 static const char *check_own_rules(const struct invocation *line, struct arena *arena)
 {
     const char *mistake = line->command->check(line);
@@ -393,6 +404,7 @@ static bool check_words(struct check *check, struct buf *reason)
     struct script_parser *parser = check->parser;
     bool is_alone = parser->context->is_typed && parser->script->is_one_line && !check->in_transaction;
     size_t last = line->words.count > 0 ? index_of(check, line->words.items[line->words.count - 1]) : 0;
+
     const char *mistake = kv_check_words(line);
     if (mistake == NULL && line->command == &command_put && kv_put_wants_input(line) &&
         check->statement->input_file == NULL && !is_alone)
@@ -405,7 +417,7 @@ static bool check_words(struct check *check, struct buf *reason)
     if (mistake == NULL && line->command == &command_txn && line->words.count > 0)
         mistake =
             "write a transaction as txn if ... then ... else ... end, with no other arguments except options";
-    if (mistake == NULL && line->command->check != NULL && !check->is_unsure)
+    if (mistake == NULL && line->command->check != NULL && !check->has_unknown_value)
         mistake = check_own_rules(line, parser->scratch);
     if (mistake == NULL && !is_alone && line->words.count < command_words_least(line->command) &&
         !has_own_flag(&line->flags))
@@ -414,11 +426,12 @@ static bool check_words(struct check *check, struct buf *reason)
         line->words.count > command_words_most(line->command))
         mistake = arena_printf(parser->scratch, "too many arguments: %s %s", line->path,
                                line->command->usage[0] != 0 ? line->command->usage : "takes only options");
-    if (mistake == NULL && !check->is_unsure) mistake = check_number(line, parser->scratch);
+    if (mistake == NULL && !check->has_unknown_value) mistake = check_number(line, parser->scratch);
     if (mistake == NULL && check->statement->in_background && line->command != &command_watch)
         mistake = "only watch runs in the background; && and ; chain commands";
+
     if (mistake != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, last, mistake);
-    int status = check->is_unsure ? SHELL_OK : build_request(check, reason);
+    int status = check->has_unknown_value ? SHELL_OK : build_request(check, reason);
     return status == SHELL_OK || refuse(check, status, last, buf_string(reason));
 }
 
@@ -428,7 +441,7 @@ static bool check_command(struct check *check)
     bool good = parse_command(check, &reason) &&
                 (check->line.command == NULL ||
                  (check_typos(check) && check_choices(check) && check_words(check, &reason)));
-    /* use and move are also the beginnings of names. */
+    /* Other programs' commands such as use and move also abbreviate ours, so suggest the equivalent instead. */
     if (!good && !check->in_transaction && advice_on_habit(check->words.items[0]) != NULL) {
         buf_clear(&reason);
         refuse_name(check, check->words.items[0], &reason);
@@ -451,6 +464,7 @@ bool script_check_command(struct script_parser *parser, const struct line_statem
     if (statement->in_background && (statement->output_file != NULL || statement->input_file != NULL))
         return refuse(&check, SHELL_FAILED, 0,
                       "a command with > or < cannot run in the background: remove the &");
+
     if (script_is_own(&statement->words)) {
         if (statement->variable != NULL)
             return refuse(&check, SHELL_FAILED, 0, "$( ) takes a command such as get or lease grant");
@@ -459,6 +473,7 @@ bool script_check_command(struct script_parser *parser, const struct line_statem
                                   : NULL;
         return mistake == NULL || refuse(&check, SHELL_FAILED, 0, mistake);
     }
+
     bool good = check_command(&check);
     *line = check.line;
     return good;
@@ -482,7 +497,8 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
     }
 }
 
-/* A script may join 'text' with what follows it, as sh does. In the editor, that is a paste in the wrong place. */
+/* Whether text follows a closing ' in the editor. A script may join words that way, as sh does, but here it is a
+ * misplaced paste. */
 static bool is_joined(const struct check *check, size_t index)
 {
     struct bytes text = check->parser->script->text;
@@ -503,7 +519,8 @@ static bool check_comparison(struct check *check)
     if (check->words.items[LINE_KEY].size == 0)
         return refuse(check, SHELL_BAD_INPUT, LINE_KEY, "the key is empty");
     size_t wrong = 0;
-    const char *mistake = check->is_unsure ? NULL : txn_check_comparison(&check->words, arena, &wrong);
+    const char *mistake =
+        check->has_unknown_value ? NULL : txn_check_comparison(&check->words, arena, &wrong);
     return mistake == NULL || refuse(check, SHELL_BAD_INPUT, wrong, mistake);
 }
 
@@ -513,7 +530,7 @@ static bool check_operation(struct check *check, struct bytes text, Etcdserverpb
 {
     struct arena *arena = check->parser->scratch;
     if (!check_command(check)) return false;
-    if (check->is_unsure) return true;
+    if (check->has_unknown_value) return true;
     Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
     struct txn_operation parsed;
     struct buf usage = {0};
@@ -543,6 +560,7 @@ static bool check_part(struct script_parser *parser, enum line_part_name name, c
     }
     buf_deinit(&text);
     buf_deinit(&reason);
+
     enum api_error error = good ? kv_check_txn(&request, UINT64_MAX) : API_OK;
     if (error == API_OK) return good;
     return script_refuse(parser, SHELL_BAD_INPUT, part->items[0].at, "%s",

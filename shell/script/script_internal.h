@@ -8,13 +8,13 @@ struct script_parser {
     struct script *script;
     const struct script_context *context;
     struct arena *arena;
-    struct arena *scratch;      /* for one statement */
+    struct arena *scratch;      /* reset for each statement */
     size_t at;                  /* the start of the next line */
-    struct variables variables; /* those of the session, and those that are set up to here */
-    bool includes;              /* another file runs before this point, and may set more */
+    struct variables variables; /* the session's variables, and those set so far */
+    bool includes;              /* an earlier \i may set unknown variables */
     bool asks;                  /* the statement before this one will ask the terminal for a password */
     bool is_editor;             /* the text is one line of the editor of transactions */
-    struct words users;         /* whose passwords have been given */
+    struct words users;         /* users whose passwords have been given */
 };
 
 /* ---- script.c ---- */
@@ -34,7 +34,7 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
 
 /* ---- script_check.c ---- */
 
-/* *line is the parsed command; line->command is NULL for the shell's own ones, and for a request for help. */
+/* Checks a statement, and parses it into *line. line->command is NULL for the shell's own commands and for --help. */
 bool script_check_command(struct script_parser *parser, const struct line_statement *statement,
                           struct invocation *line);
 bool script_check_transaction(struct script_parser *parser, const struct line_statement *statement);

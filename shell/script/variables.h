@@ -25,14 +25,14 @@ void variables_deinit(struct variables *variables);
 /* Finds the variable, or adds it without a value. */
 struct variable *variables_declare(struct variables *variables, const char *name);
 void variables_set(struct variables *variables, const char *name, struct bytes value);
-/* Adds those of `from`, with their values. */
+/* Copies all variables of `from`, with their values. */
 void variables_copy(struct variables *variables, const struct variables *from);
 
-/* What variables_expand has met. Names are the first of their kind, or empty. */
+/* What variables_expand found in a word. Each name is the first such variable, or empty. */
 struct expansion {
-    size_t count;         /* of variables that exist */
-    struct bytes unknown; /* was left as it is */
-    struct bytes unset;   /* was replaced by 0 */
+    size_t count;         /* the number of references to declared variables */
+    struct bytes unknown; /* an undeclared name, left unexpanded */
+    struct bytes unset;   /* a variable without a value, expanded to 0 */
     struct bytes empty;
 };
 

@@ -16,19 +16,19 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-struct following {
+struct follower {
     struct shell *shell;
     struct arena *arena; /* for responses */
     struct blocking_inbox *inbox;
     struct archive_health health;
     struct shipper *shipper;
     pthread_mutex_t mutex;
-    struct buf shipping_news; /* lines from the shipper's thread */
+    struct buf shipping_log; /* lines from the shipper's thread */
 };
 
 /* ---- calls ---- */
 
-/* Frees the failure. */
+/* Converts a client error, which may be NULL, and frees it. */
 static struct error *error_of(struct client_error *failure)
 {
     struct buf text = {0};
@@ -42,15 +42,15 @@ static struct error *error_of(struct client_error *failure)
     return error;
 }
 
-/* The response lasts until the next call. */
-static struct error *call(struct following *following, enum client_rpc rpc, const ProtobufCMessage *request,
+/* Makes one call. The response is valid until the next call. */
+static struct error *call(struct follower *follower, enum client_rpc rpc, const ProtobufCMessage *request,
                           void *response)
 {
     const struct client_call_options options = {.deadline =
-                                                    client_deadline_after(following->shell->command_timeout)};
-    arena_reset(following->arena);
+                                                    client_deadline_after(follower->shell->command_timeout)};
+    arena_reset(follower->arena);
     return error_of(
-        blocking_call_into(following->shell->client, rpc, request, &options, following->arena, response));
+        blocking_call_into(follower->shell->client, rpc, request, &options, follower->arena, response));
 }
 
 static void read_clocks(void *context, int64_t *monotonic, int64_t *time)
@@ -150,7 +150,7 @@ static struct error *list_leases(void *context, struct arena *arena, int64_t **i
 
 static struct error *auth_status(void *context, uint64_t *revision, bool *is_enabled)
 {
-    const struct shell *shell = ((struct following *)context)->shell;
+    const struct shell *shell = ((struct follower *)context)->shell;
     if (auth_status_wait(shell->client, client_deadline_after(shell->command_timeout), is_enabled, revision))
         return NULL;
     return error_new(ERROR_UNAVAILABLE, "the status of authentication is not known");
@@ -158,7 +158,7 @@ static struct error *auth_status(void *context, uint64_t *revision, bool *is_ena
 
 static void times_of(void *context, const int64_t *revisions, size_t count, int64_t *times)
 {
-    const struct shell *shell = ((struct following *)context)->shell;
+    const struct shell *shell = ((struct follower *)context)->shell;
     times_of_revisions(shell->client, revisions, count, shell->command_timeout, times);
 }
 
@@ -170,20 +170,20 @@ static void watch(void *context, int64_t from)
                                                  .start_revision = from,
                                                  .fragment = true,
                                                  .ends_with_stream = true};
-    blocking_watch(((struct following *)context)->inbox, &options, NULL);
+    blocking_watch(((struct follower *)context)->inbox, &options, NULL);
 }
 
 static void snapshot(void *context)
 {
     const Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
-    blocking_stream(((struct following *)context)->inbox, CLIENT_SNAPSHOT, &request.base, NULL, context);
+    blocking_stream(((struct follower *)context)->inbox, CLIENT_SNAPSHOT, &request.base, NULL, context);
 }
 
 static void hang_up(void *context)
 {
-    struct following *following = context;
-    blocking_inbox_free(following->inbox);
-    following->inbox = blocking_inbox_new(following->shell->client);
+    struct follower *follower = context;
+    blocking_inbox_free(follower->inbox);
+    follower->inbox = blocking_inbox_new(follower->shell->client);
 }
 
 static void pass_on(struct follow *follow, const struct blocking_event *event)
@@ -199,54 +199,54 @@ static void pass_on(struct follow *follow, const struct blocking_event *event)
         follow_take_events(follow, (const void *)event->response);
 }
 
-/* ---- news and metrics ---- */
+/* ---- Messages and metrics ---- */
 
-/* An interrupt makes calls fail, which is no news. */
+/* Prints a message with the time. After an interrupt, calls are expected to fail, so nothing is printed. */
 static void tell(void *context, const char *text)
 {
-    struct shell *shell = ((struct following *)context)->shell;
+    struct shell *shell = ((struct follower *)context)->shell;
     if (!shell->interrupted) shell_print_error(shell, "%s %s\n", moment_text(clock_wall()).text, text);
 }
 
 static void note_shipping(void *context, const char *trouble)
 {
-    struct following *following = context;
-    pthread_mutex_lock(&following->mutex);
-    buf_printf(&following->shipping_news, "%s %s%s\n", moment_text(clock_wall()).text,
+    struct follower *follower = context;
+    pthread_mutex_lock(&follower->mutex);
+    buf_printf(&follower->shipping_log, "%s %s%s\n", moment_text(clock_wall()).text,
                trouble == NULL ? "shipping resumed" : "failed to ship, and will try again: ",
                trouble == NULL ? "" : trouble);
-    pthread_mutex_unlock(&following->mutex);
+    pthread_mutex_unlock(&follower->mutex);
 }
 
-static void tell_shipping(struct following *following)
+static void tell_shipping(struct follower *follower)
 {
-    pthread_mutex_lock(&following->mutex);
-    if (following->shipping_news.size > 0)
-        shell_print_error(following->shell, "%s", buf_string(&following->shipping_news));
-    buf_deinit(&following->shipping_news);
-    pthread_mutex_unlock(&following->mutex);
+    pthread_mutex_lock(&follower->mutex);
+    if (follower->shipping_log.size > 0)
+        shell_print_error(follower->shell, "%s", buf_string(&follower->shipping_log));
+    buf_deinit(&follower->shipping_log);
+    pthread_mutex_unlock(&follower->mutex);
 }
 
 static void write_metrics(void *context, struct metrics_writer *writer)
 {
-    struct following *following = context;
-    health_write_metrics(&following->health, true, clock_monotonic(),
-                         (struct health_backups){.age = INFINITY}, writer);
-    shipper_write_metrics(following->shipper, writer);
+    struct follower *follower = context;
+    health_write_metrics(&follower->health, true, clock_monotonic(), (struct health_backups){.age = INFINITY},
+                         writer);
+    shipper_write_metrics(follower->shipper, writer);
 }
 
-/* ---- the whole ---- */
+/* ---- The main loop ---- */
 
-static struct error *run(struct following *following, struct follow *follow)
+static struct error *run(struct follower *follower, struct follow *follow)
 {
-    for (int64_t next_step = 0; !following->shell->interrupted;) {
+    for (int64_t next_step = 0; !follower->shell->interrupted;) {
         struct blocking_event event;
         if (clock_monotonic() >= next_step) {
             TRY(follow_step(follow));
-            tell_shipping(following);
+            tell_shipping(follower);
             next_step = clock_monotonic() + FOLLOW_INTERVAL;
         }
-        enum blocking_wait wait = blocking_next(following->inbox, next_step, &event);
+        enum blocking_wait wait = blocking_next(follower->inbox, next_step, &event);
         if (wait == BLOCKING_INTERRUPTED) break;
         if (wait != BLOCKING_EVENT) continue;
         pass_on(follow, &event);
@@ -255,42 +255,42 @@ static struct error *run(struct following *following, struct follow *follow)
     return NULL;
 }
 
-static struct error *follow_cluster(struct following *following, const struct archive_follow_options *options)
+static struct error *follow_cluster(struct follower *follower, const struct archive_follow_options *options)
 {
     struct follow *follow = follow_new(&(const struct follow_config){
         .writer = {fs_real(), options->directory,
                    .file_age = options->policy.awaits_shipping ? options->ship_interval : 0},
         .retention = options->policy,
         .cluster = {read_clocks, poll_at, status, hash, hash_keys, lease_ttl, list_leases, auth_status,
-                    times_of, watch, snapshot, hang_up, tell, following},
-        .health = &following->health,
+                    times_of, watch, snapshot, hang_up, tell, follower},
+        .health = &follower->health,
         .seed = (uint64_t)(clock_wall() ^ clock_monotonic()),
     });
-    following->inbox = blocking_inbox_new(following->shell->client);
-    struct error *error = run(following, follow);
+    follower->inbox = blocking_inbox_new(follower->shell->client);
+    struct error *error = run(follower, follow);
     follow_stop(follow);
     follow_free(follow);
-    blocking_inbox_free(following->inbox);
-    if (!following->shell->interrupted) return error;
+    blocking_inbox_free(follower->inbox);
+    if (!follower->shell->interrupted) return error;
     error_free(error);
     return NULL;
 }
 
 struct error *archive_follow(struct shell *shell, const struct archive_follow_options *options)
 {
-    struct following following = {.shell = shell, .arena = arena_new(), .mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct follower follower = {.shell = shell, .arena = arena_new(), .mutex = PTHREAD_MUTEX_INITIALIZER};
     struct metrics_port *port = NULL;
     struct error *error = NULL;
-    metric_set(&following.health.fresh_at, clock_monotonic());
+    metric_set(&follower.health.fresh_at, clock_monotonic());
     if (options->ship_command != NULL)
-        error = shipper_new(options->ship_command, options->directory, note_shipping, &following,
-                            &following.shipper);
+        error = shipper_new(options->ship_command, options->directory, note_shipping, &follower,
+                            &follower.shipper);
     if (error == NULL && *options->metrics_address != '\0')
-        error = metrics_port_open(options->metrics_address, write_metrics, &following, &port);
-    if (error == NULL) error = follow_cluster(&following, options);
+        error = metrics_port_open(options->metrics_address, write_metrics, &follower, &port);
+    if (error == NULL) error = follow_cluster(&follower, options);
     metrics_port_close(port);
-    shipper_free(following.shipper);
-    tell_shipping(&following);
-    arena_free(following.arena);
+    shipper_free(follower.shipper);
+    tell_shipping(&follower);
+    arena_free(follower.arena);
     return error;
 }

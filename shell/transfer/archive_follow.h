@@ -1,4 +1,5 @@
-/* archive_follow: runs archive/write/follow.h on the cluster of the shell's client, with its shipper and its metrics. */
+/* archive_follow: the I/O of `etcdctl backup follow`, which archives a cluster's changes from outside.
+ * archive/write/follow.h decides what to do; this module makes its calls, starts the shipper and serves metrics. */
 #ifndef SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 #define SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 
@@ -9,7 +10,7 @@
 struct archive_follow_options {
     const char *directory;
     struct retention_policy policy;
-    struct ship_command *ship_command; /* taken over; NULL: none */
+    struct ship_command *ship_command; /* archive_follow frees it; NULL: no shipping */
     int64_t ship_interval;
     const char *metrics_address; /* "host:port"; "": none */
 };

@@ -9,11 +9,11 @@
 #include <stdlib.h>
 
 /* Revisions and ids of leases that are made up begin here, far above the real revisions. */
-#define MADE_UP ((int64_t)1 << 62)
+#define SIMULATED_REVISION_BASE ((int64_t)1 << 62)
 
 struct touched_key {
     struct bytes key;
-    const struct record *stored, *now; /* NULL: it does not exist */
+    const struct record *stored, *now; /* in the cluster and in the dry run; NULL: no such key */
     UT_hash_handle hh;
 };
 
@@ -30,7 +30,7 @@ struct dry_run {
     struct touched_key *keys;
     struct touched_lease *leases;
     int64_t revision;
-    bool is_of_command; /* and not of a whole script */
+    bool is_single_command; /* the dry run covers one command, not a script */
 };
 
 /* ---- The keys ---- */
@@ -63,7 +63,7 @@ void dry_run_adjust(const struct dry_run *dry_run, struct bytes key, struct byte
     *records = adjusted;
 }
 
-/* `before` is what the command has read. */
+/* Simulates a put, or a deletion if `after` is NULL. `before` is the state that the command has read. */
 static void change(struct dry_run *dry_run, struct bytes key, const struct record *before,
                    const struct record *after)
 {
@@ -155,7 +155,7 @@ static int in_asked_order(const void *a, const void *b, void *context)
                                                                                                          : -1;
 }
 
-/* A bound of 0 is none. */
+/* Whether the revision is within the bounds; 0 means unbounded. */
 static bool is_between(int64_t revision, int64_t least, int64_t most)
 {
     return revision >= least && (most == 0 || revision <= most);
@@ -169,6 +169,7 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
     TRY(read_range(dry_run, request->key, request->range_end, &found));
     response->count = (int64_t)found.count;
     response->kvs = arena_alloc(arena, (found.count + 1) * sizeof(*response->kvs));
+
     /* Without an order and a filter, etcd sorts only the first keys: one more than the limit. */
     bool is_filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
                        request->min_create_revision != 0 || request->max_create_revision != 0;
@@ -177,6 +178,7 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
         found.count = (size_t)request->limit + 1;
     if (found.count > 0)
         qsort_r(found.items, found.count, sizeof(*found.items), in_asked_order, (void *)(uintptr_t)request);
+
     for (size_t i = 0; i < found.count && !request->count_only; i++) {
         if (!is_between(found.items[i].mod_revision, request->min_mod_revision, request->max_mod_revision) ||
             !is_between(found.items[i].create_revision, request->min_create_revision,
@@ -292,8 +294,10 @@ void dry_run_begin(struct shell *shell)
 {
     struct arena *arena = arena_new();
     shell->dry_run = arena_alloc(arena, sizeof(*shell->dry_run));
-    *shell->dry_run =
-        (struct dry_run){.shell = shell, .outer_call = shell->call, .arena = arena, .revision = MADE_UP};
+    *shell->dry_run = (struct dry_run){.shell = shell,
+                                       .outer_call = shell->call,
+                                       .arena = arena,
+                                       .revision = SIMULATED_REVISION_BASE};
     shell->call = call;
 }
 
@@ -326,7 +330,8 @@ bool dry_run_has_changes(const struct dry_run *dry_run)
 
 bool dry_run_is_wanted(const struct shell *shell, const struct invocation *line)
 {
-    return flag_bool(&line->flags, "dry-run") && (shell->dry_run == NULL || !shell->dry_run->is_of_command);
+    return flag_bool(&line->flags, "dry-run") &&
+           (shell->dry_run == NULL || !shell->dry_run->is_single_command);
 }
 
 static void ignore(void *context, struct bytes bytes)
@@ -338,7 +343,7 @@ static void ignore(void *context, struct bytes bytes)
 int dry_run_command(struct shell *shell, const struct invocation *line)
 {
     if (shell->dry_run != NULL) return SHELL_OK;
-    /* A password is asked for while there is still an output. */
+    /* Connect before the output is muted, since that may prompt for a password. */
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     struct shell_streams streams = shell->streams;
@@ -346,7 +351,7 @@ int dry_run_command(struct shell *shell, const struct invocation *line)
     shell->streams.write_checked = NULL;
     shell->streams.confirm = NULL;
     dry_run_begin(shell);
-    shell->dry_run->is_of_command = true;
+    shell->dry_run->is_single_command = true;
     status = line->command->run(shell, line);
     if (status == SHELL_OK) shell->streams = streams;
     dry_run_end(shell);

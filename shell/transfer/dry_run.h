@@ -26,13 +26,13 @@ bool dry_run_has_changes(const struct dry_run *dry_run);
 bool dry_run_is_wanted(const struct shell *shell, const struct invocation *line);
 int dry_run_command(struct shell *shell, const struct invocation *line);
 
-/* The state of a key, given the one in the cluster. NULL: it does not exist. */
+/* Returns a key's state in the dry run, given its state in the cluster. NULL means that the key does not exist. */
 const struct record *dry_run_state(const struct dry_run *dry_run, struct bytes key,
                                    const struct record *stored);
-/* The same for the sorted records of a range (api/keys.h). */
+/* Applies the simulated changes to the sorted records of a range (api/keys.h). */
 void dry_run_adjust(const struct dry_run *dry_run, struct bytes key, struct bytes range_end,
                     struct arena *arena, struct records *records);
-/* Takes the place of plan_apply. */
+/* Applies a plan to the dry run instead of the cluster. */
 void dry_run_apply(struct dry_run *dry_run, struct plan *plan);
 
 #endif

@@ -15,13 +15,13 @@ struct journal_change {
     int64_t revision;            /* its mod_revision afterwards; 0: it was deleted */
 };
 
-/* One command. */
+/* The changes that one command made. */
 struct entry {
-    struct arena *arena; /* has the entry itself, too */
+    struct arena *arena; /* holds the entry and its records */
     const char *name;
-    const char *obstacle; /* why it cannot be undone, or NULL */
+    const char *no_undo_reason; /* why it cannot be undone, or NULL */
     uint64_t cluster;
-    const char *context;            /* that the session was in; "": none */
+    const char *context;            /* the session's named context, or "" */
     struct journal_change *changes; /* sorted by key */
     size_t count;
     TAILQ_ENTRY(entry) link;
@@ -53,7 +53,7 @@ static struct entry *entry_new(struct journal *journal, uint64_t cluster)
     return entry;
 }
 
-/* `before` is in the entry's arena. */
+/* Records the change of one key. `before` must be in the entry's arena. */
 static void entry_add(struct entry *entry, struct bytes key, const struct record *before, int64_t revision)
 {
     ARRAY_ADD_IN(entry->arena, entry->changes, entry->count,
@@ -78,19 +78,20 @@ static void sort_without_repetitions(struct entry *entry)
 {
     if (entry->count == 0) return;
     qsort(entry->changes, entry->count, sizeof(*entry->changes), by_key);
-    size_t kept = 1;
+    size_t unique = 1;
     for (size_t i = 1; i < entry->count; i++)
-        if (by_key(&entry->changes[i], &entry->changes[kept - 1]) != 0)
-            entry->changes[kept++] = entry->changes[i];
-    entry->count = kept;
+        if (by_key(&entry->changes[i], &entry->changes[unique - 1]) != 0)
+            entry->changes[unique++] = entry->changes[i];
+    entry->count = unique;
 }
 
-/* Takes the entry, and the error that came up while it was filled. */
-static void keep(struct journal *journal, struct entry *entry, struct error *error)
+/* Adds the entry to the journal, evicting old ones if necessary. After an error, it records only that the command
+ * cannot be undone. Takes ownership of both. */
+static void store_entry(struct journal *journal, struct entry *entry, struct error *error)
 {
     if (error != NULL) {
         struct entry *empty = entry_new(journal, entry->cluster);
-        empty->obstacle =
+        empty->no_undo_reason =
             arena_printf(empty->arena, "%s",
                          error->kind == ERROR_LIMIT ? "it changed more than the shell can remember"
                                                     : error->text);
@@ -101,6 +102,7 @@ static void keep(struct journal *journal, struct entry *entry, struct error *err
         arena_free(entry->arena);
         return;
     }
+
     sort_without_repetitions(entry);
     size_t size = arena_footprint(entry->arena);
     while (journal->bytes + size > JOURNAL_BYTES_MAX && !TAILQ_EMPTY(&journal->entries)) {
@@ -108,7 +110,7 @@ static void keep(struct journal *journal, struct entry *entry, struct error *err
         journal->has_forgotten = true;
     }
     journal->bytes += size;
-    journal->has_last_command = entry->obstacle == NULL;
+    journal->has_last_command = entry->no_undo_reason == NULL;
     TAILQ_INSERT_HEAD(&journal->entries, entry, link);
 }
 
@@ -137,7 +139,7 @@ void journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t
             entry_add(entry, change->key, record_copy(change->before, entry->arena), change->revision);
         if (arena_footprint(entry->arena) > JOURNAL_BYTES_MAX) error = error_new(ERROR_LIMIT, "too large");
     }
-    keep(journal, entry, error);
+    store_entry(journal, entry, error);
 }
 
 /* ---- Calls ---- */
@@ -213,7 +215,7 @@ void journal_add_call(struct journal *journal, struct paced paced, const Protobu
         error = paced_error(paced_look_up(paced, writes.puts.items, writes.puts.count, writes.revision - 1,
                                           add_put, &writes));
     if (error != NULL) error = error_wrap(error, "the earlier values could not be read");
-    keep(journal, writes.entry, error);
+    store_entry(journal, writes.entry, error);
 }
 
 static void add_leased(void *context, size_t index, const struct record *before)
@@ -223,24 +225,25 @@ static void add_leased(void *context, size_t index, const struct record *before)
     if (before != NULL) entry_add(entry, before->key, record_copy(before, entry->arena), 0);
 }
 
-/* A lease that has ended no longer tells its keys, so they are read first. */
+/* Revokes a lease. Its keys are read first, because they cannot be listed afterwards. */
 static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb__LeaseRevokeRequest *request,
                                          enum shell_patience patience, ProtobufCMessage **response)
 {
     struct entry *entry = entry_new(shell->journal, 0);
     struct words keys = {0};
-    struct error *unread = keys_of_lease(plan_paced(shell), request->id, shell->arena, &keys, NULL);
-    if (unread == NULL)
-        unread = paced_error(paced_look_up(plan_paced(shell), keys.items, keys.count, 0, add_leased, entry));
+    struct error *read_error = keys_of_lease(plan_paced(shell), request->id, shell->arena, &keys, NULL);
+    if (read_error == NULL)
+        read_error =
+            paced_error(paced_look_up(plan_paced(shell), keys.items, keys.count, 0, add_leased, entry));
     struct client_error *error =
         shell_send(shell, CLIENT_LEASE_REVOKE, &request->base, patience, NULL, response);
     if (error != NULL) {
-        error_free(unread);
+        error_free(read_error);
         arena_free(entry->arena);
         return error;
     }
     entry->cluster = header_of(*response)->cluster_id;
-    keep(shell->journal, entry, unread);
+    store_entry(shell->journal, entry, read_error);
     return NULL;
 }
 
@@ -255,8 +258,9 @@ static struct client_error *call(struct shell *shell, enum client_rpc rpc, const
     if (error == NULL)
         journal_add_call(shell->journal, plan_paced(shell), request, *response);
     else if (paced_is_uncertain(error) || error->code == GRPC_CANCELED)
-        keep(shell->journal, entry_new(shell->journal, 0),
-             error_new(ERROR_OTHER, "it got no response, so it is not known whether it changed anything"));
+        store_entry(shell->journal, entry_new(shell->journal, 0),
+                    error_new(ERROR_OTHER,
+                              "it got no response, so it is not known whether it changed anything"));
     return error;
 }
 
@@ -323,7 +327,7 @@ static struct error *plan_undo(struct plan *plan, const struct entry *entry)
     return plan_check_leases(plan);
 }
 
-/* A key that is back has a new revision. Older entries must not take that for the work of somebody else. */
+/* Undo gives the restored keys new revisions. Update the older entries, or they would report a conflict. */
 static void renumber(const struct entry *undone, const struct plan *plan)
 {
     for (struct entry *older = TAILQ_NEXT(undone, link); older != NULL; older = TAILQ_NEXT(older, link))
@@ -339,7 +343,7 @@ static void renumber(const struct entry *undone, const struct plan *plan)
         }
 }
 
-/* The part of the plan that can still be carried out. Its results are copied back. */
+/* Applies the plan's pending changes, and copies their results back into the plan. */
 static int carry_out_pending(struct plan *plan, const struct entry *entry)
 {
     struct plan pending = plan_of(plan->shell);
@@ -364,11 +368,13 @@ int journal_undo(struct shell *shell, bool only_shows)
                           journal->has_forgotten ? ": older changes are no longer remembered" : "");
     const char *next =
         only_shows || TAILQ_NEXT(entry, link) == NULL ? "" : "; the next undo goes further back";
-    if (entry->obstacle != NULL) {
-        shell_fail(shell, SHELL_FAILED, "`%s` cannot be undone: %s%s", entry->name, entry->obstacle, next);
+    if (entry->no_undo_reason != NULL) {
+        shell_fail(shell, SHELL_FAILED, "`%s` cannot be undone: %s%s", entry->name, entry->no_undo_reason,
+                   next);
         if (!only_shows) drop(journal, entry);
         return SHELL_FAILED;
     }
+
     struct plan plan = plan_of(shell);
     struct error *error = plan_undo(&plan, entry);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
@@ -378,13 +384,15 @@ int journal_undo(struct shell *shell, bool only_shows)
         shell_print(shell, "%s by undoing `%s`\n", plan_summary(&plan, PLAN_PENDING), entry->name);
         return SHELL_OK;
     }
+
     int status = SHELL_OK;
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0)
         status = carry_out_pending(&plan, entry);
     else if (conflicts == 0)
         shell_print(shell, "the keys are already as they were before `%s`\n", entry->name);
     renumber(entry, &plan);
-    /* It was declined, or has failed halfway. */
+
+    /* Keep the entry if the user declined the undo, or if it failed halfway. */
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0) return SHELL_FAILED;
     if (conflicts > 0)
         status = shell_fail(shell, SHELL_FAILED, "`%s` was not undone for %zu key%s%s", entry->name,

@@ -10,15 +10,15 @@
 
 enum { JOURNAL_BYTES_MAX = 512 * 1024 * 1024 };
 
-/* Sets shell->journal, and has it see the shell's calls. */
+/* Creates shell->journal, which then records the writes made through shell_call. */
 void journal_begin(struct shell *shell);
-/* Does nothing if there is no journal. */
+/* Frees shell->journal, if there is one. */
 void journal_end(struct shell *shell);
 /* Drops all entries. */
 void journal_forget(struct journal *journal);
 /* Names the command that runs next. The text is copied. */
 void journal_name(struct journal *journal, const char *command);
-/* Whether that command has made changes that can be taken back. */
+/* Whether the most recent command made changes that can be undone. */
 bool journal_has_last_command(const struct journal *journal);
 
 /* Notes a successful put, delete or transaction that did not go through shell_call. */

@@ -10,8 +10,8 @@
 
 #include <stdlib.h>
 
-/* The granted time of each lease, requested once. */
-struct lease_time {
+/* A cache entry for the granted TTL of a lease. */
+struct lease_ttl {
     int64_t lease, ttl;
     UT_hash_handle hh;
 };
@@ -27,7 +27,7 @@ struct keys {
     size_t at;
     struct key_pager pager;
     int64_t limit_max; /* keys per page; lowered when the server refuses a page as too large */
-    struct lease_time *leases;
+    struct lease_ttl *leases;
 
     /* For a file: all records, sorted. */
     struct records records;
@@ -71,9 +71,9 @@ static struct error *fetch_page(struct keys *keys)
     return NULL;
 }
 
-static struct error *find_time(struct keys *keys, int64_t lease, int64_t *ttl)
+static struct error *find_ttl(struct keys *keys, int64_t lease, int64_t *ttl)
 {
-    struct lease_time *known;
+    struct lease_ttl *known;
     HASH_FIND(hh, keys->leases, &lease, sizeof(lease), known);
     if (known == NULL) {
         Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
@@ -101,7 +101,7 @@ static struct error *next_of_cluster(struct keys *keys, struct record *record)
     if (keys->at == keys->page->n_kvs) return NULL;
     const Mvccpb__KeyValue *kv = keys->page->kvs[keys->at++];
     *record = paced_record(kv);
-    return kv->lease != 0 && keys->origin.leases ? find_time(keys, kv->lease, &record->ttl) : NULL;
+    return kv->lease != 0 && keys->origin.leases ? find_ttl(keys, kv->lease, &record->ttl) : NULL;
 }
 
 /* ---- From a file ---- */
@@ -120,7 +120,7 @@ static struct error *read_export(struct keys *keys)
     return NULL;
 }
 
-/* ---- Either ---- */
+/* ---- Opening and reading either source ---- */
 
 struct error *keys_open(const struct keys_origin *origin, struct keys **result)
 {

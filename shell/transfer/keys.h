@@ -15,12 +15,11 @@ struct keys;
 
 struct keys_origin {
     struct bytes prefix;
-    const struct bytes
-        *range_end;   /* with a client: `prefix` is the key of this range (api/keys.h); or NULL */
-    const char *file; /* an exported file; NULL: the client */
-    struct blocking_client *client; /* of a cluster, or of stored data */
+    const struct bytes *range_end;  /* if set, read the range from `prefix` to this key; not for files */
+    const char *file;               /* an exported file; NULL: read through the client */
+    struct blocking_client *client; /* reads a cluster, a snapshot or an archive */
     int64_t timeout;                /* for each call to the cluster, in nanoseconds */
-    int64_t revision;               /* 0: the present one */
+    int64_t revision;               /* 0: the current revision */
     bool leases;                    /* request the granted time of leases */
 };
 

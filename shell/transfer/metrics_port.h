@@ -7,7 +7,7 @@
 
 struct metrics_port;
 
-/* `write` runs on that thread. */
+/* Listens on host:port. `write` is called for each scrape, on the port's thread. */
 struct error *metrics_port_open(const char *address,
                                 void (*write)(void *context, struct metrics_writer *writer), void *context,
                                 struct metrics_port **port) __attribute__((warn_unused_result));

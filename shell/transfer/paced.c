@@ -8,7 +8,7 @@
 
 #define PAUSE_FIRST (20 * MILLISECOND)
 #define PAUSE_MAX   (500 * MILLISECOND)
-/* How long one call waits for the rate limit. A client is refused until it has paid for its last answer. */
+/* How long a call is retried under the rate limit, which refuses a client until its last response is paid off. */
 #define WAIT_MAX (600 * SECOND)
 
 enum { LOOKUPS_MAX = 128, LOOKUP_ATTEMPTS = 20 };
@@ -186,13 +186,14 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
     struct client_error *error = NULL;
     size_t most = LOOKUPS_MAX;
     int attempts = 0;
+
     for (size_t at = 0; at < count && error == NULL;) {
         size_t size = count - at < most ? count - at : most;
         Etcdserverpb__RangeResponse *answers[LOOKUPS_MAX] = {NULL};
         arena_reset(arena);
         error = read_keys(paced, keys + at, size, revision, arena, answers);
         bool shrinks = paced_is_too_large(error) && size > 1;
-        /* The client does not know that this transaction only reads, and may be repeated. */
+        /* Retry here, because the client does not know that this transaction is read-only. */
         if (shrinks || (error != NULL && error->code == GRPC_UNAVAILABLE && ++attempts < LOOKUP_ATTEMPTS)) {
             client_error_free(error);
             if (shrinks) most = size / 2;

@@ -15,7 +15,7 @@ struct paced {
     int64_t timeout; /* for each call, in nanoseconds */
 };
 
-/* `response` points to a variable of the response's type. */
+/* Makes a call, and retries while it is rate-limited. `response` points to a pointer of the response's type. */
 struct client_error *paced_call(struct paced paced, enum client_rpc rpc, const ProtobufCMessage *request,
                                 struct arena *arena, void *response) __attribute__((warn_unused_result));
 /* Makes a RangeStream call and joins its parts. */
@@ -33,16 +33,16 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
                                    int64_t revision, paced_found_fn *found, void *context)
     __attribute__((warn_unused_result));
 
-/* The record borrows from `kv`. */
+/* Converts a key-value message to a record, which borrows its bytes. */
 struct record paced_record(const Mvccpb__KeyValue *kv);
-/* An operation of a transaction. `request` is a range, put or delete request, and is borrowed. */
+/* Wraps a range, put or delete request, which is borrowed, as an operation of a transaction. */
 Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena);
 
 /* Whether a smaller request may succeed. Nothing was written. */
 bool paced_is_too_large(const struct client_error *error);
 /* Whether a write may have been made in spite of the error. */
 bool paced_is_uncertain(const struct client_error *error);
-/* Returns false after an interrupt. */
+/* Sleeps, and returns false if interrupted. */
 bool paced_pause(struct paced paced, int64_t nanoseconds);
 /* Converts and frees the error, which may be NULL. An uncertain one gets the kind ERROR_UNAVAILABLE. */
 struct error *paced_error(struct client_error *error) __attribute__((warn_unused_result));

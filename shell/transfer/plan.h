@@ -23,15 +23,15 @@
 struct progress;
 
 enum {
-    PLAN_OPERATIONS = 128,  /* in one transaction, unless a server was set up otherwise */
-    PLAN_SHOWN_TO_ASK = 20, /* changes that are listed above a question */
+    PLAN_OPERATIONS = 128,  /* the server's default --max-txn-ops */
+    PLAN_SHOWN_TO_ASK = 20, /* changes listed before a confirmation prompt */
 };
 
 enum plan_state {
     PLAN_PENDING,
     PLAN_APPLIED,
     PLAN_NEEDLESS, /* somebody else has made the same change */
-    PLAN_CONFLICT, /* somebody else has made another, which stays */
+    PLAN_CONFLICT, /* somebody else has changed the key; it is left alone */
 };
 
 struct plan_change {
@@ -48,7 +48,7 @@ struct plan_change {
 enum plan_conflicts {
     PLAN_STOP,      /* no further change is made */
     PLAN_SKIP,      /* that key is left alone */
-    PLAN_OVERWRITE, /* it is put all the same, but not deleted */
+    PLAN_OVERWRITE, /* a put is still made, but a deletion is skipped */
 };
 
 struct plan {
@@ -58,18 +58,18 @@ struct plan {
 
     enum plan_conflicts conflicts;
     enum { PLAN_IN_BATCHES, PLAN_ATOMIC_IF_IT_FITS, PLAN_ATOMIC } extent;
-    size_t operations_max; /* in a batch */
+    size_t operations_max; /* operations per transaction */
     /* Leases that do not exist are granted with their id and ttl, and all are kept alive up to the end. */
     bool grants_leases;
-    bool is_undo;              /* it stays out of the journal */
-    struct progress *progress; /* or NULL */
+    bool is_undo;              /* do not record this plan in the journal */
+    struct progress *progress; /* updated by plan_apply; may be NULL */
 
-    size_t transactions; /* that plan_apply has made */
+    size_t transactions; /* how many transactions plan_apply has committed */
 };
 
 struct plan plan_of(struct shell *shell);
 struct paced plan_paced(const struct shell *shell);
-/* The key and the records are borrowed. The result is valid until the next call. */
+/* Adds a change, borrowing the key and the records. The result is valid until the next call. */
 struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,
                              const struct record *after);
 /* Whether two states of a key have the same value and lease. NULL: it does not exist. */
@@ -80,7 +80,7 @@ struct error *plan_read(const struct plan *plan, struct bytes key, struct bytes 
                         struct records *records) __attribute__((warn_unused_result));
 /* Sets `before` of all changes to the present state of their keys. */
 struct error *plan_look_up(struct plan *plan) __attribute__((warn_unused_result));
-/* Sets loses_lease where it applies. */
+/* Sets loses_lease for each pending put whose lease no longer exists. */
 struct error *plan_check_leases(struct plan *plan) __attribute__((warn_unused_result));
 
 struct plan_counts {
@@ -94,7 +94,7 @@ static inline size_t plan_total(struct plan_counts counts)
 }
 /* "2 created, 0 changed, 1 deleted" for what was applied; "2 would be created, ..." for what is pending. */
 const char *plan_summary(const struct plan *plan, enum plan_state state);
-/* Prints at most so many of the pending changes, as diff does. Lost leases are always mentioned. */
+/* Prints up to `most` pending changes, as diff does. Lost leases are always mentioned. */
 void plan_show(const struct plan *plan, size_t most);
 /* Names the keys that are in conflict, on the error stream, and returns their number. */
 size_t plan_show_conflicts(const struct plan *plan);

@@ -15,7 +15,7 @@ enum {
     /* A larger plan is not even tried as one transaction. */
     ATOMIC_OPERATIONS_MAX = 10000,
     ATOMIC_BYTES_MAX = 16 * 1024 * 1024,
-    ATTEMPTS_MAX = 20, /* for one batch */
+    ATTEMPTS_MAX = 20, /* retries of one batch */
 };
 
 struct held_lease {
@@ -26,15 +26,15 @@ struct held_lease {
 struct run {
     struct plan *plan;
     struct paced paced;
-    struct blocking_client *own_client; /* without a limit on requests, once one is needed */
-    struct arena *arena;                /* for one attempt */
+    struct blocking_client *own_client; /* a client without a send limit, opened on demand */
+    struct arena *arena;                /* reset for each attempt */
     size_t operations_max, bytes_max;
-    bool splits_groups; /* the server accepts not even two changes together */
+    bool splits_groups; /* ignore with_next: the server refuses even two changes together */
     uint64_t cluster;
 
     size_t at; /* no change before this one is pending */
     struct plan_change **batch;
-    size_t count, bytes; /* of the batch */
+    size_t count, bytes; /* the size of the batch */
     int attempts;
     bool is_uncertain; /* the answer to an earlier attempt was lost */
     bool stops;
@@ -99,7 +99,8 @@ static size_t size_of(const struct plan_change *change)
     return 2 * change->key.size + (puts ? change->after->value.size : 0) + CHANGE_OVERHEAD;
 }
 
-/* Takes as many whole groups as fit, and at least one. */
+/* Fills the batch with pending changes. Changes joined by with_next stay together, and at least one such group is
+ * taken. */
 static void choose_batch(struct run *run)
 {
     const struct plan *plan = run->plan;
@@ -183,7 +184,7 @@ static struct client_error *send_batch(struct run *run, bool *succeeded)
 
 /* ---- After an attempt that failed ---- */
 
-static void judge(void *context, size_t index, const struct record *now)
+static void resolve_conflict(void *context, size_t index, const struct record *now)
 {
     struct run *run = context;
     struct plan_change *change = run->batch[index];
@@ -204,11 +205,11 @@ static void judge(void *context, size_t index, const struct record *now)
     }
 }
 
-static struct client_error *look_again(struct run *run)
+static struct client_error *reread_batch(struct run *run)
 {
     struct bytes *keys = arena_alloc(run->arena, run->count * sizeof(*keys));
     for (size_t i = 0; i < run->count; i++) keys[i] = run->batch[i]->key;
-    struct client_error *error = paced_look_up(run->paced, keys, run->count, 0, judge, run);
+    struct client_error *error = paced_look_up(run->paced, keys, run->count, 0, resolve_conflict, run);
     bool is_applied = false, is_settled = true;
     for (size_t i = 0; i < run->count; i++) {
         const struct plan_change *change = run->batch[i];
@@ -220,10 +221,10 @@ static struct client_error *look_again(struct run *run)
     return error;
 }
 
-/* A value that the server just accepts in a put leaves no room for the guard, so that is read beforehand. */
+/* Writes a value that is too large for a guarded transaction: checks the key's revision, then sends a plain put. */
 static struct client_error *put_alone(struct run *run)
 {
-    struct client_error *error = look_again(run);
+    struct client_error *error = reread_batch(run);
     if (error != NULL || run->batch[0]->state != PLAN_PENDING) return error;
     Etcdserverpb__PutResponse *response = NULL;
     error = paced_call(run->paced, CLIENT_PUT, request_of(run->batch[0], run->arena), run->arena, &response);
@@ -231,7 +232,7 @@ static struct client_error *put_alone(struct run *run)
     return error;
 }
 
-/* A server may accept more than clients send by default. */
+/* If the client's own send limit refused the request, reconnects without it: the server may accept more. */
 static bool lift_own_limit(struct run *run, const struct client_error *error)
 {
     struct shell *shell = run->plan->shell;
@@ -280,6 +281,7 @@ static struct error *attempt(struct run *run)
     bool succeeded = false;
     struct client_error *error = send_batch(run, &succeeded);
     if (succeeded) return NULL;
+
     if (paced_is_too_large(error)) {
         bool repeats = lift_own_limit(run, error);
         bool is_refused = !repeats && run->plan->extent == PLAN_ATOMIC;
@@ -292,6 +294,7 @@ static struct error *attempt(struct run *run)
         error = put_alone(run);
         if (!paced_is_uncertain(error)) return error == NULL ? NULL : name_key(run, paced_error(error));
     }
+
     while (error == NULL || paced_is_uncertain(error)) {
         if (++run->attempts > ATTEMPTS_MAX)
             return error != NULL
@@ -300,7 +303,7 @@ static struct error *attempt(struct run *run)
         run->is_uncertain = run->is_uncertain || error != NULL;
         bool goes_on = error == NULL || paced_pause(run->paced, SECOND / 8 * run->attempts);
         client_error_free(error);
-        error = goes_on ? look_again(run) : client_error_canceled();
+        error = goes_on ? reread_batch(run) : client_error_canceled();
         if (error == NULL) break;
     }
     return paced_error(error);

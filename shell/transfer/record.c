@@ -82,7 +82,7 @@ static void write_bytes(struct buf *out, const char *name, struct bytes value, e
         /* The text already ends its last line. */
         out->size--;
     } else {
-        /* Go's escapes for HTML include those two characters. */
+        /* Go's HTML escaping also escapes U+2028 and U+2029. */
         text_json_quote(out, value, has_unicode_break(value));
     }
 }

@@ -25,7 +25,7 @@ struct record {
     int64_t lease; /* 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
-    size_t line_without_value;   /* where its file has it, if without a value; else 0 */
+    size_t line_without_value;   /* the record's line number if it has no value; else 0 */
     const struct value *decoded; /* written instead of `value`; NULL: none */
 };
 
@@ -41,16 +41,16 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 /* Whether the comparison holds for a key in this state. NULL: the key does not exist. */
 bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare);
 
-/* A copy with its own key and value. NULL for NULL. */
+/* Copies the record with its key and value. Returns NULL for NULL. */
 struct record *record_copy(const struct record *record, struct arena *arena);
 
-/* Zero-initialised means empty. */
+/* A list of records in an arena. A zeroed struct is empty. */
 struct records {
     struct record *items;
     size_t count;
 };
 
-/* The key and the value are borrowed. */
+/* Appends the record, borrowing its key and value. */
 void records_add(struct records *records, struct arena *arena, const struct record *record);
 /* Sorts by key. Of records with the same key, the last one stays. */
 void records_sort(struct records *records, struct arena *arena);

@@ -40,7 +40,7 @@ static const struct member_name {
 struct draft {
     struct record record;
     size_t line;
-    unsigned seen; /* a bit for each member */
+    unsigned seen; /* a bit for each enum member that was read */
     bool names_base64;
     bool is_from_get; /* its key and value may still be in base64 */
     struct bytes lease;
@@ -52,14 +52,15 @@ struct reader {
     struct bytes text;
     struct arena *arena;
     struct record_file *file;
-    size_t line, line_start; /* the line that is being read, and its offset */
-    struct draft *of_get;    /* these wait until their encoding is known */
-    size_t of_get_count;
+    size_t line, line_start;   /* the line that is being read, and its offset */
+    struct draft *get_records; /* records from `get -w json`, held until their encoding is known */
+    size_t get_count;
     enum record_encoding encoding;
-    size_t first_line, encoded_count; /* of the other records; how many look like those of get */
+    size_t first_line,
+        encoded_count; /* for records not from get: the first one's line, and how many look like base64 */
 };
 
-static struct error *wrong(const struct reader *reader, size_t line, const char *what)
+static struct error *error_at(const struct reader *reader, size_t line, const char *what)
 {
     return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->name, line, what);
 }
@@ -88,8 +89,8 @@ static size_t last_line(const struct reader *reader)
     return copy.line;
 }
 
-/* The parsers' own words do not name what an editor or a web page has done to a line. */
-static struct error *wrong_syntax(const struct reader *reader, size_t line, const char *what)
+/* Returns a syntax error, with a hint if an editor or a web page has probably mangled the line. */
+static struct error *syntax_error_at(const struct reader *reader, size_t line, const char *what)
 {
     struct reader at = {.text = reader->text, .line = 1};
     advance(&at, line, at.text.size);
@@ -105,7 +106,8 @@ static struct error *wrong_syntax(const struct reader *reader, size_t line, cons
         likely = "is there an extra comma?";
     if (typo_in_whitespace(text, reader->arena) != NULL)
         likely = "the line contains an invisible character: retype it";
-    return wrong(reader, line, likely != NULL ? arena_printf(reader->arena, "%s (%s)", what, likely) : what);
+    return error_at(reader, line,
+                    likely != NULL ? arena_printf(reader->arena, "%s (%s)", what, likely) : what);
 }
 
 /* ---- Records ---- */
@@ -119,7 +121,7 @@ static bool decode(struct bytes *text, struct arena *arena)
     return good;
 }
 
-/* Returns NULL, or what is wrong. The value is borrowed. */
+/* Stores one field of a record, borrowing the value. Returns NULL, or what is wrong. */
 static const char *take_member(struct draft *draft, struct bytes name, struct bytes value,
                                struct arena *arena)
 {
@@ -138,6 +140,7 @@ static const char *take_member(struct draft *draft, struct bytes name, struct by
     if (has(draft, known->member))
         return arena_printf(arena, "the record has its %s twice; in YAML, each record starts with a dash",
                             known->name);
+
     draft->seen |= 1U << known->member;
     draft->names_base64 = draft->names_base64 || known->is_base64;
     if (known->member == MEMBER_LEASE) draft->lease = value;
@@ -162,7 +165,7 @@ static bool read_lease(struct draft *draft, struct arena *arena)
     return true;
 }
 
-/* Whether encoding some bytes gives exactly this text. *is_text: whether they are printable. */
+/* Whether the text is canonical base64. *is_text says whether it decodes to printable text. */
 static bool is_base64(struct bytes text, bool *is_text)
 {
     struct buf decoded = {0}, again = {0};
@@ -176,7 +179,8 @@ static bool is_base64(struct bytes text, bool *is_text)
     return good;
 }
 
-/* jq can cut the output of get down to keys and values, which are then still in base64. "L" begins that of "/". */
+/* Whether a plain record seems to be base64, as when jq has reduced the output of get. A key that starts with "/"
+ * encodes to "L...". */
 static bool looks_encoded(const struct draft *draft)
 {
     bool is_text = false, ignored = false;
@@ -187,24 +191,24 @@ static bool looks_encoded(const struct draft *draft)
 
 static struct error *finish(struct reader *reader, struct draft *draft)
 {
-    if (draft->record.key.size == 0) return wrong(reader, draft->line, "the key is missing or empty");
+    if (draft->record.key.size == 0) return error_at(reader, draft->line, "the key is missing or empty");
     if (!read_lease(draft, reader->arena))
-        return wrong(reader, draft->line,
-                     "this is not a lease id; export writes it in hexadecimal, in quotes");
+        return error_at(reader, draft->line,
+                        "this is not a lease id; export writes it in hexadecimal, in quotes");
     if (draft->is_from_get) {
-        ARRAY_ADD_IN(reader->arena, reader->of_get, reader->of_get_count, *draft);
+        ARRAY_ADD_IN(reader->arena, reader->get_records, reader->get_count, *draft);
         return NULL;
     }
     draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;
     if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
-        return wrong(reader, draft->line,
-                     "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
+        return error_at(reader, draft->line,
+                        "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
     if (reader->first_line == 0) reader->first_line = draft->line;
     reader->encoded_count += looks_encoded(draft);
     if (reader->encoding == RECORD_BASE64 && !draft->names_base64 &&
         (!decode(&draft->record.key, reader->arena) || !decode(&draft->record.value, reader->arena) ||
          draft->record.key.size == 0))
-        return wrong(reader, draft->line, "the base64 is malformed");
+        return error_at(reader, draft->line, "the base64 is malformed");
     records_add(&reader->file->records, reader->arena, &draft->record);
     return NULL;
 }
@@ -214,58 +218,61 @@ static struct error *finish(struct reader *reader, struct draft *draft)
 static enum record_encoding detect_encoding(const struct reader *reader)
 {
     size_t plausible = 0;
-    for (size_t i = 0; i < reader->of_get_count; i++) {
-        const struct record *record = &reader->of_get[i].record;
+    for (size_t i = 0; i < reader->get_count; i++) {
+        const struct record *record = &reader->get_records[i].record;
         bool is_text = false;
-        if (reader->of_get[i].names_base64 || !is_base64(record->value, &is_text) ||
+        if (reader->get_records[i].names_base64 || !is_base64(record->value, &is_text) ||
             !is_base64(record->key, &is_text))
             return RECORD_TEXT;
         plausible += is_text || record->key.data[record->key.size - 1] == '=';
     }
-    return 2 * plausible >= reader->of_get_count ? RECORD_BASE64 : RECORD_DETECT;
+    return 2 * plausible >= reader->get_count ? RECORD_BASE64 : RECORD_DETECT;
 }
 
-/* Text in which most keys are plausible base64 is base64 with a mistake. */
+/* Refuses a file in which most keys look like base64, but one record does not: it is probably damaged base64. */
 static struct error *check_text(const struct reader *reader)
 {
     const struct draft *odd = NULL;
     size_t plausible = 0;
-    for (size_t i = 0; i < reader->of_get_count; i++) {
-        const struct draft *draft = &reader->of_get[i];
+    for (size_t i = 0; i < reader->get_count; i++) {
+        const struct draft *draft = &reader->get_records[i];
         bool is_text = false, ignored = false;
         if (draft->names_base64) return NULL;
         bool has_encoded_key = is_base64(draft->record.key, &is_text);
         plausible += has_encoded_key && is_text;
         if (odd == NULL && (!has_encoded_key || !is_base64(draft->record.value, &ignored))) odd = draft;
     }
-    if (odd == NULL || 2 * plausible < reader->of_get_count) return NULL;
-    return wrong(reader, odd->line,
-                 "the keys seem to be in base64, but this record is not; --encoding=text reads them all as "
-                 "plain text");
+    if (odd == NULL || 2 * plausible < reader->get_count) return NULL;
+    return error_at(
+        reader, odd->line,
+        "the keys seem to be in base64, but this record is not; --encoding=text reads them all as "
+        "plain text");
 }
 
 static struct error *finish_get(struct reader *reader, enum record_encoding encoding)
 {
-    if (reader->of_get_count == 0) return NULL;
-    size_t first = reader->of_get[0].line;
+    if (reader->get_count == 0) return NULL;
+    size_t first = reader->get_records[0].line;
     bool has_values = false;
-    for (size_t i = 0; i < reader->of_get_count; i++)
-        has_values = has_values || has(&reader->of_get[i], MEMBER_VALUE);
+    for (size_t i = 0; i < reader->get_count; i++)
+        has_values = has_values || has(&reader->get_records[i], MEMBER_VALUE);
     if (!has_values)
-        return wrong(reader, first, "no key has a value: is this the output of get --keys-only?");
+        return error_at(reader, first, "no key has a value: is this the output of get --keys-only?");
+
     if (encoding == RECORD_DETECT) {
         encoding = detect_encoding(reader);
         if (encoding == RECORD_TEXT) TRY(check_text(reader));
     }
     if (encoding == RECORD_DETECT)
-        return wrong(reader, first,
-                     "these keys could be text or base64: use --encoding=base64 for the output of get -w "
-                     "json, and --encoding=text if that was --readable");
-    for (size_t i = 0; i < reader->of_get_count; i++) {
-        struct record *record = &reader->of_get[i].record;
+        return error_at(reader, first,
+                        "these keys could be text or base64: use --encoding=base64 for the output of get -w "
+                        "json, and --encoding=text if that was --readable");
+
+    for (size_t i = 0; i < reader->get_count; i++) {
+        struct record *record = &reader->get_records[i].record;
         if (encoding == RECORD_BASE64 && (!decode(&record->key, reader->arena) ||
                                           !decode(&record->value, reader->arena) || record->key.size == 0))
-            return wrong(reader, reader->of_get[i].line, "the base64 is malformed");
+            return error_at(reader, reader->get_records[i].line, "the base64 is malformed");
         records_add(&reader->file->records, reader->arena, record);
     }
     reader->file->is_from_get = true;
@@ -291,6 +298,7 @@ static bool unquote(struct bytes token, struct arena *arena, struct bytes *text)
     *text = bytes_of(token.data + 1, token.size - 2);
     if (!text_is_utf8(*text)) return false;
     if (bytes_find_byte(*text, '\\') == NULL) return true;
+
     uint8_t *plain = arena_alloc(arena, text->size);
     struct buf encoded = {0};
     size_t size = 0;
@@ -365,13 +373,14 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
             skip_value(rest, token);
         } else {
             const char *mistake = take_json_member(&draft, name, token, reader->arena);
-            if (mistake != NULL) return wrong(reader, line, mistake);
+            if (mistake != NULL) return error_at(reader, line, mistake);
             continue;
         }
         is_response = true;
     }
+
     if (is_response && draft.seen == 0) return NULL;
-    /* jq -S has sorted the members of an export. */
+    /* A lease in quotes means an export, even if jq -S has reordered its fields. */
     if (!is_kv && has(&draft, MEMBER_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
     return finish(reader, &draft);
 }
@@ -383,7 +392,7 @@ static struct error *read_json_value(struct reader *reader, struct bytes *rest, 
     size_t line = line_at(reader, token.data);
     if (is_token(token, '{')) return read_object(reader, rest, is_kv);
     if (!is_token(token, '['))
-        return wrong(reader, line, "a record must be an object with a key and a value");
+        return error_at(reader, line, "a record must be an object with a key and a value");
     while (next_item(rest, &token)) TRY(read_json_value(reader, rest, token, is_kv));
     return NULL;
 }
@@ -395,17 +404,18 @@ static struct error *read_json(struct reader *reader)
         size_t used = 0;
         enum json_scan end = json_scan(&scanner, rest, &used);
         if (end == JSON_SCAN_MORE)
-            return wrong(reader, last_line(reader),
-                         "the file ends in the middle of a record: it is truncated");
+            return error_at(reader, last_line(reader),
+                            "the file ends in the middle of a record: it is truncated");
         if (end == JSON_SCAN_ERROR) {
             size_t first = line_at(reader, rest.data),
                    line = line_at(reader, rest.data + (used > 0 ? used - 1 : 0));
-            return wrong_syntax(reader, line,
-                                first == line
-                                    ? scanner.reason
-                                    : arena_printf(reader->arena, "%s, in the JSON that begins on line %zu",
-                                                   scanner.reason, first));
+            return syntax_error_at(reader, line,
+                                   first == line ? scanner.reason
+                                                 : arena_printf(reader->arena,
+                                                                "%s, in the JSON that begins on line %zu",
+                                                                scanner.reason, first));
         }
+
         struct bytes value = bytes_of(rest.data, used), token = json_token(&value);
         TRY(read_json_value(reader, &value, token, false));
         rest = bytes_of(rest.data + used, rest.size - used);
@@ -423,9 +433,9 @@ static struct error *next_event(struct reader *reader, yaml_parser_t *parser, ya
         line = line_at(reader, reader->text.data + parser->problem_offset);
     const char *problem = parser->problem != NULL ? parser->problem : "this is not valid YAML";
     if (strstr(problem, "end of stream") != NULL)
-        return wrong(reader, parser->context_mark.line + 1,
-                     "the quote is never closed: is the file truncated?");
-    return wrong_syntax(reader, line, problem);
+        return error_at(reader, parser->context_mark.line + 1,
+                        "the quote is never closed: is the file truncated?");
+    return syntax_error_at(reader, line, problem);
 }
 
 /* The rest of the line after a position. */
@@ -438,8 +448,8 @@ static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
     return bytes_of(reader->text.data + at, reader->text.size - at);
 }
 
-/* Text without quotes has no sure end, and YAML gives some of it another meaning. */
-static const char *doubt_about_plain(struct reader *reader, const yaml_event_t *event)
+/* Returns why an unquoted YAML scalar may be truncated or misread; or NULL. */
+static const char *check_plain_scalar(struct reader *reader, const yaml_event_t *event)
 {
     const char *text = (const char *)event->data.scalar.value;
     struct bytes behind = text_behind(reader, event->end_mark);
@@ -456,7 +466,7 @@ static const char *doubt_about_plain(struct reader *reader, const yaml_event_t *
     return NULL;
 }
 
-static const char *doubt_about(struct reader *reader, const yaml_event_t *event, bool *is_binary)
+static const char *check_scalar(struct reader *reader, const yaml_event_t *event, bool *is_binary)
 {
     const char *tag = (const char *)event->data.scalar.tag;
     yaml_scalar_style_t style = event->data.scalar.style;
@@ -464,8 +474,8 @@ static const char *doubt_about(struct reader *reader, const yaml_event_t *event,
     if (event->data.scalar.anchor != NULL || (tag != NULL && strncmp(tag, "tag:yaml.org,", 13) != 0))
         return "YAML drops a word that starts with & or !: quote the value";
     if (style == YAML_SINGLE_QUOTED_SCALAR_STYLE || style == YAML_DOUBLE_QUOTED_SCALAR_STYLE) return NULL;
-    const char *doubt = style == YAML_PLAIN_SCALAR_STYLE ? doubt_about_plain(reader, event) : NULL;
-    if (doubt != NULL) return doubt;
+    const char *problem = style == YAML_PLAIN_SCALAR_STYLE ? check_plain_scalar(reader, event) : NULL;
+    if (problem != NULL) return problem;
     if (event->data.scalar.length == 0) return "the block has no lines: is the file truncated?";
     if (reader->text.data[reader->text.size - 1] != '\n' && text_behind(reader, event->end_mark).size == 0)
         return "the file ends inside this text: is it truncated? If it is complete, add a newline";
@@ -476,8 +486,8 @@ static const char *take_yaml_member(struct reader *reader, struct draft *draft, 
                                     const yaml_event_t *event)
 {
     bool is_binary = false;
-    const char *doubt = doubt_about(reader, event, &is_binary);
-    if (doubt != NULL) return doubt;
+    const char *problem = check_scalar(reader, event, &is_binary);
+    if (problem != NULL) return problem;
     if (is_binary) name = arena_printf(reader->arena, "%s_base64", name);
     struct bytes value =
         arena_copy(reader->arena, bytes_of(event->data.scalar.value, event->data.scalar.length));
@@ -502,12 +512,13 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
             name = NULL;
         }
         yaml_event_delete(&event);
+
         /* In JSON a missing value is empty. Here it may be the end of a file that was cut short, or of an open quote. */
         if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, MEMBER_VALUE))
-            return wrong(reader, draft.line,
-                         "the record has no value: is the file truncated? Write \"\" for an empty value");
+            return error_at(reader, draft.line,
+                            "the record has no value: is the file truncated? Write \"\" for an empty value");
         if (ends) return finish(reader, &draft);
-        if (mistake != NULL) return wrong(reader, line, mistake);
+        if (mistake != NULL) return error_at(reader, line, mistake);
     }
 }
 
@@ -526,15 +537,16 @@ static struct error *read_events(struct reader *reader, yaml_parser_t *parser)
         else if (type == (in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
             in_sequence = !in_sequence;
         else if (type == YAML_SCALAR_EVENT && in_sequence)
-            return wrong_syntax(reader, line, "the record has neither key nor value: is the file truncated?");
+            return syntax_error_at(reader, line,
+                                   "the record has neither key nor value: is the file truncated?");
         else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
                  type != YAML_DOCUMENT_END_EVENT && !is_empty)
-            return wrong(reader, line,
-                         "expected a sequence of records (- key: ...), or JSON without comments");
+            return error_at(reader, line,
+                            "expected a sequence of records (- key: ...), or JSON without comments");
     }
 }
 
-/* Each line with which export begins must be followed by the one with which it ends. */
+/* Detects a truncated YAML export: each begin marker needs its end marker. */
 static struct error *check_marks(const struct reader *reader)
 {
     const struct bytes first = BYTES_LITERAL(RECORD_YAML_FIRST), last = BYTES_LITERAL(RECORD_YAML_LAST);
@@ -547,7 +559,7 @@ static struct error *check_marks(const struct reader *reader)
         if (bytes_starts_with(rest, last)) open = 0;
     }
     if (open == 0) return NULL;
-    return wrong(
+    return error_at(
         reader, last_line(&at),
         arena_printf(reader->arena,
                      "the export is truncated: \"%s\" is missing. To import this part of it, delete line %zu",
@@ -565,9 +577,9 @@ static struct error *read_yaml(struct reader *reader)
     return error;
 }
 
-/* ---- Either ---- */
+/* ---- Detecting the format ---- */
 
-/* YAML has brackets too, but seldom quotes round its names. */
+/* Tells JSON from YAML, which may also start with a bracket but seldom quotes its field names. */
 static bool is_json(struct bytes text)
 {
     bool is_array = text.data[0] == '[';
@@ -589,9 +601,9 @@ struct error *record_file_parse(const char *name, struct bytes text, enum record
                          "%s is not a text file; only diff reads a snapshot, and not from a pipe", name);
     TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
     if (encoding == RECORD_DETECT && reader.encoded_count > 0 && reader.encoded_count == file->records.count)
-        return wrong(&reader, reader.first_line,
-                     "all keys and values seem to be in base64, as get -w json prints them: use "
-                     "--encoding=base64 for that, and --encoding=text to read them as plain text");
+        return error_at(&reader, reader.first_line,
+                        "all keys and values seem to be in base64, as get -w json prints them: use "
+                        "--encoding=base64 for that, and --encoding=text to read them as plain text");
     TRY(finish_get(&reader, encoding));
     size_t count = file->records.count;
     records_sort(&file->records, arena);

@@ -15,16 +15,16 @@
 enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
 
 struct record_file {
-    struct records records; /* sorted; of a key that comes twice, the later record */
-    size_t overridden;      /* the number of those earlier records */
-    bool is_from_get;       /* so it does not have the times of its leases */
+    struct records records; /* sorted by key; the last record of a duplicate key wins */
+    size_t overridden;      /* how many duplicates were dropped */
+    bool is_from_get;       /* the file is output of get, which has no lease TTLs */
     bool is_partial;        /* get --limit has left out keys */
 };
 
-/* "-" is standard input. */
+/* Reads and parses a file; "-" is standard input. */
 struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
                                struct record_file *file) __attribute__((warn_unused_result));
-/* The same for UTF-8 text, from which the records may borrow. `name` is for messages. */
+/* Parses UTF-8 text, from which the records may borrow. `name` appears in errors. */
 struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,
                                 struct arena *arena, struct record_file *file)
     __attribute__((warn_unused_result));

@@ -12,11 +12,11 @@ struct txn_completion {
     struct arena *arena;
     enum line_part_name part;
     struct bytes before;
-    size_t start; /* of the word that is completed */
+    size_t start; /* the offset of the word being completed */
     enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_VALUE } wants;
     struct completions found;
     bool has_failed;
-    /* For a value: */
+    /* These are used when a key's current value is inserted: */
     struct bytes key;
     Etcdserverpb__Compare__CompareTarget target;
     bool has_record;
@@ -73,7 +73,7 @@ static void want_key(struct txn_completion *completion, size_t start)
 
 /* ---- What is being typed ---- */
 
-/* The line is parsed with a value in place of the missing one. */
+/* Prepares to complete a comparison's value. It finds the key by parsing the line with a dummy value. */
 static void want_compared_value(struct txn_completion *completion, size_t start)
 {
     struct arena *arena = completion->arena;
@@ -92,7 +92,7 @@ static void want_compared_value(struct txn_completion *completion, size_t start)
     buf_deinit(&ignored);
 }
 
-static void look_at_comparison(struct txn_completion *completion)
+static void analyze_comparison(struct txn_completion *completion)
 {
     static const char *const targets[] = {"value(\"", "version(\"", "create(\"", "mod(\"", "lease(\"", NULL};
     static const char *const signs[] = {"= ", "!= ", "< ", "> ", NULL};
@@ -102,11 +102,13 @@ static void look_at_comparison(struct txn_completion *completion)
         want(completion, skip(text, 0, " ", true), targets);
         return;
     }
+
     size_t end = word_end(text, key, ")");
     if (end == SIZE_MAX || (end == text.size && !is_quote(text, key))) {
         want_key(completion, key);
         return;
     }
+
     size_t sign = skip(text, end, ") ", true), sign_end = skip(text, sign, "=!<>", true);
     size_t value = skip(text, sign_end, " ", true);
     if (end == text.size)
@@ -126,7 +128,7 @@ static void want_option(struct txn_completion *completion, size_t start, const s
                                                                     flag->type == FLAG_BOOL ? ' ' : '='));
 }
 
-static void look_at_operation(struct txn_completion *completion)
+static void analyze_operation(struct txn_completion *completion)
 {
     static const char *const names[] = {"put ", "get ", "del ", NULL};
     struct bytes text = completion->before;
@@ -139,6 +141,7 @@ static void look_at_operation(struct txn_completion *completion)
     const struct command *command =
         words.count > 0 ? command_child(&command_transaction_root, words.items[0]) : NULL;
     if (command == NULL) return;
+
     words.items[0] = bytes_from_string(command->name);
     if (start < text.size && text.data[start] == '-') {
         want_option(completion, start, command);
@@ -159,7 +162,7 @@ struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes
     completion->arena = arena;
     completion->part = part;
     completion->before = bytes_of(arena_string(arena, before), before.size);
-    (part == LINE_IF ? look_at_comparison : look_at_operation)(completion);
+    (part == LINE_IF ? analyze_comparison : analyze_operation)(completion);
     return completion;
 }
 
@@ -194,7 +197,7 @@ void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__
 
 /* ---- The result ---- */
 
-/* These write the word, and return NULL or why they cannot. */
+/* write_value, write_key and write_name write the completed word. They return NULL, or why they cannot. */
 static const char *write_value(const struct txn_completion *completion, struct buf *out)
 {
     const struct record *record = completion->record;
@@ -224,7 +227,7 @@ static const char *write_key(const struct txn_completion *completion, struct buf
         return NULL;
     }
     (is_quote(completion->before, completion->start) ? txn_text_quoted : txn_text_word)(out, found->common);
-    /* A second Tab closes the key of a comparison, for those who type the rest themselves. */
+    /* In a comparison, only a second Tab adds `) = `, since some users type that themselves. */
     if (is_whole && (completion->part != LINE_IF || !has_grown))
         buf_append_string(out, completion->part == LINE_IF ? ") = " : " ");
     else if (is_quote(buf_bytes(out), start))
@@ -242,14 +245,14 @@ void txn_completion_finish(struct txn_completion *completion, struct buf *comple
 {
     const struct completions *found = &completion->found;
     struct buf word = {0};
-    const char *obstacle = completion->has_failed && found->count == 0 ? "the keys could not be read"
-                           : completion->wants == WANTS_VALUE          ? write_value(completion, &word)
-                           : completion->wants == WANTS_KEY            ? write_key(completion, &word)
-                                                                       : write_name(completion, &word);
+    const char *failure = completion->has_failed && found->count == 0 ? "the keys could not be read"
+                          : completion->wants == WANTS_VALUE          ? write_value(completion, &word)
+                          : completion->wants == WANTS_KEY            ? write_key(completion, &word)
+                                                                      : write_name(completion, &word);
     buf_append(completed, completion->before.data,
-               obstacle == NULL ? completion->start : completion->before.size);
-    buf_append_bytes(obstacle == NULL ? completed : choices,
-                     obstacle == NULL ? buf_bytes(&word) : bytes_from_string(obstacle));
+               failure == NULL ? completion->start : completion->before.size);
+    buf_append_bytes(failure == NULL ? completed : choices,
+                     failure == NULL ? buf_bytes(&word) : bytes_from_string(failure));
     for (size_t i = 0; found->count > 1 && i < found->count; i++) {
         struct bytes choice = found->words[i];
         if (completion->wants == WANTS_NAME) choice.size = skip(choice, 0, " (", false);

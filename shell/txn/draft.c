@@ -48,7 +48,7 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
                      ? txn_parse_compare(text, line->arena, &compare, NULL, &ignored)
                      : txn_parse_operation(text, line->arena, &operation, &parsed, &ignored, &ignored);
     buf_deinit(&ignored);
-    /* Four words cannot stand for the comparison of a range, which only etcdtop makes. */
+    /* The editor's syntax cannot express the comparison of a range, which only etcdtop makes. */
     if (status != SHELL_OK || (part == LINE_IF && compare.range_end.len > 0)) return false;
     if (part == LINE_IF) {
         line->compare = memcpy(arena_alloc(line->arena, sizeof(compare)), &compare, sizeof(compare));
@@ -103,17 +103,17 @@ static void parse(const struct txn_draft *draft, struct txn_line *line, enum lin
         line->mistake.text = "this is not UTF-8: set your terminal to UTF-8, or write bytes as \"\\xfc\"";
         return;
     }
-    struct txn_line etcds = *line;
+    struct txn_line as_etcd = *line;
     parse_as_shell(draft, line, part);
-    if (!draft->accepts_etcd || line->was_refused || !make_request(&etcds, part, txn_trim(line->text)))
+    if (!draft->accepts_etcd || line->was_refused || !make_request(&as_etcd, part, txn_trim(line->text)))
         return;
     if (line->mistake.text != NULL)
-        etcds.warning = line->mistake.text;
-    else if (!bytes_equal(packed_request(line), packed_request(&etcds)))
-        etcds.warning = "as in etcd, every unquoted space ends a word";
+        as_etcd.warning = line->mistake.text;
+    else if (!bytes_equal(packed_request(line), packed_request(&as_etcd)))
+        as_etcd.warning = "as in etcd, every unquoted space ends a word";
     else
         return;
-    *line = etcds;
+    *line = as_etcd;
 }
 
 /* ---- The lists ---- */
@@ -143,7 +143,7 @@ void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes
                               .was_refused = old.was_refused && text.size > 0};
     line->text = bytes_of(arena_string(line->arena, text), text.size);
     parse(draft, line, place.part);
-    /* What is known of the key stays while its value is typed. */
+    /* Keep the data read for the key while only the value is being edited. */
     if (line->key.size > 0 && bytes_equal(line->key, old.key) &&
         bytes_equal(line->range_end, old.range_end)) {
         line->keys = old.keys;
@@ -243,7 +243,7 @@ void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts)
         for (size_t i = 0; i < parts[part].count; i++) {
             buf_clear(&text);
             txn_text_item(&text, part, &parts[part].items[i].words, parts[part].items[i].marks);
-            /* Without one of its lines, the transaction would be another. */
+            /* Dropping a line would change the transaction, so mark the draft as invalid. */
             if (!txn_draft_insert(draft, (struct txn_place){part, SIZE_MAX}, buf_bytes(&text)))
                 draft->lines[part][TXN_LINES_MAX - 1].mistake.text =
                     "the editor has no room for the lines after this";

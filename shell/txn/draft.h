@@ -8,14 +8,14 @@
 #include "shell/script/script.h"
 #include "shell/transfer/record.h"
 
-enum { TXN_LINES_MAX = 10000 }; /* in one part */
+enum { TXN_LINES_MAX = 10000 }; /* lines in one part of a transaction */
 
 /* What the cluster has said about the keys of a line. */
 struct txn_keys {
     enum { TXN_KEYS_UNREAD, TXN_KEYS_KNOWN, TXN_KEYS_UNREADABLE } state;
-    bool is_due; /* they are to be read, or read again */
+    bool is_due; /* the keys need to be read, or read again */
     int64_t count;
-    const struct record *record; /* if it is one key that exists */
+    const struct record *record; /* set if the line names a single key, and that exists */
     const char *failure;
     struct arena *arena;
 };
@@ -26,12 +26,12 @@ struct txn_line {
     uint64_t serial;               /* changes with the text */
     struct script_message mistake; /* `text` is NULL if there is none; `at` is an offset in the line */
     const char *warning;           /* or NULL */
-    bool was_refused;              /* so it is being fixed, and etcd's leniency no longer applies */
+    bool was_refused;              /* Enter was refused here, so accepts_etcd no longer applies */
     bool clashes;                  /* the mistake is that a line above changes the same key */
-    /* Unless the line is blank or has a mistake of its own: */
+    /* The parsed line. These are unset if it is blank or invalid: */
     struct words words;
-    Etcdserverpb__Compare *compare;     /* in the first part */
-    Etcdserverpb__RequestOp *operation; /* in the others */
+    Etcdserverpb__Compare *compare;     /* set for a comparison */
+    Etcdserverpb__RequestOp *operation; /* set for an operation */
     struct bytes key, range_end;
     struct txn_keys keys;
 };
@@ -41,9 +41,9 @@ struct txn_place {
     size_t line;
 };
 
-/* Zero-initialised is empty. */
+/* A transaction's comparisons and two branches. A zeroed struct is empty. */
 struct txn_draft {
-    /* A line that etcd's etcdctl sends means what it does there, and what the shell makes of it is only a warning. */
+    /* Read lines as etcd's etcdctl does, and only warn where the shell's stricter parser disagrees. */
     bool accepts_etcd;
     const struct variables *variables; /* or NULL */
     struct txn_line *lines[LINE_PARTS];
@@ -60,7 +60,7 @@ bool txn_draft_insert(struct txn_draft *draft, struct txn_place place, struct by
 void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes text);
 bool txn_draft_would_accept(const struct txn_draft *draft, enum line_part_name part, struct bytes text);
 void txn_draft_remove(struct txn_draft *draft, struct txn_place place);
-/* Finds the lines that clash. Call it before looking at mistakes. */
+/* Marks a line that writes the same key as an earlier one. Call it before looking at mistakes. */
 void txn_draft_check(struct txn_draft *draft);
 
 bool txn_draft_is_empty(const struct txn_draft *draft);

@@ -29,7 +29,7 @@ static void drop_completion(struct txn_editor *editor)
     buf_clear(&editor->notice);
 }
 
-static void arrive(struct txn_editor *editor, struct txn_place place)
+static void move_cursor(struct txn_editor *editor, struct txn_place place)
 {
     if (place.part < LINE_PARTS && place.line > editor->draft.counts[place.part])
         place.line = editor->draft.counts[place.part];
@@ -65,7 +65,7 @@ void txn_editor_go(struct txn_editor *editor, struct txn_place place)
     } else if (line != NULL) {
         replace_variables(editor, line);
     }
-    arrive(editor, place);
+    move_cursor(editor, place);
 }
 
 static struct txn_place below(const struct txn_editor *editor)
@@ -78,7 +78,7 @@ static void clear_draft(struct txn_editor *editor)
 {
     txn_draft_clear(&editor->draft);
     editor->recalled = 0;
-    arrive(editor, (struct txn_place){LINE_IF, 0});
+    move_cursor(editor, (struct txn_place){LINE_IF, 0});
 }
 
 void txn_editor_deinit(struct txn_editor *editor)
@@ -103,13 +103,13 @@ static bool is_plain_command(const struct words *words)
     return has_txn;
 }
 
-/* An entry of the history. It has one of the two, or neither if it is only the command. */
+/* A parsed history entry: a valid transaction, or the lines of an unfinished one. A bare `txn` has neither. */
 struct entry {
     const struct line_part *parts;
     struct bytes lines; /* as they were typed */
 };
 
-/* Returns NULL, or why the text is none. */
+/* Parses a history entry. Returns NULL, or why the text is not one. */
 static const char *read_entry(struct bytes text, struct arena *arena, struct entry *entry)
 {
     static const struct bytes unfinished = BYTES_LITERAL("txn --edit\n");
@@ -215,7 +215,7 @@ bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *r
     return mistake == NULL;
 }
 
-/* For text that is known to be a transaction. */
+/* Loads text that is known to be a transaction. */
 static void load(struct txn_editor *editor, struct bytes text)
 {
     struct buf ignored = {0};
@@ -250,7 +250,7 @@ void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor
     if (line_here(editor) != NULL) {
         txn_draft_set(&editor->draft, editor->at, line);
     } else if (!txn_draft_insert(&editor->draft, editor->at, line)) {
-        arrive(editor, editor->at);
+        move_cursor(editor, editor->at);
         buf_printf(&editor->notice, "a part can have at most %d lines", TXN_LINES_MAX);
         return;
     }
@@ -270,7 +270,7 @@ static bool is_command(struct bytes line)
     return is;
 }
 
-/* Takes a line that was copied along with a transaction, or that is a whole one. Returns false for others. */
+/* Handles a pasted prompt, `txn` command or whole transaction on the current line. Returns false for any other line. */
 static bool take_copied_line(struct txn_editor *editor)
 {
     const struct txn_line *line = line_here(editor);
@@ -285,7 +285,7 @@ static bool take_copied_line(struct txn_editor *editor)
     struct buf copy = {0};
     buf_append_bytes(&copy, text);
     txn_draft_remove(&editor->draft, editor->at);
-    arrive(editor, (struct txn_place){part == LINE_PARTS ? LINE_IF : part, SIZE_MAX});
+    move_cursor(editor, (struct txn_place){part == LINE_PARTS ? LINE_IF : part, SIZE_MAX});
     if (is_whole) load(editor, buf_bytes(&copy));
     buf_deinit(&copy);
     return true;
@@ -300,8 +300,8 @@ static void refuse(struct txn_editor *editor)
     buf_append_bytes(&editor->refused, buf_bytes(&editor->line));
 }
 
-/* Somebody who has not noticed the refusal types the next line behind the refused one. It becomes a line again. */
-static void part_glued_lines(struct txn_editor *editor)
+/* A user who missed that Enter was refused types the next line after the refused one. This splits the two. */
+static void split_joined_lines(struct txn_editor *editor)
 {
     struct bytes line = buf_bytes(&editor->line), refused = buf_bytes(&editor->refused);
     if (!editor->is_refused || line.size <= refused.size || !bytes_starts_with(line, refused)) return;
@@ -310,7 +310,7 @@ static void part_glued_lines(struct txn_editor *editor)
         !txn_draft_insert(&editor->draft, below(editor), next))
         return;
     txn_draft_set(&editor->draft, editor->at, refused);
-    arrive(editor, below(editor));
+    move_cursor(editor, below(editor));
 }
 
 bool txn_editor_finish(struct txn_editor *editor)
@@ -319,7 +319,7 @@ bool txn_editor_finish(struct txn_editor *editor)
     txn_editor_go(editor, (struct txn_place){LINE_PARTS, 0});
     txn_draft_check(&editor->draft);
     if (!txn_draft_find_mistake(&editor->draft, &wrong)) return true;
-    arrive(editor, wrong);
+    move_cursor(editor, wrong);
     refuse(editor);
     buf_append_string(&editor->notice, "not sent: this line has an error");
     return false;
@@ -328,7 +328,7 @@ bool txn_editor_finish(struct txn_editor *editor)
 void txn_editor_enter(struct txn_editor *editor, bool more_follows)
 {
     if (txn_editor_is_at_end(editor) || take_copied_line(editor)) return;
-    part_glued_lines(editor);
+    split_joined_lines(editor);
     const struct txn_line *line = line_here(editor);
     if (!more_follows) txn_draft_check(&editor->draft);
     if (line != NULL && line->mistake.text != NULL && !more_follows) {
@@ -370,7 +370,7 @@ static bool break_line(struct txn_editor *editor)
         txn_editor_go(editor, below(editor));
         if (line_here(editor) != NULL && !txn_draft_insert(&editor->draft, editor->at, BYTES_EMPTY))
             return false;
-        arrive(editor, editor->at);
+        move_cursor(editor, editor->at);
         return true;
     }
     bool is_last = editor->at.part == LINE_ELSE;
@@ -385,6 +385,7 @@ static void paste_lines(struct txn_editor *editor, struct bytes text)
     if (editor->cursor < line.size)
         buf_append(&after, line.data + editor->cursor, line.size - editor->cursor);
     line.size = editor->cursor;
+
     size_t number = 1;
     bool has_room = true;
     for (const uint8_t *end; has_room && (end = bytes_find_byte(text, '\n')) != NULL; number++) {
@@ -395,6 +396,7 @@ static void paste_lines(struct txn_editor *editor, struct bytes text)
         buf_clear(&line);
         buf_append_bytes(&line, buf_bytes(&editor->line));
     }
+
     if (has_room) buf_append_bytes(&line, text);
     size_t cursor = line.size;
     buf_append_bytes(&line, buf_bytes(&after));
@@ -417,8 +419,8 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 
 /* ---- Completing, and reading keys ---- */
 
-/* Inserts the result, unless it needs more keys. */
-static void go_on_completing(struct txn_editor *editor)
+/* Inserts the completion, unless more keys must be read first. */
+static void continue_completion(struct txn_editor *editor)
 {
     Etcdserverpb__RangeRequest request;
     if (txn_completion_wants(editor->completion, editor->access, &request)) return;
@@ -439,10 +441,11 @@ void txn_editor_complete(struct txn_editor *editor)
     if (txn_editor_is_at_end(editor)) return;
     drop_completion(editor);
     editor->completion = txn_completion_new(editor->at.part, bytes_of(editor->line.data, editor->cursor));
-    go_on_completing(editor);
+    continue_completion(editor);
 }
 
-/* With a serial of 0, the first line whose keys are due. A range is not counted while it is still being typed. */
+/* Finds the line with this serial number or, for 0, the first line whose keys need reading. A range is not counted
+ * while it is being typed. */
 static struct txn_line *find_line(const struct txn_editor *editor, uint64_t serial)
 {
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
@@ -500,12 +503,12 @@ void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeRespons
     if (line != NULL) take_keys(&line->keys, response, failure);
     if (!completes) return;
     txn_completion_take(editor->completion, response);
-    go_on_completing(editor);
+    continue_completion(editor);
 }
 
 void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges)
 {
-    /* The last lines of a long transaction must have their turn. */
+    /* Finish the previous refresh first, or the last lines of a long transaction would never be read. */
     if (!counts_ranges && find_line(editor, 0) != NULL) return;
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         for (size_t i = 0; i < editor->draft.counts[part]; i++) {

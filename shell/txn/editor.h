@@ -14,27 +14,27 @@
 
 struct txn_completion;
 
-/* Zero-initialised is empty. Set the options of the draft first. */
+/* A zeroed editor is empty. Set the options in `draft` before use. */
 struct txn_editor {
     struct txn_draft draft;
     struct value_options values;
-    const struct access *access; /* only what it allows is read; NULL: all */
-    struct txn_place at;         /* its part is LINE_PARTS at the place where the transaction is sent */
+    const struct access *access; /* the user's permissions; NULL: all keys are readable */
+    struct txn_place at;         /* the cursor's line; LINE_PARTS: the final prompt */
     enum line_part_name reached; /* the furthest part that the cursor has been in */
-    struct buf line;             /* under the cursor */
-    size_t cursor;               /* an offset in it */
+    struct buf line;             /* the text of the cursor's line */
+    size_t cursor;               /* a byte offset in `line` */
     bool is_typing;              /* the line may not be finished, so its mistake is not shown */
     bool is_refused;             /* Enter was refused on this line */
-    struct buf refused;          /* its text at that time */
+    struct buf refused;          /* the line's text when Enter was refused */
     struct buf notice;           /* the choices after Tab, or why something was not done */
 
     struct arena *arena;
-    struct words history; /* of statements, the oldest first */
-    size_t recalled;      /* how far back in it the draft is from; 0: it is new, or has been changed */
+    struct words history; /* earlier transactions, oldest first */
+    size_t recalled;      /* how many entries back the draft came from; 0: new or edited */
 
-    struct txn_completion *completion; /* that waits for keys, or NULL */
+    struct txn_completion *completion; /* a Tab that waits for keys, or NULL */
     enum { TXN_READS_NOTHING, TXN_READS_COMPLETION, TXN_READS_LINE, TXN_READS_IN_VAIN } reads;
-    uint64_t read_serial; /* of the line */
+    uint64_t read_serial; /* identifies the line whose keys are being read */
 };
 
 void txn_editor_deinit(struct txn_editor *editor);
@@ -52,30 +52,31 @@ static inline bool txn_editor_is_at_end(const struct txn_editor *editor)
 
 /* Sets the line under the cursor. */
 void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor);
-/* Stays on a line with a mistake, unless more text follows at once: that must not become part of the line. The end is
- * reached only without mistakes; else the cursor goes to the first one. */
+/* Handles Enter. The cursor stays on an invalid line, unless more input follows at once. After the last part, it
+ * goes to the first mistake, or else to the final prompt. */
 void txn_editor_enter(struct txn_editor *editor, bool more_follows);
 /* Goes to the end, or to the first mistake. Returns whether the transaction may be sent. */
 bool txn_editor_finish(struct txn_editor *editor);
-/* At the top of an empty or recalled transaction, goes back in the history. */
+/* Moves up a line. At the top of an empty or recalled transaction, goes back in the history. */
 void txn_editor_up(struct txn_editor *editor);
-/* Does not go to the end, so that no key but Enter leads there. */
+/* Moves down a line, but never to the final prompt. */
 void txn_editor_down(struct txn_editor *editor);
-/* Steps through the history; negative: back. What has been written joins it first. */
+/* Saves the draft in the history, and loads an older (step < 0) or newer entry. */
 void txn_editor_recall(struct txn_editor *editor, int step);
 void txn_editor_complete(struct txn_editor *editor);
-/* Inserts lines at the cursor, which stays short of the end. They may be `txn if ... end`, or have etcd's prompts. */
+/* Pastes lines at the cursor, without reaching the final prompt. They may be `txn if ... end`, or include etcd's
+ * prompts. */
 void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 
-/* ---- The history. Its entries are commands of the shell. No draft is replaced without joining it ---- */
+/* ---- The history: shell commands. A draft is saved there before it is replaced ---- */
 
 /* Writes `txn OPTIONS if ... end`, with --edit if it is to open the editor. A draft with a mistake always does, and its
  * lines follow as they are. */
 void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
                             struct buf *out);
-/* Any text that txn_editor_load does not take for a transaction is ignored. */
+/* Adds an entry to the history, if the text is a transaction. */
 void txn_editor_add_history(struct txn_editor *editor, struct bytes text);
-/* Adds the draft. */
+/* Adds the current draft to the history. */
 void txn_editor_keep(struct txn_editor *editor);
 /* Replaces the draft by an entry; `txn` alone changes nothing. Refuses options, which the editor would lose. */
 bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
@@ -83,12 +84,13 @@ void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *par
 
 /* ---- Reading keys, one request at a time ---- */
 
-/* Returns false if nothing is wanted, or an answer is still missing. The request is valid until the next call. */
+/* Fills in the next read that the editor needs, valid until the next call. Returns false if there is none, or one is
+ * in flight. */
 bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request);
 /* Takes the response, or NULL and why there is none. */
 void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeResponse *response,
                      const char *failure);
-/* Has the keys read again. Counting a range burdens a member, so do that only when it matters. */
+/* Marks the keys to be read again. Counting ranges is expensive for a member, so ask for it only when it matters. */
 void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges);
 
 #endif

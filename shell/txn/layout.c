@@ -11,15 +11,15 @@
 enum {
     COLUMNS_LEAST = 12,
     NOTE_COLUMN_MOST = 50,
-    NOTE_ROOM_LEAST = 20, /* with less, a long note has a row of its own */
+    NOTE_ROOM_LEAST = 20, /* with fewer free columns, a long note gets its own row */
     GAP = 2,
 };
 
-/* The end of the last row. */
+/* The position where the next text is written, in the layout's last row. */
 struct pen {
     struct txn_layout *layout;
     size_t column;
-    size_t indent; /* of the rows in which a text goes on */
+    size_t indent; /* the indent of continuation rows */
 };
 
 void txn_layout_clear(struct txn_layout *layout)
@@ -87,13 +87,13 @@ static size_t word_width(const struct coloured *text, size_t at)
     return width_between(text, at, space != NULL ? (size_t)(space - text->text.data) : text->text.size);
 }
 
-/* Where a byte of a text has come to stand. */
-struct spot {
+/* The row and column at which a byte offset of a text was placed. */
+struct position {
     size_t offset, row, column;
 };
 
-static void write_wrapped(struct pen *pen, const struct coloured *text, bool at_spaces, struct spot *spots,
-                          size_t count)
+static void write_wrapped(struct pen *pen, const struct coloured *text, bool at_spaces,
+                          struct position *positions, size_t count)
 {
     struct buf shown = {0};
     size_t columns = columns_of(pen->layout);
@@ -105,20 +105,21 @@ static void write_wrapped(struct pen *pen, const struct coloured *text, bool at_
             at_spaces && !is_end && at > 0 && text->text.data[at - 1] == ' ' && text->text.data[at] != ' ';
         size_t needed = begins_word ? word_width(text, at) : width;
         if (at_spaces && !is_end && text->text.data[at] == ' ' && pen->column >= columns &&
-            (count == 0 || spots[0].offset != at))
+            (count == 0 || positions[0].offset != at))
             continue;
         if (pen->column + needed > columns && pen->column > pen->indent)
             *pen = new_row(pen->layout, *last_row(pen), pen->indent);
+
         for (size_t i = 0; i < count; i++)
-            if (spots[i].offset >= at && spots[i].offset - at < size)
-                spots[i] = (struct spot){spots[i].offset, pen->layout->count - 1, pen->column};
+            if (positions[i].offset >= at && positions[i].offset - at < size)
+                positions[i] = (struct position){positions[i].offset, pen->layout->count - 1, pen->column};
         if (!is_end) coloured_add(&last_row(pen)->text, text->colours.data[at], buf_bytes(&shown));
         pen->column += width;
     }
     buf_deinit(&shown);
 }
 
-/* ---- A line, and what is said about it ---- */
+/* ---- A line with its note and errors ---- */
 
 static void add_note(struct pen *pen, struct coloured *note)
 {
@@ -130,6 +131,7 @@ static void add_note(struct pen *pen, struct coloured *note)
         start = usual + NOTE_ROOM_LEAST <= columns ? usual : pen->layout->indent + GAP;
     }
     pad_to(pen, start);
+
     if (start + width > columns) {
         const char *more = pen->layout->is_ascii ? "..." : "…";
         size_t room = columns - start - print_text_width(bytes_from_string(more)), size = 0;
@@ -146,7 +148,7 @@ static void add_note(struct pen *pen, struct coloured *note)
     write_wrapped(pen, note, false, NULL, 0);
 }
 
-/* The sign stands at this column, and the sentence beside it if there is room. */
+/* Adds a row for an error or warning: `sign` at this column, followed by the wrapped sentence. */
 static void add_annotation(struct txn_layout *layout, size_t column, const char *sign, const char *sentence)
 {
     struct coloured text = {0};
@@ -164,41 +166,44 @@ static void add_line(struct txn_layout *layout, const struct txn_editor *editor,
     const struct txn_line *line = txn_draft_line(&editor->draft, place);
     if (line == NULL) line = &empty;
     bool is_here = place.part == editor->at.part && place.line == editor->at.line;
-    bool is_judged = !is_here || !editor->is_typing, is_wrong = is_judged && line->mistake.text != NULL;
+    bool shows_errors = !is_here || !editor->is_typing, is_wrong = shows_errors && line->mistake.text != NULL;
+
     struct coloured text = {0};
     coloured_add(&text, COLOUR_PLAIN, line->text);
     highlight_item(&text, place.part);
     size_t wrong = line->mistake.at < line->text.size ? line->mistake.at : line->text.size, end = wrong;
     while (end < line->text.size && strchr(" ()", line->text.data[end]) == NULL) end++;
     if (is_wrong) coloured_paint(&text, wrong, end, COLOUR_MISTAKE);
-    struct spot spots[] = {{.offset = wrong}, {.offset = editor->cursor}};
+
+    struct position positions[] = {{.offset = wrong}, {.offset = editor->cursor}};
     struct pen pen = new_row(layout, (struct txn_row){.kind = TXN_ROW_LINE, .place = place}, layout->indent);
-    write_wrapped(&pen, &text, false, spots, 2);
+    write_wrapped(&pen, &text, false, positions, 2);
     if (is_here) {
-        layout->cursor_row = spots[1].row;
-        layout->cursor_column = spots[1].column;
+        layout->cursor_row = positions[1].row;
+        layout->cursor_column = positions[1].column;
     }
+
     coloured_clear(&text);
     if (line->mistake.text == NULL) txn_note_line(&text, line, &editor->values, layout->is_ascii);
     if (text.text.size > 0) add_note(&pen, &text);
     coloured_deinit(&text);
     if (is_wrong)
-        add_annotation(layout, spots[0].row + 1 == layout->count ? spots[0].column : 0, "^",
+        add_annotation(layout, positions[0].row + 1 == layout->count ? positions[0].column : 0, "^",
                        line->mistake.text);
-    else if (is_judged && line->warning != NULL)
+    else if (shows_errors && line->warning != NULL)
         add_annotation(layout, 0, layout->is_ascii ? "!" : "▲", line->warning);
 }
 
-/* ---- All of it ---- */
+/* ---- The whole transaction ---- */
 
 void txn_layout_add(struct txn_layout *layout, const struct coloured *text, size_t cursor)
 {
     struct pen pen = new_row(layout, (struct txn_row){0}, 0);
-    struct spot spot = {.offset = cursor};
-    write_wrapped(&pen, text, true, &spot, 1);
+    struct position position = {.offset = cursor};
+    write_wrapped(&pen, text, true, &position, 1);
     if (cursor == SIZE_MAX) return;
-    layout->cursor_row = spot.row;
-    layout->cursor_column = spot.column;
+    layout->cursor_row = position.row;
+    layout->cursor_column = position.column;
 }
 
 void txn_layout_add_draft(struct txn_layout *layout, struct txn_editor *editor)

@@ -11,15 +11,15 @@
 struct txn_row {
     struct coloured text;
     enum { TXN_ROW_OTHER, TXN_ROW_HEADING, TXN_ROW_LINE } kind;
-    struct txn_place place; /* of a line */
+    struct txn_place place; /* for TXN_ROW_LINE: the draft's line */
 };
 
 /* Set the first fields; the rest starts as zeros. */
 struct txn_layout {
     size_t columns;
-    size_t indent; /* of the lines */
+    size_t indent; /* columns before each comparison or operation */
     bool is_ascii;
-    const char *const *headings; /* of the three parts */
+    const char *const *headings; /* a heading for each of the three parts */
 
     struct txn_row *rows;
     size_t count;
@@ -31,10 +31,10 @@ struct txn_layout {
 void txn_layout_clear(struct txn_layout *layout);
 /* Adds the parts that the cursor has reached or that have lines. */
 void txn_layout_add_draft(struct txn_layout *layout, struct txn_editor *editor);
-/* Adds a text of the face, wrapped at spaces. With an offset other than SIZE_MAX, the cursor is there. */
+/* Adds the frontend's own text, wrapped at spaces. Puts the cursor at offset `cursor`, unless that is SIZE_MAX. */
 void txn_layout_add(struct txn_layout *layout, const struct coloured *text, size_t cursor);
 
-/* Writes what helps now: the notice, or how a line of this part is written. */
+/* Writes the editor's notice, or else a syntax hint for the current part. */
 void txn_layout_hint(struct coloured *out, const struct txn_editor *editor);
 
 #endif

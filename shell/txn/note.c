@@ -36,7 +36,7 @@ static void note_put(struct coloured *out, const struct txn_line *line, const st
 {
     const Etcdserverpb__PutRequest *put = line->operation->request_put;
     const struct record *record = line->keys.record;
-    /* The line does not say what etcd makes of it. */
+    /* After a warning, etcd may parse another value than the line suggests, so show that value. */
     if (line->warning != NULL && !put->ignore_value) {
         note_value(out, "puts", &(struct record){.key = line->key, .value = message_bytes(put->value)},
                    values);

@@ -6,10 +6,10 @@
 #include "shell/txn/draft.h"
 #include "tools/value/value.h"
 
-/* "✔ holds now", "was \"blue\"", "37 keys"; nothing if the line's keys have not been read. */
+/* Writes the note beside a line, such as "✔ holds now" or "37 keys". Writes nothing until its keys have been read. */
 void txn_note_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
                    bool is_ascii);
-/* "The comparisons hold now. It deletes 37 keys if they hold."; nothing if neither can be said. */
+/* Summarises the transaction, as in "The comparisons hold now. It deletes 37 keys on success." */
 void txn_note_draft(struct coloured *out, const struct txn_draft *draft);
 
 #endif
