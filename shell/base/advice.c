@@ -101,7 +101,7 @@ static const struct {
     {"bye logout q :q :q! :wq \\quit \\exit", "exit does that"},
 };
 
-const char *advice_on_habit(struct bytes name)
+const char *advice_on_foreign_command(struct bytes name)
 {
     for (size_t i = 0; i < sizeof(foreign_commands) / sizeof(foreign_commands[0]); i++)
         if (advice_is_listed(foreign_commands[i].typed, name, true)) return foreign_commands[i].instead;
@@ -127,7 +127,7 @@ void advice_on_command(struct buf *out, const struct command *root, struct bytes
     buf_append_string(out, "unknown command \"");
     buf_append_bytes(out, name);
     buf_append_byte(out, '"');
-    const char *instead = advice_on_habit(name);
+    const char *instead = advice_on_foreign_command(name);
     const struct command *near = nearest_child(root, name);
     if (instead != NULL)
         buf_printf(out, "; %s", instead);

@@ -145,7 +145,7 @@ struct survey survey_members(struct blocking_client *client, const struct survey
     ask_given(question, &survey);
     enum grpc_code code = survey.count == 0 ? survey.failures[0].code : GRPC_OK;
     bool is_futile =
-        code == GRPC_PERMISSION_DENIED || (code == GRPC_UNIMPLEMENTED && !question->is_worth_waiting);
+        code == GRPC_PERMISSION_DENIED || (code == GRPC_UNIMPLEMENTED && !question->asks_past_unimplemented);
     if (survey.members != NULL && !question->only_given && !is_futile) ask_others(question, &survey);
     return survey;
 }

@@ -13,9 +13,9 @@
 struct survey_question {
     enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
-    int64_t timeout;       /* for each of the two rounds */
-    bool only_given;       /* skip the second round */
-    bool is_worth_waiting; /* make the second round even if the endpoints lack the method */
+    int64_t timeout;              /* for each of the two rounds */
+    bool only_given;              /* skip the second round */
+    bool asks_past_unimplemented; /* make the second round even if the endpoints lack the method */
 };
 
 struct survey_failure {

@@ -50,7 +50,7 @@ static int ask(struct shell *shell, const struct invocation *line, enum client_r
                                                        .request = request,
                                                        .timeout = shell->command_timeout,
                                                        .only_given = !flag_bool(&line->flags, "cluster"),
-                                                       .is_worth_waiting = true},
+                                                       .asks_past_unimplemented = true},
                              shell->arena);
     if (survey->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&survey->failures[0]));
     for (size_t i = 0; i < survey->failure_count; i++)

@@ -144,7 +144,7 @@ static void show_counts(const struct import *import, enum plan_state state)
     struct plan_counts counts = plan_count(&import->plan, state);
     const char *would = state == PLAN_PENDING ? "would be " : "";
     shell_print(shell, "%zu %screated, %zu %schanged, %zu the same", counts.created, would, counts.changed,
-                would, import->same + plan_total(plan_count(&import->plan, PLAN_NEEDLESS)));
+                would, import->same + plan_total(plan_count(&import->plan, PLAN_ALREADY_DONE)));
     if (import->prunes) shell_print(shell, ", %zu %sdeleted", counts.deleted, would);
     if (import->keeps_existing)
         shell_print(shell, ", %zu left as they are",

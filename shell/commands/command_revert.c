@@ -207,7 +207,7 @@ static int carry_out(struct revert *revert)
     struct shell_streams streams = shell->streams;
     if (streams.manner == SHELL_ONE_SHOT) shell_confirm_on_terminal(shell);
     if (flag_bool(&revert->line->flags, "yes")) shell->streams.confirm = NULL;
-    int status = plan_carry_out(&revert->plan, "Restore these keys?");
+    int status = plan_confirm_and_apply(&revert->plan, "Restore these keys?");
     shell->streams = streams;
     return status;
 }

@@ -133,15 +133,15 @@ static int run_and_tidy_up(struct repl *repl, const struct words *words, const s
 int repl_run(struct shell *shell, const struct words *words, bool is_dry)
 {
     struct repl repl = {.shell = shell, .has_terminal = true, .pager = true, .is_dry = is_dry};
-    const struct repl_face face = {.context = &repl,
-                                   .confirm = repl_confirm,
-                                   .edit_transaction = repl_edit_transaction};
-    repl.face = &face;
+    const struct repl_frontend frontend = {.context = &repl,
+                                           .confirm = repl_confirm,
+                                           .edit_transaction = repl_edit_transaction};
+    repl.frontend = &frontend;
     return run_and_tidy_up(&repl, words, NULL);
 }
 
 int repl_run_file(struct shell *shell, const struct words *words, const struct repl_file *file)
 {
-    struct repl repl = {.shell = shell, .face = &(struct repl_face){0}};
+    struct repl repl = {.shell = shell, .frontend = &(struct repl_frontend){0}};
     return run_and_tidy_up(&repl, words, file);
 }

@@ -25,7 +25,7 @@ struct repl_filter {
 static void *pass_output(void *context)
 {
     struct repl_filter *filter = context;
-    const struct repl_face *face = filter->repl->face;
+    const struct repl_frontend *frontend = filter->repl->frontend;
     struct pollfd ready[] = {{.fd = filter->output, .events = POLLIN},
                              {.fd = repl_interrupt_descriptor(), .events = POLLIN}};
     while (!repl_was_interrupted()) {
@@ -33,7 +33,7 @@ static void *pass_output(void *context)
         if (poll(ready, 2, -1) <= 0 || ready[0].revents == 0) continue;
         ssize_t size = read(filter->output, text, sizeof(text));
         if (size <= 0) break;
-        face->write(face->context, bytes_of(text, (size_t)size));
+        frontend->write(frontend->context, bytes_of(text, (size_t)size));
     }
     if (repl_was_interrupted()) kill(-filter->process, SIGKILL);
 

@@ -31,7 +31,7 @@ struct repl_output {
     bool is_program;            /* the file is the input of a program */
     volatile int pipe;          /* descriptor of the pipe to that program, for the signal handler; else 0 */
     bool holds;                 /* output is kept until the end, for the pager */
-    struct repl_filter *filter; /* that program, if the face takes its output; else NULL */
+    struct repl_filter *filter; /* that program, if the frontend takes its output; else NULL */
     struct coloured held;
     struct replacement replacement; /* has `file` if that takes the place of another at the end */
     int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
@@ -47,7 +47,7 @@ struct repl_connection {
 
 struct repl {
     struct shell *shell;
-    const struct repl_face *face;
+    const struct repl_frontend *frontend;
     struct repl_line line;        /* that repl_enter runs; otherwise zeros */
     struct buf route;             /* that the client has */
     struct repl_connection first; /* once the session has left it; before that, flags.values is NULL */
@@ -120,7 +120,7 @@ void repl_write_question(const struct repl *repl, const char *question, struct b
 bool repl_confirm(void *context, const char *question);
 /* ---- repl_session.c ---- */
 
-/* Points the shell's streams at the session and its face. */
+/* Points the shell's streams at the session and its frontend. */
 void repl_take_streams(struct repl *repl);
 void repl_deinit(struct repl *repl);
 /* Connects to the route of repl->line, if there is one. */

@@ -114,7 +114,7 @@ static int reconnect(struct repl *repl, const char *endpoints, const char *user)
     uint64_t cluster = has_plan ? ask_cluster_id(repl) : 0;
     const struct repl_connection before = {shell->session_flags, shell->session_options};
     /* A password that was typed for one cluster is not sent to another. A file has counted on those that are known. */
-    if (repl->depth == 0 && (repl->next_context != NULL || repl->face->on_switch != NULL))
+    if (repl->depth == 0 && (repl->next_context != NULL || repl->frontend->on_switch != NULL))
         shell->logins = NULL;
     int status = shell_reconnect(shell, &options);
     repl_prompt_deinit(repl);
@@ -145,12 +145,13 @@ static void print_connection(struct repl *repl, void (*print)(struct repl *repl,
 /* Takes the status of a change of cluster or user, and returns it. A dry run comes back by itself. */
 static int tell_face(struct repl *repl, int status)
 {
-    if (status != SHELL_OK || repl->face->on_switch == NULL || repl->shell->dry_run != NULL) return status;
+    if (status != SHELL_OK || repl->frontend->on_switch == NULL || repl->shell->dry_run != NULL)
+        return status;
 
     /* Two clusters may have the same ID, so the journal's own check is not enough. */
     journal_forget(repl->shell->journal);
     print_connection(repl, repl_say);
-    repl->face->on_switch(repl->face->context);
+    repl->frontend->on_switch(repl->frontend->context);
     return status;
 }
 
@@ -178,7 +179,7 @@ int repl_return_to(struct repl *repl, struct repl_connection earlier)
     repl->next_context = NULL;
     if (repl->shell->session_flags.values == earlier.flags.values) return SHELL_OK;
 
-    /* If there is no way back, the face must show where the session has stayed. */
+    /* If there is no way back, the frontend must show where the session has stayed. */
     int status = reconnect_from(repl, earlier, NULL);
     if (status != SHELL_OK) tell_face(repl, SHELL_OK);
     return status;
@@ -217,7 +218,7 @@ static int connect_to(struct repl *repl, const struct words *words)
         if (name[0] != 0) repl->next_context = NULL;
     }
 
-    if (status == SHELL_OK && (name[0] == 0 || repl->face->on_switch == NULL))
+    if (status == SHELL_OK && (name[0] == 0 || repl->frontend->on_switch == NULL))
         print_connection(repl, repl_print);
     return status;
 }
@@ -434,7 +435,7 @@ static const struct meta *find(const char *name, size_t *matches)
     const struct meta *found = NULL;
     *matches = 0;
     /* psql's \d must not end a dry run. */
-    if (name[0] != '\\' || advice_on_habit(bytes_from_string(name)) != NULL) return NULL;
+    if (name[0] != '\\' || advice_on_foreign_command(bytes_from_string(name)) != NULL) return NULL;
     for (size_t i = 0; i < METAS; i++) {
         if (strcmp(metas[i].name, name) == 0) {
             *matches = 1;
@@ -522,8 +523,8 @@ static const char *check_arguments(const struct meta *meta, const struct words *
 static const char *explain_unknown(const char *name, struct arena *arena)
 {
     struct bytes plain = bytes_from_string(name + 1);
-    const char *instead = advice_on_habit(bytes_from_string(name));
-    if (instead == NULL) instead = advice_on_habit(plain);
+    const char *instead = advice_on_foreign_command(bytes_from_string(name));
+    if (instead == NULL) instead = advice_on_foreign_command(plain);
     for (size_t i = 0; instead == NULL && command_root.children[i] != NULL; i++)
         if (strcmp(command_root.children[i]->name, name + 1) == 0)
             instead = arena_printf(arena, "%s is typed without a backslash", name + 1);

@@ -14,7 +14,7 @@
 
 static bool to_terminal(const struct repl *repl)
 {
-    return repl->output.file == NULL && (repl->face->write != NULL || isatty(STDOUT_FILENO));
+    return repl->output.file == NULL && (repl->frontend->write != NULL || isatty(STDOUT_FILENO));
 }
 
 /* Colours the JSON values that fill whole lines. */
@@ -42,8 +42,8 @@ static bool show(FILE *file, struct coloured *text, bool has_colours)
 
 static bool write_to(const struct repl *repl, FILE *file, enum colour colour, struct bytes bytes)
 {
-    if (file != repl->output.file && repl->face->write != NULL) {
-        repl->face->write(repl->face->context, bytes);
+    if (file != repl->output.file && repl->frontend->write != NULL) {
+        repl->frontend->write(repl->frontend->context, bytes);
         return true;
     }
     if (file == repl->output.file || !isatty(fileno(file)))
@@ -93,7 +93,7 @@ static void write_notice(struct repl *repl, enum colour colour, struct bytes byt
         coloured_add(&repl->output.held, colour, bytes);
         return;
     }
-    if (repl->face->write == NULL) fflush(stdout);
+    if (repl->frontend->write == NULL) fflush(stdout);
     (void)write_to(repl, stderr, colour, bytes);
 }
 
@@ -175,7 +175,7 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
 
     output->replacement = (struct replacement){0};
     struct error *error = NULL;
-    if (path == NULL && repl->face->write != NULL) {
+    if (path == NULL && repl->frontend->write != NULL) {
         error = repl_filter_open(repl, statement->program, endless);
     } else if (path == NULL) {
         output->file = popen(statement->program, "we");
@@ -209,7 +209,7 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     /* A command that ends by itself must not be canceled because its program was quicker. */
     output->pipe = may_be_endless && output->is_program ? fileno(output->file) : 0;
 
-    bool owns_terminal = repl->face->write == NULL;
+    bool owns_terminal = repl->frontend->write == NULL;
     bool for_people = owns_terminal ? repl->has_terminal : repl->line.columns > 0;
     size_t columns = owns_terminal ? repl_columns() : repl->line.columns;
     bool shown = for_people && to_terminal(repl);

@@ -67,7 +67,7 @@ enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed
     return parse(text, &context, arena, script);
 }
 
-enum line_outcome repl_look_at(const char *text, struct arena *arena, struct script *script)
+enum line_outcome repl_parse_ahead(const char *text, struct arena *arena, struct script *script)
 {
     const struct script_context context = {.is_typed = true,
                                            .check_own = repl_meta_check,
@@ -239,11 +239,11 @@ static int open_input(struct repl *repl, const char *path, struct bytes given)
 {
     repl->given = given;
     bool asks_user = repl->depth == 0 && given.size == 0 && path == NULL;
-    repl->input = asks_user && repl->face->write == NULL ? STDIN_FILENO : -1;
+    repl->input = asks_user && repl->frontend->write == NULL ? STDIN_FILENO : -1;
     if (path != NULL) repl->input = open(path, O_RDONLY | O_CLOEXEC);
     repl->shell->streams.in.descriptor = repl->input;
-    repl->shell->streams.edit_transaction = asks_user ? repl->face->edit_transaction : NULL;
-    repl->shell->streams.ask = asks_user ? repl->face->ask : NULL;
+    repl->shell->streams.edit_transaction = asks_user ? repl->frontend->edit_transaction : NULL;
+    repl->shell->streams.ask = asks_user ? repl->frontend->ask : NULL;
     return path != NULL && repl->input < 0 ? repl_fail(repl, "%s: %s", path, strerror(errno)) : SHELL_OK;
 }
 
@@ -394,7 +394,7 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
     struct repl *repl = run->repl;
     const struct command *command = command_in(&statement->words, arena);
     const char *terminal = repl_find_files(statement, command, arena);
-    if (terminal != NULL && repl->face->write != NULL)
+    if (terminal != NULL && repl->frontend->write != NULL)
         return repl_fail(repl, "%s means the terminal, which is in use: name a file", terminal);
     if (repl->shell->dry_run != NULL && !trim_for_dry_run(run, statement, command)) return SHELL_OK;
 
@@ -407,8 +407,8 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
 
     int status = SHELL_OK;
     const char *title = repl->line.title;
-    if (title == NULL && repl->face->take_over != NULL &&
-        repl->face->take_over(repl->face->context, statement, &status))
+    if (title == NULL && repl->frontend->take_over != NULL &&
+        repl->frontend->take_over(repl->frontend->context, statement, &status))
         return status;
     if (statement->in_background) return repl_watch_start(repl, &statement->words, statement->text);
 

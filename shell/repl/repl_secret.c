@@ -27,7 +27,7 @@ static enum reading read_line(const char *line, struct arena *arena)
 {
     /* After a syntax error in a text of several lines, the remaining words are unknown. */
     struct script script;
-    bool is_whole = repl_look_at(line, arena, &script) == LINE_COMPLETE || script.is_one_line;
+    bool is_whole = repl_parse_ahead(line, arena, &script) == LINE_COMPLETE || script.is_one_line;
     enum reading worst = is_whole && script.count > 0 ? UNDERSTOOD : UNKNOWN;
     for (size_t i = 0; i < script.count; i++) {
         enum reading reading = read_statement(&script.statements[i].line, arena);
@@ -138,7 +138,7 @@ const char *repl_without_secret(const char *line, struct arena *arena)
 
     struct script script;
     struct invocation first;
-    (void)repl_look_at(line, arena, &script);
+    (void)repl_parse_ahead(line, arena, &script);
     if (script.count == 0) return SECRET_MASK;
     const struct words *words = &script.statements[0].line.words;
     const char *name =
@@ -164,7 +164,7 @@ bool repl_secret_comes_from(struct buf *secret, const char *earlier)
     struct arena *arena = arena_new();
     struct script script;
     bool sets = false;
-    (void)repl_look_at(earlier, arena, &script);
+    (void)repl_parse_ahead(earlier, arena, &script);
     for (size_t i = 0; i < script.count && !sets; i++) {
         const struct words *words = &script.statements[i].line.words;
         sets = words->count > 2 && strcmp(repl_meta_full_name(word_string(words, 0)), "\\set") == 0 &&

@@ -116,8 +116,8 @@ int repl_follow_route(struct repl *repl)
 
 void repl_take_streams(struct repl *repl)
 {
-    const struct repl_face *face = repl->face;
-    bool owns_terminal = face->write == NULL;
+    const struct repl_frontend *frontend = repl->frontend;
+    bool owns_terminal = frontend->write == NULL;
     repl->shell->streams = (struct shell_streams){
         .out = {repl_write_out, repl},
         .err = {repl_write_err, repl},
@@ -126,10 +126,10 @@ void repl_take_streams(struct repl *repl)
         .in = {repl_read_input, repl, owns_terminal ? STDIN_FILENO : -1},
         .failure = {repl_write_failure, repl},
         .write_checked = repl_write_checked,
-        .confirm = face->confirm,
-        .ask = face->ask,
-        .run_editor = face->run_editor,
-        .context = face->context,
+        .confirm = frontend->confirm,
+        .ask = frontend->ask,
+        .run_editor = frontend->run_editor,
+        .context = frontend->context,
         .manner = repl->has_terminal ? SHELL_CONVERSING : SHELL_SCRIPTED,
         .follows_context = true,
     };
@@ -147,14 +147,14 @@ void repl_deinit(struct repl *repl)
     arena_free(repl->arena);
 }
 
-struct repl *repl_new(struct shell *shell, const struct repl_face *face, bool utf8)
+struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend, bool utf8)
 {
     if (!repl_interrupts_open()) return NULL;
 
     struct repl *repl = mem_zalloc(1, sizeof(*repl));
-    *repl =
-        (struct repl){.shell = shell, .face = face, .arena = arena_new(), .has_terminal = true, .utf8 = utf8};
-    shell->needs_contact = face->on_switch != NULL;
+    *repl = (struct repl){
+        .shell = shell, .frontend = frontend, .arena = arena_new(), .has_terminal = true, .utf8 = utf8};
+    shell->needs_contact = frontend->on_switch != NULL;
     repl_take_streams(repl);
     journal_begin(shell);
     return repl;

@@ -15,7 +15,7 @@ struct endpoint_hashes;
 struct repl;
 
 /* The callbacks through which the session talks to the user. Each may be NULL. */
-struct repl_face {
+struct repl_frontend {
     void *context;
     /* Receives all output, possibly from other threads. If it is set, the frontend owns the terminal, and no
      * statement or piped program can read that. NULL: the session uses the standard streams. */
@@ -37,7 +37,7 @@ struct repl_face {
 
 /* Creates a session for a frontend that has `write`. Both arguments are borrowed. Call shell_inherit before the
  * first line. Returns NULL if the process has no descriptors left. */
-struct repl *repl_new(struct shell *shell, const struct repl_face *face, bool utf8)
+struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend, bool utf8)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
 void repl_free(struct repl *repl);
@@ -69,7 +69,7 @@ void repl_forget_interrupt(void);
 /* ---- Without a session ---- */
 
 /* Parses a typed line without running it. Unknown variables are accepted, since they may be set by then. */
-enum line_outcome repl_look_at(const char *text, struct arena *arena, struct script *script);
+enum line_outcome repl_parse_ahead(const char *text, struct arena *arena, struct script *script);
 /* Whether the statement may change a cluster. Statements nested through \i or \watch are checked when they run. */
 bool repl_may_write(const struct line_statement *statement, struct arena *arena);
 /* Replaces a leading ~ by the home directory. Accepts NULL. */

@@ -535,7 +535,7 @@ int repl_edit_transaction(void *context, const struct invocation *line, struct b
 
 int repl_edit_one_transaction(void *context, const struct invocation *line, struct buf *text)
 {
-    struct repl repl = {.shell = context, .face = &(struct repl_face){0}, .has_terminal = true};
+    struct repl repl = {.shell = context, .frontend = &(struct repl_frontend){0}, .has_terminal = true};
     if (!repl_terminal_open(&repl)) return SHELL_FAILED;
     repl_input_keep_to_lines();
     enum outcome outcome = edit(&repl, line, text);

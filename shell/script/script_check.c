@@ -442,7 +442,7 @@ static bool check_command(struct check *check)
                 (check->line.command == NULL ||
                  (check_typos(check) && check_choices(check) && check_words(check, &reason)));
     /* Other programs' commands such as use and move also abbreviate ours, so suggest the equivalent instead. */
-    if (!good && !check->in_transaction && advice_on_habit(check->words.items[0]) != NULL) {
+    if (!good && !check->in_transaction && advice_on_foreign_command(check->words.items[0]) != NULL) {
         buf_clear(&reason);
         refuse_name(check, check->words.items[0], &reason);
     }

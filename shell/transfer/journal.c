@@ -320,7 +320,7 @@ static struct error *plan_undo(struct plan *plan, const struct entry *entry)
         struct plan_change *change = &plan->changes[i];
         change->revision = change->before != NULL ? change->before->mod_revision : 0;
         if (plan_is_same(change->before, change->after))
-            change->state = PLAN_NEEDLESS;
+            change->state = PLAN_ALREADY_DONE;
         else if (change->revision != entry->changes[i].revision)
             change->state = PLAN_CONFLICT;
     }
@@ -338,7 +338,7 @@ static void renumber(const struct entry *undone, const struct plan *plan)
             if (later == NULL || later->before == NULL || later->before->mod_revision != change->revision)
                 continue;
             const struct plan_change *back = &plan->changes[later - undone->changes];
-            if (back->state == PLAN_APPLIED || back->state == PLAN_NEEDLESS)
+            if (back->state == PLAN_APPLIED || back->state == PLAN_ALREADY_DONE)
                 change->revision = back->revision;
         }
 }
@@ -353,7 +353,8 @@ static int carry_out_pending(struct plan *plan, const struct entry *entry)
     for (size_t i = 0; i < plan->count; i++)
         if (plan->changes[i].state == PLAN_PENDING)
             *plan_add(&pending, BYTES_EMPTY, NULL, NULL) = plan->changes[i];
-    int status = plan_carry_out(&pending, arena_printf(plan->shell->arena, "Undo `%s`?", entry->name));
+    int status =
+        plan_confirm_and_apply(&pending, arena_printf(plan->shell->arena, "Undo `%s`?", entry->name));
     for (size_t i = 0, at = 0; i < plan->count; i++)
         if (plan->changes[i].state == PLAN_PENDING) plan->changes[i] = pending.changes[at++];
     return status;

@@ -175,7 +175,7 @@ size_t plan_show_conflicts(const struct plan *plan)
     return count;
 }
 
-int plan_carry_out(struct plan *plan, const char *question)
+int plan_confirm_and_apply(struct plan *plan, const char *question)
 {
     struct shell *shell = plan->shell;
     plan_show(plan, PLAN_SHOWN_TO_ASK);

@@ -30,8 +30,8 @@ enum {
 enum plan_state {
     PLAN_PENDING,
     PLAN_APPLIED,
-    PLAN_NEEDLESS, /* somebody else has made the same change */
-    PLAN_CONFLICT, /* somebody else has changed the key; it is left alone */
+    PLAN_ALREADY_DONE, /* somebody else has made the same change */
+    PLAN_CONFLICT,     /* somebody else has changed the key; it is left alone */
 };
 
 struct plan_change {
@@ -105,6 +105,6 @@ struct error *plan_apply(struct plan *plan) __attribute__((warn_unused_result));
 
 /* What a command does with a finished plan: shows it, asks if somebody is there, applies it and prints the
  * summary. Returns the exit code, which is a failure if a key is in conflict. */
-int plan_carry_out(struct plan *plan, const char *question);
+int plan_confirm_and_apply(struct plan *plan, const char *question);
 
 #endif

@@ -195,7 +195,7 @@ static void resolve_conflict(void *context, size_t index, const struct record *n
     bool is_as_wanted =
         change->after != change->before && plan_is_same(now, change->after != NULL ? &wanted : NULL);
     if (is_as_wanted && (run->is_uncertain || conflicts != PLAN_STOP)) {
-        change->state = run->is_uncertain ? PLAN_APPLIED : PLAN_NEEDLESS;
+        change->state = run->is_uncertain ? PLAN_APPLIED : PLAN_ALREADY_DONE;
         change->revision = revision_of(now);
     } else if (conflicts == PLAN_OVERWRITE && change->after != NULL) {
         change->before = record_copy(now, run->plan->shell->arena);

@@ -25,7 +25,7 @@ static void drop_completion(struct txn_editor *editor)
 {
     txn_completion_free(editor->completion);
     editor->completion = NULL;
-    if (editor->reads == TXN_READS_COMPLETION) editor->reads = TXN_READS_IN_VAIN;
+    if (editor->reads == TXN_READS_COMPLETION) editor->reads = TXN_READS_CANCELED;
     buf_clear(&editor->notice);
 }
 
@@ -172,7 +172,7 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
     while (out->data[out->size - 1] == '\n') out->size--;
 }
 
-void txn_editor_keep(struct txn_editor *editor)
+void txn_editor_save_draft(struct txn_editor *editor)
 {
     if (editor->recalled > 0 || txn_draft_is_empty(&editor->draft)) return;
     struct buf entry = {0};
@@ -184,7 +184,7 @@ void txn_editor_keep(struct txn_editor *editor)
 
 void txn_editor_clear(struct txn_editor *editor)
 {
-    txn_editor_keep(editor);
+    txn_editor_save_draft(editor);
     clear_draft(editor);
 }
 
@@ -227,7 +227,7 @@ void txn_editor_recall(struct txn_editor *editor, int step)
 {
     drop_completion(editor);
     if (editor->recalled == 0 && step > 0) return;
-    txn_editor_keep(editor);
+    txn_editor_save_draft(editor);
     size_t back = step < 0 ? editor->recalled + 1 : editor->recalled - 1;
     if (back > editor->history.count) {
         buf_append_string(&editor->notice, "there is no earlier transaction");

@@ -3,7 +3,7 @@
  * Each part of the draft is followed by an empty line, and the last one by the place where it is sent. As in etcd,
  * Enter on the empty line goes on to the next part.
  *
- * A face edits the line under the cursor with its own line editor. It passes the text to txn_editor_type, calls a
+ * A frontend edits the line under the cursor with its own line editor. It passes the text to txn_editor_type, calls a
  * function for any other key, and then takes `line` and `cursor` back. It shows txn_layout (layout.h), and reads the
  * keys that the editor asks for. There is no I/O here. */
 #ifndef SHELL_TXN_EDITOR_H
@@ -33,7 +33,7 @@ struct txn_editor {
     size_t recalled;      /* how many entries back the draft came from; 0: new or edited */
 
     struct txn_completion *completion; /* a Tab that waits for keys, or NULL */
-    enum { TXN_READS_NOTHING, TXN_READS_COMPLETION, TXN_READS_LINE, TXN_READS_IN_VAIN } reads;
+    enum { TXN_READS_NOTHING, TXN_READS_COMPLETION, TXN_READS_LINE, TXN_READS_CANCELED } reads;
     uint64_t read_serial; /* identifies the line whose keys are being read */
 };
 
@@ -77,7 +77,7 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
 /* Adds an entry to the history, if the text is a transaction. */
 void txn_editor_add_history(struct txn_editor *editor, struct bytes text);
 /* Adds the current draft to the history. */
-void txn_editor_keep(struct txn_editor *editor);
+void txn_editor_save_draft(struct txn_editor *editor);
 /* Replaces the draft by an entry; `txn` alone changes nothing. Refuses options, which the editor would lose. */
 bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
 void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);

@@ -203,7 +203,7 @@ void app_enter_line(struct app *app, const char *line)
         start_typed(app, arena_printf(arena, "%s %s", own->in_shell, rest));
     else if (own != NULL)
         own->enter(app, rest);
-    else if (place == APP_WATCH && repl_look_at(line, arena, &script) == LINE_COMPLETE)
+    else if (place == APP_WATCH && repl_parse_ahead(line, arena, &script) == LINE_COMPLETE)
         app_command_watches(app, &script.statements[0].line.words);
     else if (place != APP_FORM)
         start_typed(app, line);

@@ -43,7 +43,7 @@ struct runner {
 
     /* Used by the thread while it runs: */
     struct shell shell;
-    struct repl_face face;
+    struct repl_frontend face;
     struct repl *repl;
     struct repl_line line;
     struct arena *arena; /* has the line */
@@ -257,13 +257,13 @@ struct runner *runner_new(struct loop *loop, const struct shell *prepared, const
     uv_async_init(loop_uv(loop), &runner->wake, on_wake);
     runner->wake.data = runner;
 
-    runner->face = (struct repl_face){.context = runner,
-                                      .write = write_output,
-                                      .confirm = confirm,
-                                      .ask = ask,
-                                      .run_editor = run_editor,
-                                      .take_over = take_over,
-                                      .on_switch = on_switch};
+    runner->face = (struct repl_frontend){.context = runner,
+                                          .write = write_output,
+                                          .confirm = confirm,
+                                          .ask = ask,
+                                          .run_editor = run_editor,
+                                          .take_over = take_over,
+                                          .on_switch = on_switch};
     shell_init(&runner->shell, (struct shell_streams){0}, environ);
     runner->repl = repl_new(&runner->shell, &runner->face, utf8);
     return runner;
@@ -372,7 +372,7 @@ static bool uses_variables(const struct line_statement *statement)
 static enum app_place place_of_line(const char *text, struct arena *arena)
 {
     struct script script;
-    bool is_valid = repl_look_at(text, arena, &script) == LINE_COMPLETE;
+    bool is_valid = repl_parse_ahead(text, arena, &script) == LINE_COMPLETE;
     if (script.count > 1) return APP_HERE;
     if (script.count == 0) return script.open == 't' ? APP_FORM : APP_HERE;
 
@@ -419,7 +419,7 @@ static bool has_statement(const char *line,
     struct arena *arena = arena_new();
     struct script script;
     bool has = false;
-    (void)repl_look_at(line, arena, &script);
+    (void)repl_parse_ahead(line, arena, &script);
     for (size_t i = 0; i < script.count && !has; i++) has = fits(&script.statements[i].line, arena);
     arena_free(arena);
     return has;

@@ -172,7 +172,7 @@ static void run_send(struct view *view, struct app *app)
     struct buf blocks = {0}, statement = {0};
     txn_draft_write_blocks(&editor->draft, &blocks);
     txn_editor_write_entry(editor, false, "", &statement);
-    txn_editor_keep(editor);
+    txn_editor_save_draft(editor);
     app_remember_command(app, buf_string(&statement));
     app_run(app, &(struct app_job){
                      .line = "txn", .title = "transaction", .input = buf_bytes(&blocks), .then = on_sent});
