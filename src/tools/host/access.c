@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Enough for a tunnel to another continent. It is only waited for if something listens and says nothing. */
+/* The probe's timeout allows for a tunnel to another continent. It runs out only if a listener stays silent. */
 enum { PROBE_MILLISECONDS = 1000 };
 
 /* Returns a connected socket that does not block, or -1. */
@@ -43,7 +43,7 @@ static int dial(const struct host_url *url)
     return line;
 }
 
-/* Whether HTTP/2 is answered there without TLS. */
+/* Whether the URL answers HTTP/2 without TLS. */
 static bool answers_plainly(const struct host_url *url)
 {
     enum { FRAME_TYPE = 3, SETTINGS = 4 };
@@ -133,8 +133,8 @@ static struct words names_of(const struct host *host, const struct host_member *
     return names;
 }
 
-/* Finds the first address that is on this host. With `exactly`, a certificate must name it. An advertised URL
- * may be that of a load balancer, so it is never taken unseen. */
+/* Finds the first URL of the setting that leads to this host. With `exactly`, the member's certificate must name it.
+ * An advertised URL may be a load balancer's, so it is never used unchecked. */
 static bool find_url(const struct host *host, const struct host_member *member, struct arena *arena,
                      enum host_setting urls, bool exactly, struct host_url *url)
 {
@@ -158,7 +158,7 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
     struct host host;
     struct host_url url;
     struct arena *arena = arena_new();
-    bool is_needed = false; /* only then may the resolver be asked */
+    bool is_needed = false; /* avoids DNS lookups in the usual case */
     host_init(&host, root);
     host_scan(&host);
     for (size_t i = 0; i < host.count; i++)
@@ -191,7 +191,7 @@ static bool listens_at(const struct host_member *member, struct arena *arena, co
     return false;
 }
 
-/* A member that was added later lists more members than the others. */
+/* Whether two members share an entry of --initial-cluster. One that was added later has a longer list. */
 static bool are_peers(const struct host_member *a, const struct host_member *b, struct arena *arena)
 {
     struct words ours = urls_of(a, HOST_INITIAL_CLUSTER, arena),
@@ -233,8 +233,8 @@ static bool is_locked_out(const struct host *host, struct arena *arena, const st
     return false;
 }
 
-/* NULL: several run, and they may belong to different clusters. Strangers' members, and those in a network of
- * their own, count only if no other runs. */
+/* Chooses among the local members. Returns NULL if several run that may belong to different clusters. Untrusted
+ * members, and those with their own network namespace, count only if no other runs. */
 static const struct host_member *pick(const struct host *host, struct arena *arena,
                                       const struct host_url *usual)
 {
@@ -279,6 +279,7 @@ static void describe(const struct host *host, const struct host_member *member, 
         access->note = arena_printf(arena, "%s", member->mistake);
         return;
     }
+
     if (!find_url(host, member, arena, HOST_LISTEN_URLS, true, &url) &&
         !find_url(host, member, arena, HOST_LISTEN_URLS, false, &url)) {
         access->note =
@@ -290,9 +291,11 @@ static void describe(const struct host *host, const struct host_member *member, 
                                member->origin, member->settings[HOST_LISTEN_URLS]);
         return;
     }
+
     access->endpoint = host_url_text(arena, &url);
     access->member = member;
     if (url.is_secure) denied = host_find_credentials(member, arena, access);
+
     bool lacks = url.is_secure && host_wants_certificate(member) && access->cert[0] == 0;
     const char *taken = arena_printf(arena, "local member %s at %s", name, access->endpoint);
     access->is_complete = denied == NULL && !lacks;
@@ -302,13 +305,14 @@ static void describe(const struct host *host, const struct host_member *member, 
                                       taken, member->origin)
                        : arena_printf(arena, "%s%s%s (from %s)", taken, access->cert[0] != 0 ? " with " : "",
                                       access->cert, member->origin);
+
     access->ca = arena_printf(arena, "%s", access->ca);
     access->cert = arena_printf(arena, "%s", access->cert);
     access->key = arena_printf(arena, "%s", access->key);
 }
 
-/* A static pod that cannot run, because the chosen member has its port; NULL: there is none. A package of etcd
- * that is installed on a node of Kubernetes does that. */
+/* Returns a static pod that cannot run because the chosen member holds its port, or NULL. That happens when an etcd
+ * package is installed on a Kubernetes node. */
 static const struct host_member *displaced_pod(const struct host *host, const struct host_member *chosen,
                                                struct arena *arena, const struct host_url *usual)
 {
@@ -326,12 +330,14 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
     const struct host_url usual = host_url_parse(arena, default_endpoint);
     *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
     if (host->count == 0 && host->denied == NULL && host->mistake == NULL) return false;
+
     const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
     bool is_plain = is_known && listens_at(member, arena, &usual, false);
     bool is_secure = is_known && listens_at(member, arena, &usual, true);
     const struct host_member *displaced = is_known ? displaced_pod(host, member, arena, &usual) : NULL;
     if (!insists && displaced == NULL && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
+
     bool none_runs = host->count == 0 || host->members[0].pid == 0;
     if (none_runs && host->mistake != NULL && (member == NULL || !member->is_pod))
         access->note = arena_printf(arena, "%s", host->mistake);
@@ -341,6 +347,7 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
         access->note = list_choices(host, arena);
     else
         describe(host, member, arena, access);
+
     for (size_t i = 0; is_known && i < host->count; i++)
         if (locks_out(host, arena, member, &host->members[i]))
             access->note = arena_printf(arena, "%s; process %d waits for the same data directory",

@@ -1,4 +1,4 @@
-/* URLs, and which addresses are this host's. */
+/* Parses URLs, and decides which addresses belong to this host. */
 #include "tools/host/host_internal.h"
 
 #include <arpa/inet.h>
@@ -97,7 +97,7 @@ void host_add_own_names(struct arena *arena, struct words *names)
     if (gethostname(name, sizeof(name) - 1) == 0) words_add(names, arena, bytes_from_string(name));
 }
 
-/* The links that container runtimes make. On any other, the same address may be another machine's. */
+/* Whether a container runtime made this network interface. On any other, an address may be another machine's. */
 static bool leads_to_containers(const char *link)
 {
     static const char *const starts[] = {"docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl"};

@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-/* Variables that name each other could grow without end. */
+/* These limits stop variables that refer to each other from expanding without end. */
 enum { WORD_MAX = 64 * 1024, WORDS_MAX = 4096 };
 
 #define BLANKS " \t\r\n"
@@ -55,7 +55,7 @@ static void add_text(struct splitter *splitter, struct bytes text)
     splitter->has_word = true;
 }
 
-/* Handles what all syntaxes have. Returns the number of bytes taken. */
+/* Handles quotes, backslashes and blanks, which all syntaxes share. Returns the number of bytes consumed. */
 static size_t take_plain(struct splitter *splitter, const char *at)
 {
     bool escapes =
@@ -77,7 +77,7 @@ static size_t take_plain(struct splitter *splitter, const char *at)
     return 1;
 }
 
-/* Handles $NAME, ${NAME} and ${NAME:-DEFAULT}. Returns the number of bytes taken; 0: the sign stays. */
+/* Handles $NAME, ${NAME} and ${NAME:-DEFAULT}. Returns the number of bytes consumed, or 0 if the $ is literal. */
 static size_t take_variable(struct splitter *splitter, const char *at)
 {
     bool is_shell = splitter->syntax == SYNTAX_SHELL, has_braces = at[1] == '{';
@@ -135,6 +135,7 @@ static const char *read_value(const char *at, struct buf *out)
 {
     char quote = 0;
     size_t start = out->size, kept = start; /* the size without blanks at the end */
+
     for (at += strspn(at, " \t"); *at != 0 && (quote != 0 || strchr(LINE_ENDS, *at) == NULL); at++) {
         if (*at == '\\' && quote != '\'' && at[1] != 0) {
             at += host_starts_with(at + 1, "\r\n") ? 2 : 1;
@@ -152,6 +153,7 @@ static const char *read_value(const char *at, struct buf *out)
         }
         kept = out->size;
     }
+
     out->size = kept;
     return at;
 }

@@ -1,7 +1,8 @@
 /* Finds the certificates with which a client on this host connects to a member.
  *
- * Only those are tried that are the member's own or that installers make for this purpose, never those of
- * other users that lie beside them. One is taken only if the member would accept it. */
+ * It tries only the member's own certificates and those that installers create for clients, never other users' files
+ * in the same folder. A certificate is chosen only if the member would accept it.
+ */
 #include "tools/host/host_internal.h"
 
 #include "base/text.h"
@@ -12,7 +13,8 @@
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
-/* The installer's keys for clients are often root's alone. They are not shown, only used towards their member. */
+/* Opens a certificate or key. An installer's client keys are often readable only by root, so privileges are dropped
+ * only for untrusted members. The keys are never shown, only used to connect to their member. */
 static int open_credential(const struct host_member *member, const char *path)
 {
     return member->is_strangers ? host_member_open(member, path) : host_open(path);
@@ -50,7 +52,7 @@ static void free_chain(STACK_OF(X509) * chain)
 
 enum host_key host_check_key(int opened, const X509 *certificate)
 {
-    char no_password[] = ""; /* or OpenSSL would ask for one */
+    char no_password[] = ""; /* keeps OpenSSL from prompting */
     struct arena *arena = arena_new();
     struct bytes text = host_read_opened(arena, opened);
     BIO *source = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
@@ -95,7 +97,7 @@ static bool verifies(X509_STORE *store, STACK_OF(X509) * chain, unsigned long fl
     return is_good;
 }
 
-/* Whether the authorities vouch for the certificate in this use, which is one of OpenSSL's XKU_ flags. */
+/* Verifies a certificate against the CAs for a use, which is one of OpenSSL's XKU_ flags. */
 static enum fit fit_of(const struct host_member *member, const char *certificate, const char *authorities,
                        uint32_t use)
 {
@@ -148,7 +150,7 @@ bool host_wants_certificate(const struct host_member *member)
     return is_true(member->settings[HOST_CERT_AUTH]) || member->settings[HOST_CA][0] != 0;
 }
 
-/* The authority that vouches for the member; "": the system's may. It need not be the one for clients. */
+/* Returns the CA file that verifies the member's certificate, or "" for the system's. Clients may have another CA. */
 static const char *find_authority(const struct host_member *member, struct arena *arena, const char **denied)
 {
     const char *own = server_certificate(member);
@@ -162,7 +164,7 @@ static const char *find_authority(const struct host_member *member, struct arena
         *denied = is_denied(candidates[0]) ? candidates[0] : own;
         return "";
     }
-    /* Without its authority, the certificate that the member has on this disk vouches for itself. */
+    /* If no CA is found, trust the member's certificate itself, since it comes from the local disk. */
     if (has_certificate(member, own)) return own;
     return has_certificate(member, candidates[0]) ? candidates[0] : "";
 }
@@ -170,21 +172,24 @@ static const char *find_authority(const struct host_member *member, struct arena
 size_t host_list_pairs(const struct host_member *member, struct arena *arena,
                        struct host_pair pairs[HOST_PAIRS_MAX])
 {
-    /* As kubeadm, k3s and RKE2, and the guides for cfssl and openssl name them. */
+    /* The file names used by kubeadm, k3s, RKE2, and the guides for cfssl and openssl. */
     static const struct host_pair names[] = {{"healthcheck-client.crt", "healthcheck-client.key"},
                                              {"client.crt", "client.key"},
                                              {"client.pem", "client-key.pem"},
                                              {"client.pem", "client.key"},
                                              {"etcd-client.crt", "etcd-client.key"},
                                              {"etcd-client.pem", "etcd-client-key.pem"}};
+
     const char *const *settings = member->settings;
     size_t count = 0;
     pairs[count++] = (struct host_pair){member->client_cert, member->client_key};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         pairs[count++] = (struct host_pair){host_beside(arena, settings[HOST_CERT], names[i].cert),
                                             host_beside(arena, settings[HOST_KEY], names[i].key)};
+
     pairs[count++] = (struct host_pair){settings[HOST_CERT], settings[HOST_KEY]};
     pairs[count++] = (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]};
+
     const char *slash = strrchr(settings[HOST_CERT], '/');
     const char *folder =
         arena_string(arena, bytes_of(settings[HOST_CERT],
@@ -200,6 +205,7 @@ const char *host_find_credentials(const struct host_member *member, struct arena
     const char *denied = NULL, *denied_key = NULL, *authority = member->settings[HOST_CA];
     found->ca = find_authority(member, arena, &denied);
     if (!host_wants_certificate(member)) return denied;
+
     struct host_pair pairs[HOST_PAIRS_MAX];
     size_t count = host_list_pairs(member, arena, pairs);
     enum fit best = FIT_NOT;
@@ -212,6 +218,7 @@ const char *host_find_credentials(const struct host_member *member, struct arena
         found->cert = pairs[i].cert;
         found->key = pairs[i].key;
     }
+
     if (best != FIT_NOT || denied != NULL) return denied;
     if (denied_key != NULL) return denied_key;
     return is_denied(authority)                     ? authority

@@ -14,7 +14,7 @@ static enum sign step_of(const struct member_log_line *line)
 const char *ending_quote(struct arena *arena, const struct member_log_line *line)
 {
     if (line->error[0] == 0) return line->message;
-    /* etcd calls every failure of its start so. */
+    /* etcd uses one message for every failure to start, so only the error is informative. */
     if (step_of(line) == SIGN_RUN_FAILS_TO_START) return line->error;
     return arena_printf(arena, "%s: %s", line->message, line->error);
 }
@@ -46,7 +46,7 @@ bool ending_has_served(const struct member_log *log, size_t start, size_t end)
     return start < end;
 }
 
-/* ---- Witnesses ---- */
+/* ---- Evidence about the end ---- */
 
 struct run {
     const struct member_log_line *lines;
@@ -67,7 +67,7 @@ static struct ending told_by(const struct run *run, enum ending_kind kind, enum 
                            .line = line};
 }
 
-/* Of several lines, the one whose sign comes first counts. */
+/* Returns the end as systemd logged it. If several lines match, the earliest row of signs.def wins. */
 static struct ending ask_systemd(const struct run *run, enum sign_place place)
 {
     struct ending best = {.sign = SIGN_NONE};
@@ -82,14 +82,15 @@ static struct ending ask_systemd(const struct run *run, enum sign_place place)
     return best;
 }
 
-/* Warnings and errors are many in a member that goes on, so only these can be its last words. */
+/* Whether the line can have ended the process. Ordinary warnings and errors are common in a running member. */
 static bool is_deadly(const struct member_log_line *line)
 {
     return line->level == LOG_FATAL || sign_of(AT_END, line->error) == SIGN_REMOVED ||
            step_of(line) == SIGN_RUN_IS_DOOMED;
 }
 
-/* The newest deadly line; NULL: none. Go repeats a logged panic on stderr, without its fields. */
+/* Returns the newest fatal line, or NULL. Go repeats a logged panic on stderr without its fields, so the logged copy
+ * is preferred. */
 static const struct member_log_line *find_error(const struct run *run)
 {
     const struct member_log_line *found = NULL;
@@ -105,7 +106,7 @@ static const struct member_log_line *find_error(const struct run *run)
     return found;
 }
 
-/* The last line of the process itself; NULL: it has none. */
+/* Returns the last line that is not from systemd, or NULL. */
 static const struct member_log_line *find_last(const struct run *run)
 {
     size_t end = run->count;
@@ -130,7 +131,7 @@ static const struct member_log_line *find_prelude(const struct run *run, const s
     return NULL;
 }
 
-/* `otherwise` is SIGN_FAILED, or SIGN_PRINTED if the line need not be an error. */
+/* Classifies a line. Unknown text gets `otherwise`: SIGN_FAILED, or SIGN_PRINTED if it need not be an error. */
 static struct ending read_words(const struct run *run, const struct member_log_line *line,
                                 enum sign otherwise)
 {
@@ -149,11 +150,11 @@ struct ending ending_of(const struct member_log *log, size_t start, size_t end, 
     if (imposed.line != NULL) return imposed;
     const struct member_log_line *error = find_error(&run), *last = find_last(&run), *stop = find_stop(&run);
     bool is_printed = last != NULL && last->voice == MEMBER_LOG_PRINTED;
-    /* What follows an error at once is its stack trace, or the usage. */
+    /* Output that follows an error at once is only its stack trace or the usage text. */
     if (error != NULL && (!is_printed || last->wall - error->wall <= SAME_EVENT))
         return read_words(&run, error, SIGN_FAILED);
     bool has_failed = seen.sign == SIGN_EXIT_FAILURE || seen.sign == SIGN_CONTROL_FAILED;
-    /* A member that serves has warnings of all kinds. */
+    /* A last warning explains the exit only if the member never served; after that, warnings are common. */
     bool is_refusal = last != NULL && last->level >= LOG_WARN && !ending_has_served(log, start, end);
     if (has_failed && (is_printed || is_refusal)) return read_words(&run, last, SIGN_FAILED);
     if (is_printed && seen.line == NULL) return read_words(&run, last, SIGN_PRINTED);
@@ -165,7 +166,7 @@ struct ending ending_of(const struct member_log *log, size_t start, size_t end, 
 
 struct ending ending_before(const struct member_log *log, size_t start, struct arena *arena)
 {
-    /* A start has several lines that can begin a run, and nothing ends between them. */
+    /* A start logs several lines that each look like the beginning of a run, so skip the empty runs between them. */
     for (size_t end = start;; end = start) {
         start = ending_run_start(log, end);
         struct ending ending = ending_of(log, start, end, arena);

@@ -68,7 +68,8 @@ struct words host_glob(const struct host *host, struct arena *arena, const char 
     return paths;
 }
 
-/* O_PATH opens no device, and the descriptor leads to the same file whatever becomes of its name. */
+/* The type is checked through O_PATH, which does not open a device. Reopening the descriptor then reaches the same
+ * file even if the path has changed. */
 int host_open(const char *path)
 {
     struct stat status;
@@ -85,7 +86,7 @@ int host_open(const char *path)
     return file;
 }
 
-/* Closes the file. Returns 0 or an errno. */
+/* Appends about `most` bytes at most, and closes the file. Returns 0 or an errno. */
 static int read_rest(int file, size_t most, struct buf *out)
 {
     ssize_t size = 1;
@@ -158,7 +159,7 @@ const char *host_config_mistake(struct arena *arena, const char *path, int file)
     struct bytes text = host_read_opened(arena, file);
     if (text.data != NULL) {
         struct error *error = document_read(arena, text, &root);
-        /* etcd's preamble would push the line's number out of a finding. */
+        /* Skip the start of the error, or the line number would be cut off in a finding. */
         const char *place = error == NULL ? NULL : strstr(error->text, "line ");
         if (error != NULL)
             fault = arena_printf(arena, "is not valid: %s", place != NULL ? place : error->text);
@@ -188,7 +189,7 @@ const char *host_yaml_text(const struct document_value *block, const char *key)
 
 /* ---- The journal ---- */
 
-/* Returns 0 if the program cannot be started. */
+/* Returns the pid of journalctl, or 0 if it cannot be started. */
 static pid_t start_journalctl(const struct host *host, const char *const *arguments, int output)
 {
     struct buf root = {0};

@@ -1,5 +1,5 @@
-/* Finds the members of those distributions of Kubernetes that start etcd in a way of their own. A row describes the
- * member as if it had a unit, so that it is also found while it is down. Its process, if there is one, knows better. */
+/* Finds the members of Kubernetes distributions that start etcd in their own way. A table describes each member as
+ * if it had a unit, so that it is found even while it is down. A running process overrides the table. */
 #include "tools/host/host_internal.h"
 
 #include <unistd.h>
@@ -9,19 +9,19 @@
     "/server.crt --key-file=" folder "/server.key --peer-cert-file=" folder                                  \
     "/peer.crt --peer-key-file=" folder "/peer.key"
 
-/* In all texts, ${DIR} is the distribution's data directory. NULL: it has no such thing. */
+/* In all strings, ${DIR} is the distribution's data directory. Fields that do not apply are NULL. */
 static const struct distribution {
-    const char *sign;           /* this or `folder` exists if it is installed */
-    const char *program, *role; /* the name of its process, and its first argument */
-    const char *unit;           /* how the name of its unit begins */
-    const char *variables;      /* how the names of its variables begin */
-    const char *settings;       /* YAML with its flags, and with drop-ins in a folder of that name and ".d" */
-    const char *folder;         /* the default of ${DIR} */
-    const char *manifests;      /* of its static pods */
-    const char *proof;          /* exists once it has had a member */
+    const char *sign;            /* this path or `folder` exists if the distribution is installed */
+    const char *program, *role;  /* the name of its process, and its first argument */
+    const char *unit;            /* the prefix of its systemd unit */
+    const char *variables;       /* the prefix of its environment variables */
+    const char *settings;        /* its YAML configuration; drop-ins are in the same path plus ".d" */
+    const char *folder;          /* the default of ${DIR} */
+    const char *manifests;       /* the folder of its static pods */
+    const char *proof;           /* a path that exists once a member has run */
     const char *command, *flags; /* how it starts the member, and a file with more flags */
-    const char *log;             /* without systemd */
-    const char *embedded;        /* the name of its process, if the member is a part of that */
+    const char *log;             /* its log file on hosts without systemd */
+    const char *embedded;        /* the process name, if etcd is embedded in that process */
     bool has_shared_log;
     enum host_installer installer;
 } distributions[] = {
@@ -75,8 +75,8 @@ struct setup {
     struct host *host;
     struct arena *arena;
     const struct distribution *distribution;
-    struct launch service;  /* of its unit, with the arguments of its process behind those */
-    struct words variables; /* for the texts of the row */
+    struct launch service;  /* the unit's command, followed by the running process's arguments */
+    struct words variables; /* DIR and the other variables that the table uses */
 };
 
 static bool exists(const struct setup *setup, const char *path)
@@ -84,7 +84,7 @@ static bool exists(const struct setup *setup, const char *path)
     return path != NULL && access(host_path(setup->host, setup->arena, path), F_OK) == 0;
 }
 
-/* The last value on the command line; NULL: none. */
+/* Returns the flag's last value on the distribution's command line, or NULL. */
 static const char *flag_of(const struct setup *setup, const char *name)
 {
     const struct words *words = &setup->service.arguments;
@@ -107,7 +107,7 @@ static const char *variable_of(const struct setup *setup, const char *name)
                : host_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
 }
 
-/* From the command line, else from the last file that has it; NULL: from none. */
+/* Returns an option from the command line, else from the last configuration file that sets it, else NULL. */
 static const char *option_of(const struct setup *setup, const char *name)
 {
     struct arena *arena = setup->arena;
@@ -145,7 +145,8 @@ static const char *expanded(const struct setup *setup, const char *path)
     return word_string(&words, 0);
 }
 
-/* Returns false if the distribution has never had a member. `member` has what is known of its unit and process. */
+/* Builds the member's command from the table; `member` already has its unit and process. Returns false if the
+ * distribution has never run a member. */
 static bool describe(const struct setup *setup, struct launch *launch, struct host_member *member)
 {
     const struct distribution *row = setup->distribution;
@@ -155,17 +156,20 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
         host_note_denied(setup->host, proof);
         return false;
     }
+
     struct words command = {0};
     host_split_command(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
     const char *file =
         row->flags == NULL ? proof : host_path(setup->host, arena, expanded(setup, row->flags));
     const char *flags = row->flags == NULL ? NULL : (const char *)host_read(arena, file).data;
     if (flags != NULL) host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
+
     const char *log = row->embedded != NULL ? option_of(setup, "log") : NULL;
     if (log == NULL && member->unit[0] == 0 && exists(setup, row->log)) log = row->log;
     if (log != NULL) member->output_file = member->unit_output = host_path(setup->host, member->arena, log);
     if (log == NULL && member->unit[0] == 0 && row->unit != NULL)
         member->unit = arena_printf(member->arena, "%s.service", row->unit);
+
     member->origin = arena_printf(member->arena, "%s", file);
     if (row->embedded != NULL) member->program = row->embedded;
     member->has_shared_log = row->has_shared_log;

@@ -54,11 +54,13 @@ static struct words read_container(struct arena *arena, const struct document_va
     const struct document_value *variables = host_yaml_entry(container, "env");
     const struct document_value *mounts = host_yaml_entry(container, "volumeMounts");
     *launch = (struct launch){.directory = "/", .is_contained = true};
+
     for (size_t i = 0; i < list_size(variables); i++) {
         const char *item = arena_printf(arena, "%s=%s", host_yaml_text(variables->items[i], "name"),
                                         host_yaml_text(variables->items[i], "value"));
         words_add(&launch->variables, arena, expand(arena, item, &launch->variables));
     }
+
     for (size_t i = 0; i < list_size(mounts); i++) {
         const char *path = volume_path(spec, host_yaml_text(mounts->items[i], "name"));
         const char *part = host_yaml_text(mounts->items[i], "subPath");
@@ -66,6 +68,7 @@ static struct words read_container(struct arena *arena, const struct document_va
         words_add(&launch->mounts, arena, bytes_from_string(host_yaml_text(mounts->items[i], "mountPath")));
         words_add(&launch->mounts, arena, bytes_from_string(path));
     }
+
     struct words command = {0};
     add_words(arena, host_yaml_entry(container, "command"), &launch->variables, &command);
     if (command.count == 0) words_add(&command, arena, bytes_from_string(host_yaml_text(container, "image")));
@@ -73,7 +76,7 @@ static struct words read_container(struct arena *arena, const struct document_va
     return command;
 }
 
-/* The kubelet ignores such a file, and so stops the pod. */
+/* Records that a manifest is invalid or empty. The kubelet ignores such a file, and so stops the pod. */
 static void note_mistake(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *root;
@@ -92,14 +95,17 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
     const struct document_value *pod = host_read_yaml(arena, host_open(path));
     if (host_yaml_entry(pod, "spec") == NULL && strstr(host_base_name(path), "etcd") != NULL)
         note_mistake(host, arena, path);
+
     const struct document_value *spec = host_yaml_entry(pod, "spec"),
                                 *about = host_yaml_entry(pod, "metadata");
     const struct document_value *containers = host_yaml_entry(spec, "containers");
     const char *space = host_yaml_text(about, "namespace");
+
     for (size_t i = 0; i < list_size(containers); i++) {
         struct launch launch;
         const struct words command = read_container(arena, spec, containers->items[i], &launch);
         if (!launch_take_command(&launch, arena, &command)) continue;
+
         struct host_member member = launch_new_member(path);
         const char *user =
             host_yaml_text(host_yaml_entry(containers->items[i], "securityContext"), "runAsUser");
@@ -107,6 +113,7 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
         member.run_as = arena_printf(member.arena, "%s", user);
         member.is_pod = true;
         member.has_own_network = strcmp(host_yaml_text(spec, "hostNetwork"), "true") != 0;
+
         /* The kubelet adds the node's name and the pod's id. */
         member.log_pattern =
             arena_printf(member.arena, "/var/log/pods/%s_%s-*/%s/*.log", space[0] == 0 ? "default" : space,

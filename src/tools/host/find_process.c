@@ -23,14 +23,14 @@ static const char *file_of(const struct process *process, const char *name)
     return arena_printf(process->arena, "%s/proc/%d/%s", process->host->root, process->pid, name);
 }
 
-/* The same file of the host itself. */
+/* Like file_of, but for a process in the host's own namespaces. */
 static const char *hosts_file(const struct process *process, const char *name)
 {
     const char *root = process->host->root;
     return arena_printf(process->arena, "%s/proc/%s/%s", root, root[0] == 0 ? "self" : "1", name);
 }
 
-/* NULL if it is no link, or may not be read. */
+/* Returns the target of a symbolic link, or NULL if the path is no link or may not be read. */
 static const char *link_target(struct arena *arena, const char *path)
 {
     char target[PATH_MAX];
@@ -53,7 +53,7 @@ struct mount {
     const char *device, *source, *place; /* source: the folder of the device that is mounted */
 };
 
-/* The kernel writes a blank as \040. */
+/* Decodes the octal escapes of mountinfo, such as \040 for a blank. */
 static const char *unescape(struct arena *arena, struct bytes field)
 {
     char *text = arena_string(arena, field), *to = text;
@@ -80,7 +80,7 @@ static struct mount *read_mounts(struct arena *arena, const char *path, size_t *
     return mounts;
 }
 
-/* Where the host has what is mounted there; "": nowhere. */
+/* Returns the host's path for a mount of a container, or "" if the host has not mounted it. */
 static const char *place_on_host(struct arena *arena, const struct mount *mount, const struct mount *hosts,
                                  size_t count)
 {
@@ -99,7 +99,7 @@ static const char *place_on_host(struct arena *arena, const struct mount *mount,
     return place;
 }
 
-/* Unlike the root of a process, its mounts can be read by everybody. */
+/* Maps the process's mounts to paths on the host. Unlike /proc/PID/root, mountinfo is readable by everybody. */
 static void find_mounts(const struct process *process, struct launch *launch)
 {
     struct arena *arena = process->arena;
@@ -121,7 +121,7 @@ static bool has_own_network(const struct process *process)
     const char *its = link_target(process->arena, file_of(process, "ns/net"));
     const char *ours = link_target(process->arena, "/proc/self/ns/net");
     if (its != NULL && ours != NULL) return strcmp(its, ours) != 0;
-    /* The link is not for everybody. But each namespace has files of its own here. */
+    /* ns/net needs privileges. But net/dev, which does not, has a different inode in each namespace. */
     struct stat a, b;
     return stat(file_of(process, "net/dev"), &a) == 0 && stat("/proc/self/net/dev", &b) == 0 &&
            a.st_ino != b.st_ino;
@@ -133,7 +133,7 @@ static unsigned long status_number(struct bytes status, const char *label)
     return at == NULL ? 0 : strtoul(at + strlen(label), NULL, 10);
 }
 
-/* A program such as sudo becomes root, but its command line is still that of the user who has started it. */
+/* Replaces `user` with the one who started a setuid program such as sudo, since that user chose its arguments. */
 static void find_starter(const struct process *process, struct host_user *user)
 {
     unsigned long entry[2], values[AT_SECURE + 1] = {0};
@@ -168,8 +168,9 @@ static const char *read_group(const struct process *process, struct host_member 
         host_split(process->arena, host_read(process->arena, file_of(process, "cgroup")), '\n');
     for (size_t i = 0; i < lines.count; i++) {
         const char *line = word_string(&lines, i), *name = host_base_name(line), *path = strchr(line, '/');
-        /* Users name the groups below their own. */
+        /* Ignore user.slice, where users can give their control groups any name. */
         if (path == NULL || strstr(path, "/user.slice/") != NULL) continue;
+
         for (const char *at = path; *at != 0; at++) { /* crun has a group below the container's */
             if (strspn(at, "0123456789abcdef") != CONTAINER_ID_SIZE) continue;
             member->is_pod = strstr(line, "kubepods") != NULL;
@@ -179,6 +180,7 @@ static const char *read_group(const struct process *process, struct host_member 
                                                CONTAINER_ID_SIZE, at);
             return NULL;
         }
+
         const char *ending = strrchr(name, '.');
         if (host_starts_with(path, "/system.slice/") && ending != NULL && strcmp(ending, ".service") == 0)
             return name;
@@ -186,7 +188,7 @@ static const char *read_group(const struct process *process, struct host_member 
     return NULL;
 }
 
-/* Takes the file to which this descriptor is led, if it is one. */
+/* Sets output_file if the descriptor is redirected to a regular file. */
 static void find_output_file(const struct process *process, const char *descriptor,
                              struct host_member *member)
 {
@@ -198,7 +200,7 @@ static void find_output_file(const struct process *process, const char *descript
     member->output_file = is_same ? path : arena_string(member->arena, bytes_from_string(link));
 }
 
-/* A process that version 2 of control groups has frozen seems to sleep; only its group tells. */
+/* A process frozen by cgroup v2 appears to be sleeping, so cgroup.events is checked, too. */
 static bool is_frozen(const struct process *process)
 {
     struct arena *arena = process->arena;
@@ -228,6 +230,7 @@ static void take_process(const struct process *process, const struct words *comm
     struct arena *arena = process->arena;
     struct bytes status = host_read(arena, file_of(process, "status"));
     if (status.data == NULL) return;
+
     struct host_member member = launch_new_member(arena_printf(arena, "process %d", process->pid));
     struct launch launch = {.arguments = {command->items + 1, command->count - 1},
                             .directory = link_target(arena, file_of(process, "cwd")),
@@ -235,6 +238,7 @@ static void take_process(const struct process *process, const struct words *comm
     struct launch of_unit = {0};
     const char *unit = read_group(process, &member);
     bool is_units = unit != NULL && host_read_unit(process->host, arena, unit, &of_unit, &member);
+
     const char *environment = file_of(process, "environ");
     launch.variables = read_items(arena, environment);
     if (access(environment, R_OK) != 0 && errno == EACCES) {
@@ -242,8 +246,9 @@ static void take_process(const struct process *process, const struct words *comm
         launch.directory = of_unit.directory;
         if (!is_units && command->count == 1) member.denied = arena_printf(member.arena, "%s", environment);
     } else {
-        member.denied = ""; /* what the unit's files say is in there */
+        member.denied = ""; /* the environment already has the values from the unit's files */
     }
+
     member.user = read_user(process, status);
     member.is_strangers =
         !is_units && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
@@ -251,15 +256,16 @@ static void take_process(const struct process *process, const struct words *comm
     member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));
     member.has_own_network = has_own_network(process);
     find_mounts(process, &launch);
-    /* Of a process that has ended meanwhile, only a part was read. The last scan knows it better. */
+
+    /* Drop a process that has exited meanwhile: it was only partly read, and the last scan has better data. */
     if (read_items(arena, file_of(process, "cmdline")).count > 0)
         host_add(process->host, &launch, &member);
     else
         arena_free(member.arena);
 }
 
-/* The processes whose name has the text in it. Only that name is read of the others, because reading a
- * command line waits for a process that is stuck. */
+/* Returns the pids of the processes whose name contains `text`. It reads only the names, because reading the command
+ * line of a stuck process blocks. */
 static struct words find_named(const struct host *host, struct arena *arena, const char *text)
 {
     struct words pids = {0};

@@ -31,7 +31,7 @@ const char *host_own_name(const struct host *host, struct arena *arena)
     return arena_printf(arena, "%s", name);
 }
 
-/* NULL: the letter is not known. */
+/* Returns the value of a systemd specifier such as %i, or NULL for an unknown letter. */
 static const char *specifier(const struct unit *unit, char letter)
 {
     const char *const fixed[][2] = {{"%", "%"},
@@ -64,7 +64,7 @@ static const char *replace_specifiers(const struct unit *unit, const char *text)
     return replaced;
 }
 
-/* An empty value undoes what came before. */
+/* Applies one line of the [Service] section. An empty value resets the setting. */
 static void take_assignment(struct unit *unit, const char *line)
 {
     const char *sign = strchr(line, '=');
@@ -88,16 +88,18 @@ static void read_unit_file(struct unit *unit, const char *path)
 {
     struct bytes text = host_read(unit->arena, path);
     if (text.data == NULL && strstr(unit->name, "etcd") != NULL) host_note_denied(unit->host, path);
+
     struct words lines = host_split(unit->arena, text, '\n');
     struct buf line = {0};
     bool is_service = false;
+
     for (size_t i = 0; i < lines.count; i++) {
         struct bytes part = lines.items[i];
         if (part.data[0] == '#' || part.data[0] == ';') continue;
         buf_append_bytes(&line, part);
         if (part.data[part.size - 1] == '\\') {
             line.data[line.size - 1] = ' ';
-            /* An empty line, which the list lacks, ends it as well. */
+            /* An empty line ends a continuation, but host_split drops those. So stop at the next section. */
             bool is_last = i + 1 == lines.count || lines.items[i + 1].data[0] == '[';
             if (!is_last) continue;
         }
@@ -110,7 +112,7 @@ static void read_unit_file(struct unit *unit, const char *path)
     buf_deinit(&line);
 }
 
-/* NULL: there is none. A masked unit is a link to /dev/null, and hides the others. */
+/* Returns the path of a unit's file, or NULL. A masked unit is a link to /dev/null, which hides later folders. */
 static const char *find_unit_file(const struct unit *unit, const char *name)
 {
     struct stat status;
@@ -144,7 +146,7 @@ static void read_drop_ins(struct unit *unit, const char *template)
     }
 }
 
-/* Returns a file that this user may not read, or "". */
+/* Adds the variables of the unit's environment files. Returns a file that this user may not read, or "". */
 static const char *read_environment_files(struct unit *unit)
 {
     const char *denied = "";
@@ -163,7 +165,7 @@ static const char *read_environment_files(struct unit *unit)
     return denied;
 }
 
-/* systemd starts no unit that lacks a required EnvironmentFile. NULL: none is missing. */
+/* Returns a required EnvironmentFile that is missing, or NULL. systemd does not start such a unit. */
 static const char *find_missing_file(const struct unit *unit)
 {
     for (size_t i = 0; i < unit->files.count; i++) {
@@ -233,21 +235,25 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     struct unit unit;
     const char *path = load(&unit, host, arena, name);
     if (path == NULL) return false;
-    /* The files of other services are none of our business. */
+
+    /* Do not read the environment files of unrelated services. */
     bool is_named = strcmp(unit.prefix, "etcd") == 0 && unit.command[0] != 0;
     if (!is_named && strstr(unit.command, "etcd") == NULL) return false;
+
     const char *denied = read_environment_files(&unit), *missing = find_missing_file(&unit);
     struct words command = {0};
     host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
-    /* The files that the command reads may give values to its later words, so it is taken twice. */
+
+    /* Parse the command twice: the files that it sources may define variables that its later words use. */
     *launch = (struct launch){.variables = unit.variables};
     if (launch_take_command(launch, arena, &command) || is_named) {
         unit.files = launch->variable_files;
         if (denied[0] == 0) denied = read_environment_files(&unit);
     }
     *launch = (struct launch){.variables = unit.variables, .directory = unit.directory};
-    /* A script that starts the member passes on the variables. */
+    /* A unit named etcd counts even if it runs a script, since the script passes the variables on. */
     if (!launch_take_command(launch, arena, &command) && !is_named) return false;
+
     give_to(&unit, member);
     member->origin = arena_printf(member->arena, "%s", path);
     if (unit.user != NULL && !launch->is_contained)
@@ -288,7 +294,7 @@ void host_find_units(struct host *host, struct arena *arena)
                    &seen);
 }
 
-/* ---- Files that nothing is known to use ---- */
+/* ---- Configuration files in the usual places ---- */
 
 static void take_config_file(struct host *host, struct arena *arena, const char *path)
 {
@@ -335,6 +341,6 @@ void host_find_files(struct host *host, struct arena *arena)
                 broken = path;
         }
     }
-    /* Beside a member that does not use it, a broken file is only left over. */
+    /* A broken file matters only if no member was found; otherwise it is a leftover. */
     if (host->count == 0 && broken != NULL) take_config_file(host, arena, broken);
 }

@@ -31,7 +31,7 @@ static bool share(const struct host_member *a, const struct host_member *b, enum
 static bool is_same(const struct host_member *a, const struct host_member *b)
 {
     if (a->pid != 0 && b->pid != 0) return false;
-    /* A stranger does not become the service by copying its flags. */
+    /* An untrusted process must not pass for the service by copying its flags. */
     if ((a->is_strangers || b->is_strangers) && a->user.id != b->user.id) return false;
     return share(a, b, HOST_DATA_DIR) || share(a, b, HOST_CONFIG_FILE) ||
            (a->unit[0] != 0 && strcmp(a->unit, b->unit) == 0) ||
@@ -44,12 +44,12 @@ static void adopt(const char **text, struct arena *arena, const char *other)
     if ((*text)[0] == 0) *text = arena_string(arena, bytes_from_string(other));
 }
 
-/* Adds what another account of the same member knows. */
+/* Fills the gaps in `known` from another description of the same member. */
 static void merge(struct host_member *known, const struct host_member *other)
 {
     if (other->last_pid == 0 && host_starts_with(known->origin, "process"))
         known->origin = arena_string(known->arena, bytes_from_string(other->origin));
-    /* The pattern of a pod has the logs of its earlier containers, too. */
+    /* Prefer the manifest's pattern, which also matches the logs of the pod's earlier containers. */
     if (other->is_pod && other->last_pid == 0) known->log_pattern = "";
     adopt(&known->log_pattern, known->arena, other->log_pattern);
     adopt(&known->log_file, known->arena, other->log_file);
@@ -76,7 +76,7 @@ static void keep(struct host *host, struct host_member *member)
         arena_free(member->arena);
 }
 
-/* Root if there is no such folder. One that this user cannot see is taken to belong to the owner of its parent. */
+/* Returns the folder's owner: root if it does not exist, and the parent's owner if this user cannot see it. */
 static struct host_user owner_of(struct arena *arena, const char *folder)
 {
     struct stat status;
@@ -112,7 +112,7 @@ struct peer_users host_trusted_users(const struct host *host)
 
 enum rank { RANK_RUNS, RANK_STRANGERS, RANK_STOPPED, RANK_UNUSED };
 
-/* A package that is only installed has a unit, but no data. A manifest is there to be run. */
+/* A stopped member without data is probably an unused package. A pod's manifest always counts as in use. */
 static int rank_of(const struct host_member *member)
 {
     if (member->pid != 0) return member->is_strangers ? RANK_STRANGERS : RANK_RUNS;
@@ -134,7 +134,7 @@ static void sort_members(struct host *host)
     memcpy(host->members, sorted, count * sizeof(*sorted));
 }
 
-/* Files with other names may be old copies. */
+/* Reads the manifest of a stopped pod. Only etcd.yaml counts, since other names may be old copies. */
 static void read_parked(struct host *host, struct arena *arena)
 {
     host_read_manifest(host, arena, host_path(host, arena, HOST_PARKED_MANIFESTS "/etcd.yaml"));
@@ -154,6 +154,7 @@ void host_scan(struct host *host)
     free(host->denied);
     free(host->mistake);
     *host = (struct host){.root = before.root};
+
     host_find_processes(host, arena);
     host_find_pods(host, arena, HOST_MANIFESTS);
     host_find_distributions(host, arena);
@@ -161,6 +162,7 @@ void host_scan(struct host *host)
     host_find_files(host, arena);
     if (!has_member_in_use(host)) read_parked(host, arena);
     arena_free(arena);
+
     for (size_t i = 0; i < before.count; i++) {
         before.members[i].pid = 0;
         before.members[i].is_stopped = false;

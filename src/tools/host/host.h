@@ -1,16 +1,18 @@
-/* host: the members of etcd that run on this host, or are set up to, and how to connect to them.
+/* host: finds the etcd members that run on this host, or are set up to, and how to connect to them.
  *
- * They are found in the running processes, in the manifests of static pods, in the files of distributions such as
- * k3s, in systemd's units with their environment files, and in etcd's own YAML files. Proxies and gateways are
- * not members. The same member in several places counts once, and its process knows best.
+ * It searches the running processes, the manifests of static pods, the files of distributions such as k3s, systemd's
+ * units with their environment files, and etcd's own YAML files. Proxies and gateways are not members. A member
+ * found in several places counts once, and the settings of its process take precedence.
  *
- * All paths in the results can be opened by this program: they begin with the root, and those of a container
- * are translated. So are those of sockets among the URLs at which a member listens. Nothing is written. A host
- * belongs to one thread at a time.
+ * This program can open all paths in the results: they begin with host.root, and paths inside a container are
+ * translated, including those of the sockets on which a member listens. Nothing is written. A host belongs to one
+ * thread at a time.
  *
- * Anybody can start a process that is called etcd, with any flags. So what a member names is opened with the rights
- * of its user (rights.c), and a process is a stranger's unless it is root's, the operator's, or that of an installed
- * service: it is in the service's control group, or its user owns the data directory that root's files name. */
+ * Anybody can start a process called etcd, with any flags. So the files that a member names are opened with the
+ * privileges of its user (privileges.c), and a process is untrusted unless it belongs to root, the operator, or an
+ * installed service. It belongs to a service if it is in the service's control group, or if its user owns the data
+ * directory that root's files name.
+ */
 #ifndef TOOLS_HOST_HOST_H
 #define TOOLS_HOST_HOST_H
 
@@ -76,58 +78,58 @@ struct host_user {
     size_t group_count;
 };
 
-/* No text is NULL; "": none, or not known. */
+/* A member found on this host. Its strings are never NULL; "" means none or unknown. */
 struct host_member {
     struct arena *arena;
     const char *origin; /* where it was found: "process 812", or a file */
     const char *settings[HOST_SETTINGS];
-    const char *client_cert, *client_key; /* named for etcdctl in its environment */
-    const char *denied;                   /* a file with its settings that this user may not read */
-    const char *mistake;                  /* which such file is missing or invalid, if it does not run */
-    const char *unit;                     /* of systemd */
-    const char *run_as;                   /* the user, by name or number, that its unit or manifest names */
-    const char *log_file;                 /* of --log-outputs */
-    const char *output_file;              /* to which stderr or stdout is led */
-    const char *unit_output;              /* the file to which its unit leads them */
-    const char *log_pattern;              /* of a container's log files, for host_glob */
-    const char *program;                  /* as the kernel names it */
-    enum host_installer distribution;     /* k3s or RKE2; otherwise HOST_BY_HAND */
-    const char *distribution_unit, *distribution_folder; /* the folder only if it is not the usual one */
+    const char *client_cert, *client_key; /* ETCDCTL_CERT and ETCDCTL_KEY in its environment */
+    const char *denied;                   /* a settings file that this user may not read */
+    const char *mistake;              /* if the member is down: which settings file is missing or invalid */
+    const char *unit;                 /* the member's systemd unit */
+    const char *run_as;               /* the user, by name or number, that its unit or manifest names */
+    const char *log_file;             /* the file named by --log-outputs */
+    const char *output_file;          /* the file to which stderr or stdout is redirected */
+    const char *unit_output;          /* the file to which the unit redirects the output */
+    const char *log_pattern;          /* matches the container's log files; see host_glob */
+    const char *program;              /* the process name, as the kernel shows it */
+    enum host_installer distribution; /* k3s or RKE2; otherwise HOST_BY_HAND */
+    const char *distribution_unit, *distribution_folder; /* the folder is "" if it is the default */
     bool is_pod;
     bool has_shared_log; /* other programs write to its journal or output, too */
-    bool is_frozen;      /* by its control group */
-    bool is_stopped;     /* its process, by a signal or a debugger */
-    int tracer;          /* the debugger that holds it; 0: none does */
-    int pid;             /* 0: it does not run */
-    int last_pid;        /* at an earlier scan */
+    bool is_frozen;      /* the cgroup freezer has suspended the process */
+    bool is_stopped;     /* a signal or a debugger has stopped the process */
+    int tracer;          /* the pid of the attached debugger, or 0 */
+    int pid;             /* 0 if the member is not running */
+    int last_pid;        /* the last pid seen, in this scan or an earlier one */
     bool is_strangers;
-    struct host_user user; /* of its process, or else the owner of its data directory */
-    bool has_own_network;  /* its addresses are those of a container */
+    struct host_user user; /* the owner of the process, or else of the data directory */
+    bool has_own_network;  /* the member has its own network namespace */
 };
 
 struct host {
-    char *root;    /* "": the real one */
+    char *root;    /* where the host's files are mounted; "" for / */
     char *denied;  /* a place that may describe a member, but which this user may not read; or NULL */
     char *mistake; /* what is wrong with a manifest that cannot be read; or NULL */
-    struct host_member
-        members[HOST_MEMBERS_MAX]; /* running ones first, strangers' behind; then those with data */
+    /* In this order: running, running but untrusted, stopped with data, never used. */
+    struct host_member members[HOST_MEMBERS_MAX];
     size_t count;
 };
 
 /* `root` may be NULL. Reads nothing yet. */
 void host_init(struct host *host, const char *root);
 void host_deinit(struct host *host);
-/* Finds the members, which takes milliseconds. A process of the last scan that has ended stays as a member
- * that does not run. A parked etcd.yaml counts if no other member is in use. Earlier pointers into the host become
- * invalid. */
+/* Finds the members, which takes milliseconds. A process of the last scan that has ended stays as a member that does
+ * not run. An etcd.yaml in HOST_PARKED_MANIFESTS counts if no other member is in use. Earlier pointers into the host
+ * become invalid. */
 void host_scan(struct host *host);
-/* Adds members that are stopped in ways that may hide them from a scan: that of a parked etcd.yaml, and the one that this
- * process's own ETCD_ variables describe, as in a container that runs a tool instead of the server. */
+/* Adds stopped members that a scan may miss: one whose etcd.yaml is in HOST_PARKED_MANIFESTS, and one described by
+ * this process's own ETCD_ variables, as in a container that runs a tool instead of the server. */
 void host_add_stopped(struct host *host);
 
 const char *host_setting_name(enum host_setting setting);
-/* The member that has the port of this endpoint or of this peer URL; NULL: none of this host. Either may be "".
- * Unless `name` is "", only a member of that name counts for the endpoint. It may ask the resolver. */
+/* Returns the local member that listens at `endpoint` or `peer_url`, or NULL. Either may be "". Unless `name` is "",
+ * a match by endpoint must also have that name. May block on a DNS lookup. */
 const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *name,
                                          const char *peer_url);
 
@@ -137,35 +139,35 @@ typedef bool host_file_fn(void *context, const char *path, struct bytes content)
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
                                     host_file_fn *take, void *context);
 
-/* How to connect. Texts are in the arena; "": none. */
+/* How to connect to a local member. The strings are in the caller's arena; "" means none. */
 struct host_access {
     const char *endpoint; /* always an address of this host, or of a container on it */
     const char *ca, *cert, *key;
-    const char *note;                 /* one line that says what was taken, or what is missing */
-    bool is_complete;                 /* nothing is missing */
-    const struct host_member *member; /* that was chosen, until the next scan; or NULL */
+    const char *note;                 /* tells the user which settings were chosen, or what is missing */
+    bool is_complete;                 /* everything needed to connect was found */
+    const struct host_member *member; /* the chosen member, or NULL; valid until the next scan */
 };
 
-/* Chooses the member that a user who names no endpoint means. Returns false if there is none or, unless it
- * `insists`, if the default endpoint answers without TLS. To find that out it may connect there, but nowhere
- * else. */
+/* Chooses the local member to connect to when the user names no endpoint. Returns false if there is none or, unless
+ * `insists` is set, if the default endpoint answers without TLS. It may connect to that endpoint to find out, but
+ * nowhere else. */
 bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
                  struct host_access *access);
-/* With --listen-client-http-urls, a member's client port has no metrics. For the endpoints of a new model that lead to such
- * members of this host, this sets where they have them. A stranger's word does not count. */
+/* With --listen-client-http-urls, a member's client port serves no metrics. This sets metrics_endpoint for each such
+ * local member in a new model. Untrusted members are ignored. */
 struct model;
 void host_set_metrics_endpoints(const char *root, struct model *model);
-/* Call this before the certificates are used. A stranger could swap its files, so they are opened now and stay open,
- * and the paths become those of the descriptors. host_unpinned gives the name of such a file, for people. */
+/* Call this before the certificates are used. An untrusted member could swap its files, so they are opened now, and
+ * the paths are replaced by those of the open descriptors. host_unpinned returns the original name. */
 void host_pin_certificates(struct host_access *access, struct arena *arena);
 const char *host_unpinned(struct arena *arena, const char *path);
 
-/* Those whose sockets get credentials although the operator has not named them: root, the operator (also behind
- * sudo), and the users of the installed members. */
+/* Returns the users whose sockets may receive credentials although the operator has not named them: root, the
+ * operator (also behind sudo), and the users of the installed members. */
 struct peer_users host_trusted_users(const struct host *host);
-/* Connects to the endpoint if it is on this host, and sends nothing. Returns false if no owner is found. */
+/* Finds the user who owns the socket at a local endpoint, by connecting without sending. Returns false on failure. */
 bool host_find_owner(const char *endpoint, uid_t *user);
-/* Whether the URL names this host. It may ask the resolver. */
+/* Whether the URL names this host. May block on a DNS lookup. */
 bool host_has_url(const char *url);
 /* Whether anything accepts a connection at the URL, on any host, within a second. Nothing is sent. */
 bool host_url_accepts(const char *url);

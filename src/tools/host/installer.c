@@ -9,7 +9,7 @@
 #define AWAIT_KUBELET " && sleep 30 && "
 #define PARK          "mv " HOST_MANIFESTS "/%m " HOST_PARKED_MANIFESTS "/%m"
 #define UNPARK        "mv " HOST_PARKED_MANIFESTS "/%m " HOST_MANIFESTS "/%m"
-/* A unit counts as started only once a majority of the members runs. */
+/* --no-block, because systemd would wait until a majority of the members runs. */
 #define START_UNIT "systemctl start --no-block %u"
 
 /* clang-format off */
@@ -41,13 +41,13 @@ static const char *const steps[HOST_INSTALLERS][INSTALLER_STEPS] = {
     [HOST_BY_MANIFEST] = {"a static pod", POD_STEPS},
     [HOST_BY_KUBEADM] = {"kubeadm", POD_STEPS,
         [INSTALLER_RENEW] = "kubeadm certs renew all%c",
-        /* The API server, the controller manager and the scheduler, but not kube-vip. */
+        /* The pattern matches the API server, the controller manager and the scheduler, but not kube-vip. */
         [INSTALLER_RESTART_CLIENTS] = "cd " HOST_MANIFESTS " && mkdir ../off && mv kube-[acs]* ../off" AWAIT_KUBELET "mv ../off/* . && rmdir ../off"},
     [HOST_BY_K3S] = {"k3s", RANCHER_STEPS("k3s"),
         [INSTALLER_STOP] = "systemctl stop %u",
         [INSTALLER_READ_LOG] = "journalctl -e -u %u"},
     [HOST_BY_RKE2] = {"RKE2", RANCHER_STEPS("rke2"),
-        [INSTALLER_STOP] = "rke2-killall.sh", /* its pods outlive its unit */
+        [INSTALLER_STOP] = "rke2-killall.sh", /* RKE2's pods outlive its unit */
         [INSTALLER_READ_LOG] = "tail -n 100 %l"},
 };
 /* clang-format on */
@@ -55,7 +55,7 @@ static const char *const steps[HOST_INSTALLERS][INSTALLER_STEPS] = {
 #define KUBEADM_FOLDER "/etc/kubernetes/pki"
 #define KUBEADM_SERVER "/etcd/server.crt"
 
-/* The length of the path of kubeadm's certificates; 0: the member's are not laid out so. */
+/* Returns the length of the certificate folder's path, or 0 if the member does not have kubeadm's layout. */
 static size_t kubeadm_folder_size(const struct host_member *member)
 {
     const char *path = member->settings[HOST_CERT], *end = strstr(path, KUBEADM_SERVER);
@@ -103,7 +103,7 @@ const char *installer_set_aside(const struct host *host, const struct host_membe
     return command;
 }
 
-/* The stars must stay outside the quotes. */
+/* Quotes a glob pattern for a shell, leaving the asterisks outside the quotes. */
 static void append_pattern(struct buf *out, const char *pattern, struct arena *arena)
 {
     for (char *rest = arena_printf(arena, "%s", pattern); rest != NULL;) {

@@ -1,31 +1,33 @@
-/* installer: what has set a member up, and so with which commands it is stopped, started and looked after. */
+/* installer: recognizes what installed a local member (systemd, a static pod, kubeadm, k3s or RKE2), so that advice
+ * can give the exact commands to stop, start and maintain it. The commands come from a table of templates, and are
+ * only printed, never run. */
 #ifndef TOOLS_HOST_INSTALLER_H
 #define TOOLS_HOST_INSTALLER_H
 
 #include "tools/host/host.h"
 
-/* All are commands for root's shell on the host itself, except where noted. */
+/* The texts that installer_step returns. Except where noted, each is a shell command for root on the host. */
 enum installer_step {
-    INSTALLER_NAME, /* for people */
+    INSTALLER_NAME, /* the installer's name, for display */
     INSTALLER_STOP,
-    INSTALLER_START, /* after INSTALLER_STOP */
+    INSTALLER_START, /* undoes INSTALLER_STOP */
     INSTALLER_RESTART,
     INSTALLER_READ_LOG,
-    INSTALLER_CHANGE_FLAG,     /* a sentence */
+    INSTALLER_CHANGE_FLAG,     /* a sentence on how to change a flag */
     INSTALLER_SETTINGS,        /* where its flags are, in words that can follow "in" */
-    INSTALLER_RENEW,           /* all certificates of this host, but no CA */
-    INSTALLER_RESTART_CLIENTS, /* those that must read the renewed files */
+    INSTALLER_RENEW,           /* renews all certificates of this host, but no CA */
+    INSTALLER_RESTART_CLIENTS, /* restarts the clients that must read the renewed files */
     INSTALLER_ROTATE_CA,       /* the name of a procedure in the installer's manual */
     INSTALLER_STEPS
 };
 
 enum host_installer installer_of(const struct host_member *member);
-/* Whether its manifest lies where INSTALLER_STOP puts it. */
+/* Whether the member's manifest has been moved to HOST_PARKED_MANIFESTS, as INSTALLER_STOP does. */
 bool installer_is_parked(const struct host *host, const struct host_member *member);
-/* The command that leaves a stopped member without data, and deletes nothing. "": it has none. */
+/* Returns a command that moves a stopped member's data aside without deleting it, or "" if there is no data. */
 const char *installer_set_aside(const struct host *host, const struct host_member *member,
                                 struct arena *arena);
-/* The text is in the arena, with its names quoted. "": this installer has no such step. */
+/* Returns the step's text in the arena, with names quoted for a shell, or "" if the installer has no such step. */
 const char *installer_step(const struct host *host, const struct host_member *member,
                            enum installer_step step, struct arena *arena);
 /* A path of the member as the host itself calls it, quoted for a shell. */

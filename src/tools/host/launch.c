@@ -13,7 +13,7 @@ static const struct setting {
     const char *flag;
     enum { KIND_TEXT, KIND_PATH, KIND_BOOL } kind;
     const char *initial;
-    const char *block, *key; /* in the YAML file, if it is not the flag's name at the top */
+    const char *block, *key; /* the place in the YAML file, unless it is the flag's name at top level */
 } settings[HOST_SETTINGS] = {
     [HOST_NAME] = {"name", KIND_TEXT, "default", NULL, NULL},
     [HOST_DATA_DIR] = {"data-dir", KIND_PATH, "", NULL, NULL},
@@ -61,7 +61,7 @@ static bool is_one_of(const char *word, const char *const *names)
     return *names != NULL;
 }
 
-/* "etcd", also with a version behind it, or a short --program-prefix such as "c-" before it. */
+/* Matches "etcd", also with a version behind it, or a short --program-prefix such as "c-" before it. */
 bool host_is_server(const char *program)
 {
     const char *name = host_base_name(program), *at = strstr(name, "etcd");
@@ -108,10 +108,11 @@ static bool take_container(struct launch *launch, struct arena *arena, const str
                                            NULL};
     size_t at = 2;
     if (command->count < 3 || strcmp(word_string(command, 1), "run") != 0) return false;
+
     for (; at < command->count && word_string(command, at)[0] == '-'; at++) {
         const char *option = word_string(command, at), *value = strchr(option, '=');
         if (is_one_of(option, switches)) continue;
-        /* Before another option it is a switch, too. A negative number is a value. */
+        /* An option followed by another option takes no value. A negative number is a value, though. */
         const char *next = at + 1 < command->count ? word_string(command, at + 1) : "";
         if (value == NULL && next[0] == '-' && !isdigit((unsigned char)next[1])) continue;
         if (value == NULL && ++at == command->count) return false;
@@ -125,6 +126,7 @@ static bool take_container(struct launch *launch, struct arena *arena, const str
         else if (host_starts_with(option, "-e") || host_starts_with(option, "--env"))
             words_add(&launch->variables, arena, bytes_from_string(value));
     }
+
     if (at == command->count) return false;
     bool names_program = at + 1 < command->count && word_string(command, at + 1)[0] != '-';
     launch->is_contained = true;
@@ -138,6 +140,7 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
                                            "taskset", "numactl", "nohup", NULL};
     static const char *const runtimes[] = {"docker", "podman", "nerdctl", NULL};
     bool is_wrapped = false;
+
     for (size_t i = 0; i < command->count; i++) {
         const char *word = word_string(command, i);
         struct words rest = {command->items + i, command->count - i};
@@ -178,7 +181,7 @@ bool launch_take_command(struct launch *launch, struct arena *arena, const struc
 
 /* ---- Paths ---- */
 
-/* The path on the host by the mounts of a container; NULL: it is in none that the host has. */
+/* Translates a container's path to the host's through its mounts. Returns NULL if the host cannot reach it. */
 static const char *follow_mounts(const struct launch *launch, struct arena *arena, const char *path)
 {
     const char *outside = "";
@@ -203,24 +206,27 @@ static bool is_file(const char *path, const struct stat *wanted)
            status.st_ino == wanted->st_ino;
 }
 
-/* The path under which we can open what the member calls `path`; "": there is none. A path through the
- * process comes last, because it ends with the process. */
+/* Returns the path under which this program can open the member's `path`, or "". /proc/PID/root is the last resort,
+ * because it disappears with the process. */
 static const char *translate(const struct launch *launch, const struct host *host,
                              const struct host_member *member, const char *path)
 {
     struct arena *arena = member->arena;
     if (path[0] == 0 || (path[0] != '/' && launch->directory == NULL)) return "";
+
     while (host_starts_with(path, "./")) path += 2;
     if (path[0] != '/')
         path =
             arena_printf(arena, "%s/%s", strcmp(launch->directory, "/") == 0 ? "" : launch->directory, path);
+
     const char *direct = host_path(host, arena, path);
     const char *mounted = launch->is_contained ? follow_mounts(launch, arena, path) : path;
     if (mounted != NULL) mounted = host_path(host, arena, mounted);
     if (launch->process_root == NULL) return mounted == NULL ? "" : mounted;
+
     struct stat seen;
     const char *through = arena_printf(arena, "%s%s", launch->process_root, path);
-    /* The member's user may have no way to the folder of a volume but through the process. */
+    /* Check as the member's user, who may be able to reach a volume only through /proc/PID/root. */
     struct host_loan loan = host_borrow_rights(&member->user);
     const char *found = stat(through, &seen) != 0 ? (mounted == NULL ? through : mounted)
                         : is_file(direct, &seen)  ? direct
@@ -283,7 +289,7 @@ static void find_log_file(const struct launch *launch, const struct host *host, 
     }
 }
 
-/* Returns the URLs with paths at which we can reach their sockets. Such a path must be short. */
+/* Returns the client URLs with their socket paths translated for this program. Each must fit into sun_path. */
 static const char *translate_sockets(const struct launch *launch, const struct host *host,
                                      const struct host_member *member)
 {
@@ -340,7 +346,8 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     struct arena *arena = member->arena;
     const char *first = launch->arguments.count > 0 ? word_string(&launch->arguments, 0) : "-";
     if ((first[0] != '-' && strchr(first, '>') == NULL) || is_one_of(first, others)) return false;
-    /* With a file, etcd ignores all flags and variables. */
+
+    /* With --config-file, etcd ignores all flags and variables. */
     const char *named = given_value(launch, arena, &settings[HOST_CONFIG_FILE]);
     bool has_file = named != NULL && named[0] != 0;
     const char *path = has_file ? translate(launch, host, member, named) : "";
@@ -352,6 +359,7 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
         member->mistake = "";
     else if (member->mistake[0] == 0 && path[0] != 0)
         member->mistake = host_config_mistake(arena, path, host_member_open(member, path));
+
     for (size_t i = 0; i < HOST_CONFIG_FILE; i++) {
         const struct setting *setting = &settings[i];
         const char *value = has_file ? file_value(file, arena, setting) : given_value(launch, arena, setting);
@@ -361,6 +369,7 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
         member->settings[i] = setting->kind == KIND_PATH ? translate(launch, host, member, value)
                                                          : arena_string(arena, bytes_from_string(value));
     }
+
     member->settings[HOST_CONFIG_FILE] = path;
     member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
     member->client_cert = variable_path(launch, host, member, "ETCDCTL_CERT");

@@ -10,7 +10,7 @@ enum { FIELD_ADDRESS = 1, FIELD_STATE = 3, FIELD_INODE = 9 };
 
 #define STATE_LISTEN "0A"
 
-/* The kernel writes an address as hexadecimal words of 32 bits. "": the name is none. */
+/* Formats an address like /proc/net/tcp, as 32-bit hexadecimal words. Returns "" if `name` is no address. */
 static const char *kernel_address(struct arena *arena, const char *name)
 {
     uint32_t words[4];

@@ -14,7 +14,7 @@
 
 enum {
     TAIL_SIZE = 512 * 1024,
-    FOLD_REACH = 12, /* different lines that may stand between two that are folded */
+    FOLD_REACH = 12, /* how many lines back member_log_fold looks for a repetition */
 };
 
 #define FILE_TIME_STEP (20 * MILLISECOND)
@@ -62,7 +62,7 @@ static void take_line(void *context, const struct log_line *read)
 {
     const struct filling *filling = context;
     struct member_log *log = filling->log;
-    /* Only if some lines of the text have several records. */
+    /* The array fills up only if some lines of the text hold several records. Drop the oldest then. */
     if (log->count == filling->capacity)
         memmove(log->lines, log->lines + 1, --log->count * sizeof(log->lines[0]));
 
@@ -89,7 +89,7 @@ static void make_room(struct member_log *log)
     log->lines = lines;
 }
 
-/* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
+/* A zero byte ends a line, too. Zeros appear where an open file was truncated, or a crash lost some data. */
 static bool ends_line(uint8_t byte)
 {
     return byte == '\n' || byte == 0;
@@ -112,7 +112,7 @@ void member_log_parse(struct member_log *log, struct bytes text)
 
 /* ---- Folding ---- */
 
-/* The size of the number that begins here; 0: none does. An address of IPv4 is a name, not a number. */
+/* Returns the length of the number at the start of `text`, or 0. An IPv4 address does not count as a number. */
 static size_t number_size(const char *text)
 {
     size_t size = isdigit((unsigned char)*text) ? strspn(text, "0123456789.") : 0, dots = 0;
@@ -166,42 +166,45 @@ void member_log_fold(struct member_log *log)
 
 /* ---- Sources ---- */
 
-/* Takes the text of a source. If there are lines already, it adds only those that came after them: what
- * the process printed at its end, a later start that did not get as far as its log, and systemd's words.
- * `written` is the time of the last lines if they have none. Returns whether any line was added. */
+/* Adds the lines of one source and frees `text`. If the log has lines already, only later ones are added: what the
+ * process printed as it died, a start that failed before it could log, and systemd's messages. Trailing lines
+ * without a time get `written`. Returns whether any line was added. */
 static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
 {
     size_t first = log->count, kept = first;
-    struct buf raw = *text; /* etcd logs its command line and its variables */
+    struct buf raw = *text; /* mask passwords: etcd logs its command line and its variables */
     *text = (struct buf){0};
     secret_mask_text(text, buf_bytes(&raw));
     buf_deinit(&raw);
+
     member_log_parse(log, buf_bytes(text));
     buf_deinit(text);
     for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].voice != MEMBER_LOG_LOGGED;)
         log->lines[i].wall = log->lines[i].first_wall = written;
+
     for (size_t i = first; i < log->count; i++) {
         const struct member_log_line *line = &log->lines[i];
-        /* The times of files are coarse. */
+        /* A printed line has its file's modification time, which is coarse. */
         int64_t slack = line->voice == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
         if (first == 0 || kept > first || line->wall + slack > log->lines[first - 1].wall)
             log->lines[kept++] = *line;
     }
     log->count = kept;
+
     if (kept > first && name != NULL)
         log->source =
             arena_printf(log->arena, "%s%s%s", first > 0 ? log->source : "", first > 0 ? ", " : "", name);
     return kept > first;
 }
 
-/* 0: there is no such file. */
+/* Returns the file's modification time, or 0 if it does not exist. */
 static int64_t time_of(const char *path)
 {
     struct stat status;
     return stat(path, &status) != 0 ? 0 : status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
 }
 
-/* In the logs of k3s and k0s, most lines are those of Kubernetes. */
+/* Filters the shared log of k3s or k0s, in which most lines come from Kubernetes. */
 static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
 {
     static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
@@ -222,9 +225,9 @@ const char *host_log_failure(struct arena *arena, const char *path, int failure)
     return arena_printf(arena, "%s: %s", path, strerror(failure));
 }
 
-enum file_kind { FILE_OWN, FILE_SHARED, FILE_FRAMED /* of a container: each line has a time */ };
+enum file_kind { FILE_OWN, FILE_SHARED, FILE_FRAMED /* a container's log: each line has a time */ };
 
-/* `file` is the result of opening the path. */
+/* Adds the tail of `file`, the result of opening `path`. Returns whether any line was added. */
 static bool read_file(struct member_log *log, int file, const char *path, enum file_kind kind)
 {
     struct buf text = {0};
@@ -241,7 +244,7 @@ static void read_own_file(struct member_log *log, const struct host_member *memb
 {
     enum file_kind kind = member->has_shared_log && path != member->log_file ? FILE_SHARED : FILE_OWN;
     if (path[0] == 0 || read_file(log, host_member_open(member, path), path, kind) || log->count > 0) return;
-    /* logrotate leaves an empty file */
+    /* logrotate leaves an empty file behind, so try the rotated one. */
     const char *rotated = arena_printf(log->arena, "%s.1", path);
     int file = host_member_open(member, rotated);
     if (file >= 0) (void)read_file(log, file, rotated, kind);
@@ -255,6 +258,7 @@ static void read_container(struct member_log *log, const struct host *host, cons
         const char *path;
         int64_t written;
     } newest = {NULL, 0}, before = newest;
+
     for (size_t i = 0; i < paths.count; i++) {
         __typeof__(newest) file = {word_string(&paths, i), time_of(word_string(&paths, i))};
         if (file.written > 0 && file.written >= newest.written)
@@ -262,25 +266,28 @@ static void read_container(struct member_log *log, const struct host *host, cons
         else if (file.written > 0 && file.written >= before.written)
             before = file;
     }
+
     if (newest.path == NULL) {
         log->problem = arena_printf(log->arena, "%s%s %s", host->root, pattern,
                                     geteuid() == 0 ? "matches no file" : "needs sudo");
         return;
     }
+
     size_t own = log->count;
     if (before.path != NULL) (void)read_file(log, host_open(before.path), before.path, FILE_FRAMED);
     size_t first = log->count;
     if (own == 0) log->problem = NULL;
-    /* The words of the container before must not be taken for those of a silent one. */
+    /* If the newest container logged nothing, the previous one's lines must not be mistaken for its own. */
     if (!read_file(log, host_open(newest.path), newest.path, FILE_FRAMED)) {
         log->count = own;
         return;
     }
+
     log->lines[first].begins_container = own == 0;
     log->source = own == 0 ? newest.path : arena_printf(log->arena, "%s, %s", log->source, newest.path);
 }
 
-/* Without a unit, such as in a user's session, the lines are those of the process. */
+/* Reads the journal by unit or, if there is none (as in a user's session), by pid. */
 static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member,
                          int64_t timeout)
 {

@@ -1,7 +1,9 @@
-/* member_log: what a member of this host has logged, from its file, and from where its output goes: another file, the
- * files of its container, or the journal. `struct member_log` holds the last lines; member_log_stream goes further back.
+/* member_log: reads what a local member has logged: its log file, and its standard output, which may go to another
+ * file, to its container's log or to the journal. `struct member_log` holds the last lines in memory, and
+ * member_log_stream goes further back.
  *
- * Texts come from others and may hold any bytes but zero. */
+ * The texts are untrusted, and may hold any bytes but zero.
+ */
 #ifndef TOOLS_HOST_MEMBER_LOG_H
 #define TOOLS_HOST_MEMBER_LOG_H
 
@@ -10,11 +12,11 @@
 #include "tools/host/host.h"
 #include "tools/logs/log_line.h"
 
-enum { MEMBER_LOG_LINES_MAX = 2000 }; /* of each source */
+enum { MEMBER_LOG_LINES_MAX = 2000 }; /* lines kept from each source */
 
 enum member_log_voice {
-    MEMBER_LOG_LOGGED,  /* by the member, in a format with a time */
-    MEMBER_LOG_PRINTED, /* any other output: of its runtime, the loader, or a script around it */
+    MEMBER_LOG_LOGGED,  /* a log record of the member, with a timestamp */
+    MEMBER_LOG_PRINTED, /* other output, from the runtime, the loader or a script */
     MEMBER_LOG_SYSTEMD,
 };
 
@@ -24,44 +26,45 @@ struct member_log_line {
     enum member_log_voice voice;
     bool begins_container;
     const char *message;
-    const char *error;   /* the field of that name; "": none */
+    const char *error;   /* the record's "error" field, or "" */
     const char *details; /* all fields, the error first: "error=... took=1s" */
     /* After member_log_fold: for how many lines this one stands, and the time of the first. */
     size_t count;
     int64_t first_wall;
 };
 
-/* Zero-initialised is empty. */
+/* The last lines of a member's log. Zero-initialised is empty. */
 struct member_log {
     struct arena *arena;
     struct member_log_line *lines; /* oldest first */
     size_t count;
-    const char *source;  /* for people: paths, or "journalctl -u etcd.service" */
+    const char *source;  /* for display: paths, or "journalctl -u etcd.service" */
     const char *problem; /* why there are no lines; or NULL */
     bool is_cut;         /* the journal was not read to its end */
 };
 
 /* Fills an empty log. It may take seconds. */
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member);
-/* The same, but waits for the journal only so many nanoseconds. */
+/* Like member_log_read, but waits for the journal at most `timeout` nanoseconds. */
 void member_log_read_within(struct member_log *log, const struct host *host, const struct host_member *member,
                             int64_t timeout);
 /* Adds the last MEMBER_LOG_LINES_MAX lines of the text. */
 void member_log_parse(struct member_log *log, struct bytes text);
-/* Lets the last of nearby lines that differ only in their numbers stand for them all. Lines about different
- * peers or addresses stay apart. */
+/* Collapses nearby lines that differ only in their numbers into the last of them. Lines about different peers or
+ * addresses stay apart. */
 void member_log_fold(struct member_log *log);
 void member_log_deinit(struct member_log *log);
 
-/* Passes on all that this host has of the member's log since then, one source after the other: its own file and its
- * output, each with the rotated files first; its containers; its journal, with systemd's lines; and the kernel's lines about
- * killed processes and failed disks. A record that went to two of these comes once. Passwords are not masked.
+/* Streams the member's log from `since` on, one source after the other: its log file and its output, each with the
+ * rotated files first; its containers; its journal, with systemd's lines; and the kernel's lines about killed
+ * processes and failed disks. A record that went to two sources comes once. Passwords are not masked.
  *
- * Large files are entered by time, and their lines then have no `number`. A file that cannot be read gets on_end with a
- * problem, and so does "the log" if there is none. on_progress has no total. */
+ * In a large file it seeks to `since`, so the lines have no `number`. A file that cannot be read gets on_end with a
+ * problem, and so does "the log" if there is none. on_progress has no total.
+ */
 void member_log_stream(const struct host *host, const struct host_member *member, int64_t since,
                        const struct log_sink *sink);
-/* Appends the newest of the same lines as they were written, in the order of time: at most `limit` bytes, with passwords
+/* Appends the newest of member_log_stream's lines verbatim, sorted by time: at most `limit` bytes, with passwords
  * masked. Of the other programs in a shared log, it keeps what is fatal or mentions etcd. */
 void member_log_copy(const struct host *host, const struct host_member *member, int64_t since, size_t limit,
                      struct buf *text);

@@ -1,4 +1,4 @@
-/* All of a member's log since a given time. A *source* is one place to which it writes, with all its rotated files. */
+/* Reads all of a member's log since a given time. A source is one place to which it writes, with all rotated files. */
 #include "tools/host/member_log.h"
 
 #include "base/duration.h"
@@ -19,7 +19,7 @@
 
 enum { FILES_MAX = 4096, PROBE_SIZE = LOG_LINE_MAX, SEEK_PRECISION = 1024 * 1024 };
 
-#define DISORDER            MINUTE /* by which the lines of a file may be out of order */
+#define DISORDER            MINUTE /* how far the lines of a file may be out of order */
 #define JOURNAL_TIMEOUT_MIN (5 * SECOND)
 #define JOURNAL_TIMEOUT_MAX (2 * MINUTE)
 
@@ -45,23 +45,23 @@ struct search {
     int64_t since;
 
     enum source source;
-    struct buf files; /* its stored_files */
+    struct buf files; /* the files of the current source */
     struct {
-        int64_t first, last; /* of the member's own records */
+        int64_t first, last; /* the times of the member's first and last record */
         int64_t modified;
-        struct buf text; /* for a copy */
+        struct buf text; /* only for member_log_copy */
     } sources[SOURCES];
     const char *absence; /* why the likeliest source has nothing */
     bool has_found, is_stopped;
     uint64_t done;
 
-    /* For a stream. */
+    /* The state of member_log_stream. */
     const struct log_sink *sink;
     struct log_reader *reader;
     bool is_entered; /* the file is not read from its start */
     uint64_t lines;
 
-    /* For a copy. */
+    /* The state of member_log_copy. */
     size_t limit;
     struct buf excerpts;
     struct excerpt line;
@@ -115,7 +115,7 @@ static void pass_line(void *context, const struct log_line *read)
 
     struct log_line line = *read;
     line.wall = wall_of(search, read);
-    line.lacks_zone = false; /* it is this host's */
+    line.lacks_zone = false; /* the log was written in this host's time zone */
     if (search->is_entered) line.number = 0;
     search->lines++;
     search->sink->on_line(search->sink->context, &line);
@@ -161,7 +161,7 @@ static bool take_text(void *context, struct bytes text)
         return !search->is_stopped;
     }
 
-    /* Without \r, the reader's numbers of lines are those that find_line counts. */
+    /* Turn \r and zero into \n, so that the reader and find_line count the same lines. */
     struct buf *kept = &search->sources[search->source].text;
     uint8_t *added = buf_reserve(kept, text.size);
     for (size_t i = 0; i < text.size; i++)
@@ -238,7 +238,7 @@ static off_t find_start(const struct search *search, int file, const struct stor
     return low;
 }
 
-/* Returns a problem or NULL. */
+/* Reads the wanted part of a file, decompressing it if needed. Returns what went wrong, or NULL. */
 static const char *read_opened(struct search *search, int file, const struct stored_file *stored)
 {
     struct log_input *raw = log_input_of_file(file, NULL, NULL);
@@ -288,8 +288,8 @@ static void add_file(struct search *search, const char *path)
         buf_append(&search->files, &stored, sizeof(stored));
 }
 
-/* For etcd.log: etcd.log.1 and etcd.log-20260102 of logrotate, Docker and the kubelet, and etcd-2026-01-02T15-04-05.000.log
- * of etcd itself. They may be compressed. */
+/* Whether `name` is a rotated, perhaps compressed, copy of `current`. For etcd.log, these are etcd.log.1 and
+ * etcd.log-20260102 (logrotate, Docker, the kubelet), and etcd-2026-01-02T15-04-05.000.log (etcd itself). */
 static bool is_rotated(const char *name, const char *current)
 {
     const char *dot = strrchr(current, '.'), *extension = dot != NULL ? dot : "";
@@ -375,7 +375,7 @@ static void read_containers(struct search *search)
     read_files(search);
 }
 
-/* `option` may be NULL. Returns whether the journal has any such lines. */
+/* Reads the journal's lines that `match` selects; `option` may be NULL. Returns whether there were any. */
 static bool read_journal(struct search *search, enum source source, const char *match, const char *option)
 {
     int64_t now = clock_wall(), since = search->since > SECOND ? search->since : SECOND;
@@ -435,7 +435,7 @@ void member_log_stream(const struct host *host, const struct host_member *member
         &(struct search){.host = host, .member = member, .since = since, .sink = sink, .limit = SIZE_MAX});
 }
 
-/* ---- A copy ---- */
+/* ---- Copying the log ---- */
 
 /* Ends the current excerpt before the line with this number, and begins the next. */
 static void find_line(struct search *search, uint64_t number)
@@ -476,7 +476,7 @@ static void mark_source(struct search *search, enum source source)
     log_reader_finish(reader);
     find_line(search, UINT64_MAX);
 
-    /* An output with nothing but a panic has only the time of its file. */
+    /* If no line has a time, as in a file with only a panic, use the file's modification time. */
     struct excerpt *lines = (void *)search->excerpts.data;
     for (size_t i = first; search->line.wall == 0 && i < search->excerpts.size / sizeof(*lines); i++)
         lines[i].wall = modified;

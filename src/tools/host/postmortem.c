@@ -23,7 +23,7 @@
 enum {
     KERNEL_LOG_MAX = 4 * 1024 * 1024,
     KERNEL_RECORD_MAX = 8192,
-    DISK_FULL_BYTES = 64 * 1000 * 1000, /* the next segment of the log does not fit */
+    DISK_FULL_BYTES = 64 * 1000 * 1000, /* with less space, the next WAL segment does not fit */
 };
 
 /* Clocks of the kernel and of the journal may differ a little. */
@@ -39,7 +39,7 @@ enum {
 
 struct inquest {
     const struct host *host;
-    const struct host_member *member; /* NULL: none is known */
+    const struct host_member *member; /* NULL if no local member matches */
     struct arena *arena;
     struct facts *facts;
     struct member_log log;
@@ -58,9 +58,9 @@ static const char *quote(const struct inquest *inquest, const struct member_log_
 
 /* ---- The kernel ---- */
 
-/* The kernel's last word on having killed the member. */
+/* The most recent OOM kill of the member. */
 struct kill {
-    const char *text; /* NULL: none */
+    const char *text; /* NULL if no kill was found */
     int64_t wall;
 };
 
@@ -90,7 +90,7 @@ static int64_t boot_time(const struct inquest *inquest)
     return boot == NULL ? 0 : (uint32_t)strtoul(boot + strlen("btime "), NULL, 10) * SECOND;
 }
 
-/* Reads records "LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT". Returns false if the device cannot be opened. */
+/* Searches /dev/kmsg ("LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT") for kills. Returns false if it cannot be opened. */
 static bool read_ring(const struct inquest *inquest, struct kill *kill)
 {
     struct arena *arena = inquest->arena;
@@ -99,12 +99,14 @@ static bool read_ring(const struct inquest *inquest, struct kill *kill)
                      ? -1
                      : open(host_path(inquest->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (device < 0) return false;
+
     struct buf text = {0};
     for (ssize_t size = 1; size > 0 && text.size < KERNEL_LOG_MAX;) {
         size = read(device, buf_reserve(&text, KERNEL_RECORD_MAX), KERNEL_RECORD_MAX);
         if (size > 0) text.size += (size_t)size;
     }
     close(device);
+
     struct words lines = host_split(arena, buf_bytes(&text), '\n');
     buf_deinit(&text);
     for (size_t i = 0; i < lines.count; i++) {
@@ -116,7 +118,7 @@ static bool read_ring(const struct inquest *inquest, struct kill *kill)
     return true;
 }
 
-/* A kill before the last run began is an old story. */
+/* Finds the OOM kill that ended the last run. Earlier kills are ignored. */
 static struct kill find_kill(const struct inquest *inquest)
 {
     struct kill kill = {NULL, 0};
@@ -142,7 +144,7 @@ static struct kill find_kill(const struct inquest *inquest)
 
 /* ---- The ports ---- */
 
-/* The process that listens at one of these addresses of the member, which does not run; NULL: none does. */
+/* Describes the process that holds one of the stopped member's addresses. Returns NULL if all are free. */
 static const char *find_listener(const struct inquest *inquest, const char *addresses)
 {
     struct words urls = host_split(inquest->arena, bytes_from_string(addresses), ',');
@@ -185,7 +187,7 @@ static struct fact look_at_disk(struct arena *arena, const char *directory)
                                               (disk.f_flag & ST_RDONLY) != 0 ? ", read-only" : "")};
 }
 
-/* Counts the segments of the log, and finds when one was last written. */
+/* Counts the WAL segments, and finds when one was last written. */
 static size_t count_segments(struct arena *arena, const char *directory, int64_t *written)
 {
     size_t count = 0;
@@ -208,14 +210,16 @@ static struct fact read_data(struct arena *arena, const struct host_member *memb
     const char *directory = member->settings[HOST_DATA_DIR], *log = member->settings[HOST_WAL_DIR];
     struct stat database;
     int64_t written = 0;
-    /* The way into a container has ended with its process. */
+    /* A path through /proc/PID/root is gone once the process has exited. */
     if (directory[0] == 0 || (member->pid == 0 && strstr(directory, arena_printf(arena, "/proc/%d/root/",
                                                                                  member->last_pid)) != NULL))
         return (struct fact){.kind = F_NONE};
+
     bool has_database = stat(arena_printf(arena, "%s/member/snap/db", directory), &database) == 0;
     if (!has_database && errno == EACCES)
         return (struct fact){.kind = F_HOST_DATA,
                              .text = arena_printf(arena, "data directory %s needs sudo", directory)};
+
     size_t segments =
         count_segments(arena, log[0] != 0 ? log : arena_printf(arena, "%s/member/wal", directory), &written);
     if (!has_database && segments == 0)
@@ -234,7 +238,7 @@ static struct fact read_data(struct arena *arena, const struct host_member *memb
 
 enum { STORAGE_FACTS = 3 };
 
-/* Those that cannot be known have no kind. */
+/* Checks the WAL's disk, the data disk and the data directory. A fact that cannot be determined is F_NONE. */
 static void look_at_storage(struct arena *arena, const struct host_member *member,
                             struct fact found[STORAGE_FACTS])
 {
@@ -282,7 +286,7 @@ static const char *how_to_start(const struct inquest *inquest)
     return "the kubelet starts it by itself";
 }
 
-/* The log ends before the boot. */
+/* Detects a member that has not run since the host booted, and whether its unit is disabled. */
 static void look_at_boot(const struct inquest *inquest)
 {
     const struct member_log *log = &inquest->log;
@@ -290,14 +294,14 @@ static void look_at_boot(const struct inquest *inquest)
     int64_t boot = boot_time(inquest), last = log->count == 0 ? 0 : log->lines[log->count - 1].wall;
     if (last == 0 || last + CLOCK_SLACK >= boot) return;
     STATE(HOST_BOOTED, .value = (double)(clock_wall() - boot) / 1e9);
-    /* wants, requires */
+    /* The pattern matches the folders *.wants and *.requires. */
     if (unit[0] != 0 &&
         host_glob(inquest->host, inquest->arena, TEXT("/etc/systemd/system/*.[wr][ae]*s/%s", unit)).count ==
             0)
         STATE(HOST_DISABLED, .text = unit);
 }
 
-/* The log tells what was, and the host what is now. */
+/* Compares a port conflict in the log with who holds the member's ports now. */
 static void look_at_ports(const struct inquest *inquest, const struct ending *ending)
 {
     const char *const *settings = inquest->member->settings;
@@ -313,8 +317,8 @@ static void look_at_ports(const struct inquest *inquest, const struct ending *en
         STATE(HOST_PORT_FREE, .text = address);
 }
 
-/* If something listens at its port, that may be the member under another name, unless its log says otherwise. Returns
- * whether it is gone. */
+/* Adds the facts about a member without a process, and returns whether it is really gone. If something listens at
+ * its port, that may be the member under another name, unless its log says otherwise. */
 static bool look_at_end(const struct inquest *inquest, const struct postmortem_subject *subject)
 {
     const struct member_log *log = &inquest->log;
@@ -323,6 +327,7 @@ static bool look_at_end(const struct inquest *inquest, const struct postmortem_s
     if (!subject->is_refused && !(subject->is_unstarted && ending.line != NULL) &&
         ending.sign != SIGN_PORT_TAKEN)
         return false;
+
     STATE(HOST_GONE);
     if (ending.kind == ENDING_ERROR)
         STATE(HOST_ERROR, .text = ending.cause, .sign = ending.sign);
@@ -331,11 +336,13 @@ static bool look_at_end(const struct inquest *inquest, const struct postmortem_s
     if (ending.prelude != NULL && ending.prelude != ending.line)
         STATE(HOST_PRELUDE, .text = quote(inquest, ending.prelude));
     if ((sign_entry(ending.sign)->effects & NO_START) == 0) STATE(START_HINT, .text = how_to_start(inquest));
+
     const char *kill =
         ending.kind == ENDING_UNKNOWN || ending.kind == ENDING_ABRUPT || ending.sign == SIGN_NO_MEMORY
             ? find_kill(inquest).text
             : NULL;
     if (kill != NULL) STATE(HOST_KILL, .text = kill, .sign = SIGN_NO_MEMORY);
+
     if (inquest->member->mistake[0] != 0) STATE(HOST_MISTAKE, .text = inquest->member->mistake);
     if (ending.sign == SIGN_WRONG_FLAGS || ending.sign == SIGN_FLAGS_REFUSED ||
         ending.sign == SIGN_WRONG_PEERS || ending.sign == SIGN_PORT_TWICE)
@@ -344,6 +351,7 @@ static bool look_at_end(const struct inquest *inquest, const struct postmortem_s
     if (installer_is_parked(inquest->host, inquest->member))
         STATE(HOST_PARKED, .text = host_plain_path(inquest->host, inquest->member->origin));
     if (log->count == 0 && geteuid() != 0) STATE(HOST_DENIED);
+
     look_at_ports(inquest, &ending);
     look_at_boot(inquest);
     look_at_storage(inquest->arena, inquest->member, storage);
@@ -362,33 +370,37 @@ static const struct member_log_line *find_step(const struct inquest *inquest, en
     return NULL;
 }
 
-/* Why a member that waits at its start does not get together with the others. That one of them is down says least. */
+/* Finds out why a starting member cannot reach its peers. An unreachable peer is the least specific reason. */
 static void look_at_peers(const struct inquest *inquest)
 {
     const struct member_log_line *waits = find_step(inquest, SIGN_RUN_WAITS),
                                  *told = find_step(inquest, SIGN_RUN_HEARS_END);
     int best = 0;
     if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
+
     STATE(HOST_WAITS, .text = quote(inquest, waits));
     if (told != NULL) STATE(HOST_PEER_ENDED, .text = told->error);
+
     for (size_t i = inquest->log.count; i-- > inquest->run;) {
         const struct member_log_line *line = &inquest->log.lines[i];
         if (line->level < LOG_WARN || clock_wall() - line->wall >= RECENT ||
             sign_of(AT_LINE, line->message) == SIGN_RUN_REFUSES_CLIENT)
             continue;
+
         enum sign sign = sign_of(AT_PEER, line->error[0] != 0 ? line->error : line->message);
         Cetcdpb__Resource resource = sign_entry(sign)->resource;
         int weight = resource == CETCDPB__RESOURCE__UNSPECIFIED ? 0
                      : resource == CETCDPB__RESOURCE__LINK      ? 1
                      : sign == SIGN_PEER_ALERT                  ? 2
                                                                 : 3;
+
         if (weight <= best) continue;
         best = weight;
         STATE(HOST_HINDRANCE, .text = quote(inquest, line), .sign = sign);
     }
 }
 
-/* A lock counts in the log if only further attempts follow it. */
+/* Detects a database that another process has locked. A logged conflict counts if only retries follow it. */
 static void look_at_locks(const struct inquest *inquest)
 {
     const struct member_log *log = &inquest->log;
@@ -409,29 +421,33 @@ static void look_at_process(const struct inquest *inquest, const struct postmort
     const struct member_log *log = &inquest->log;
     const struct member_log_line *stop = subject->is_refused ? find_step(inquest, SIGN_RUN_STOPS) : NULL;
     const struct host_url url = host_url_parse(inquest->arena, subject->endpoint);
+
     STATE(HOST_PROCESS, .text = TEXT("%d", member->pid));
     if (log->count > 0) STATE(HOST_LAST_LINE, .text = quote(inquest, &log->lines[log->count - 1]));
     if (member->is_stopped) STATE(HOST_STOPPED);
     if (member->tracer > 0) STATE(HOST_TRACED, .text = TEXT("%d", member->tracer));
     if (member->is_frozen) STATE(HOST_FROZEN);
+
     if (stop != NULL && stop->wall != 0 && clock_wall() - stop->wall > STOP_USUAL)
         STATE(HOST_STOP_HANGS, .value = (double)(clock_wall() - stop->wall) / 1e9);
     if (subject->is_refused && host_is_listened_at(inquest->host, inquest->arena, member->pid, &url))
         STATE(HOST_LISTENS);
+
     if (ending_has_served(log, inquest->run, log->count) || !(subject->is_late || subject->is_refused))
         return;
     if (subject->is_late) {
         look_at_peers(inquest);
         look_at_locks(inquest);
     }
+
     const struct ending before = ending_before(log, inquest->run, inquest->arena);
     if (before.kind >= ENDING_ABRUPT && clock_wall() - before.line->wall <= RESTART_REACH)
         STATE(HOST_RUN_BEFORE, .text = before.cause, .sign = before.sign);
 }
 
-/* ---- The whole ---- */
+/* ---- Running the checks ---- */
 
-/* Returns whether the member is gone. */
+/* Reads the member's log and adds the facts about it. Returns whether the member is gone. */
 static bool look_at_member(struct inquest *inquest, const struct postmortem_subject *subject)
 {
     const struct host_member *member = inquest->member;
@@ -447,7 +463,7 @@ static bool look_at_member(struct inquest *inquest, const struct postmortem_subj
     return false;
 }
 
-/* Whether this host's member is now reached in another way than the one that was found. */
+/* Whether the local member now needs another endpoint or other TLS settings than those found earlier. */
 static bool has_changed(const struct inquest *inquest, const char *endpoint, bool was_complete)
 {
     struct arena *arena = inquest->arena;
@@ -489,7 +505,7 @@ static void hold_inquest(struct inquest *inquest, const struct postmortem_subjec
     if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
         has_changed(inquest, subject->endpoint, obstacle == NULL))
         return;
-    /* The member that is meant may be down just because it has no address to connect to. */
+    /* Without an endpoint nothing matches, yet a missing address may be the very reason why the member is down. */
     if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
     bool has_others =
@@ -524,6 +540,7 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
                    (!member->metrics.good && member->metrics.trouble == MODEL_REFUSED) ||
                    status->sign == SIGN_NO_SOCKET;
     bool says_nothing = status->trouble == MODEL_HANGS || status->trouble == MODEL_UNREACHABLE;
+
     struct postmortem_subject subject = {.serial = member->serial,
                                          .cluster_id = member->cluster_id,
                                          .lacks_login = is_silent && failure_is_refusal(status->trouble),
@@ -537,6 +554,7 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
                                          .is_learner = member->is_learner,
                                          .is_guess =
                                              is_silent && member->from_user && model->members_up == 0};
+
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
     memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
     for (size_t i = 0; i < model->member_count; i++)

@@ -1,6 +1,6 @@
-/* postmortem: what this host shows about a member that does not serve: the end of its log, the kernel's record of
- * processes that it has killed, its ports, its disk and its data directory. It concludes nothing. The result is the
- * HOST_ facts of tools/triage/facts/facts.def, as text, so that it can be recorded. Only the member's last run counts. */
+/* postmortem: collects local evidence on why a member does not serve: the end of its log, the kernel's OOM kills,
+ * its ports, its disk and its data directory. Only the member's last run counts. It draws no conclusions: the result
+ * is the HOST_ facts of tools/triage/facts/facts.def, as text so that it can be recorded. */
 #ifndef TOOLS_HOST_POSTMORTEM_H
 #define TOOLS_HOST_POSTMORTEM_H
 
@@ -8,40 +8,41 @@
 #include "tools/host/host.h"
 #include "tools/triage/collect/model.h"
 
-/* A row of the model, copied, so that another thread can work on it. */
+/* A copy of what the model knows about one member, so that another thread can work on it. */
 struct postmortem_subject {
     uint64_t serial, cluster_id;
     char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
-    char name[MODEL_TEXT]; /* if other members advertise the endpoint, too; otherwise "" */
-    bool is_silent;        /* otherwise there is nothing to explain */
-    bool is_refused;       /* nothing listens there */
-    bool is_mute;          /* something does, but it has never answered as a member does */
-    bool is_late;          /* what listens there says nothing at all */
-    bool lacks_login;      /* it is silent only for this user */
-    bool is_unstarted;     /* it is in the member list, and has never served */
-    bool is_learner;       /* it may answer, and still refuse to list the members */
-    bool is_guess;         /* it is an endpoint from the command line, and no member answers */
-    bool is_found;         /* for the caller to set: that endpoint was taken from this host, some time ago */
+    char name[MODEL_TEXT]; /* set only if other members advertise the same endpoint */
+    bool is_silent;        /* the member does not answer, which is what needs explaining */
+    bool is_refused;       /* nothing listens at the endpoint */
+    bool is_mute;          /* something listens, but has never answered like a member */
+    bool is_late;          /* requests to the endpoint time out */
+    bool lacks_login;      /* the member only refuses this user */
+    bool is_unstarted;     /* the member is listed, but has never served */
+    bool is_learner;       /* a learner may answer, yet refuse to list the members */
+    bool is_guess;         /* the endpoint is from the command line, and no member answers */
+    bool is_found;         /* set by the caller: host_choose found the endpoint earlier */
 };
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);
-/* Appends nothing if the host cannot tell more than the network. `obstacle` is the note of the host_access if
- * that was not complete, else NULL. It may take seconds. */
+/* Appends the facts about a silent member; none if the host shows no more than the network. `obstacle` is
+ * host_access.note if that access was incomplete, else NULL. It may take seconds. */
 void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
                       struct buf *out);
-/* For examine_hooks: puts the accounts of all silent members, and the survey (survey.h), into the model. */
+/* The context of postmortem_explain, a hook for examine_look. The hook adds the postmortems of all silent members,
+ * and the survey (survey.h), to the model. */
 struct postmortem {
-    struct host host; /* is scanned when that is first needed */
+    struct host host; /* scanned on first use */
     bool is_scanned;
     const char *obstacle;
-    uint64_t occasion; /* of the last survey */
-    /* For the logs of members that answer, in all surveys together. 0: each survey may take seconds. */
+    uint64_t occasion; /* survey_fingerprint at the last survey */
+    /* The time that all surveys together may spend on the logs of answering members. With 0, each may take seconds. */
     int64_t log_budget;
     int64_t log_spent;
 };
 int64_t postmortem_explain(void *context, struct model *model);
 
-/* The member's settings, its process, disk and data directory, a line for each. */
+/* Appends the member's settings, its process, disk and data directory, a line for each. */
 void postmortem_describe(const struct host_member *member, struct buf *out);
 
 #endif

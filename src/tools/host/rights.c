@@ -1,4 +1,4 @@
-/* Opens what a member names with the rights of the member's user. */
+/* Opens the files that a member names with the privileges of its user, so that it cannot make root read others. */
 #include "tools/host/host_internal.h"
 
 #include <dirent.h>
@@ -25,7 +25,7 @@ uid_t host_sudoer(void)
     return sudoer == NULL ? 0 : (uid_t)strtoul(sudoer, NULL, 10);
 }
 
-/* glibc's functions would change all threads, so these are the system calls. */
+/* This uses raw system calls, because glibc's wrappers would change the ids of all threads. */
 struct host_loan host_borrow_rights(const struct host_user *user)
 {
     struct host_loan loan = {.own.group = getegid(), .was_dumpable = prctl(PR_GET_DUMPABLE) == 1};
@@ -58,8 +58,8 @@ static int refuse(int file, int reason)
     return -1;
 }
 
-/* Without the user's rights, the owner of the file has to tell. A service also reads the files of others, but
- * never gets a private one of this user. */
+/* Judges by the file's owner, for when this program cannot act as the member's user. A trusted member may also read
+ * files of others, but never a private file of the user who runs this program. */
 static bool may_be_read_by(const struct host_member *member, const struct stat *file)
 {
     return file->st_uid == member->user.id ||
@@ -75,13 +75,13 @@ static int open_as_user(const struct host_member *member, const char *path)
     if (file < 0) return -1;
     struct stat status;
     struct statfs system;
-    /* /proc/self would be this program, whoever it acts for. */
+    /* Refuse /proc: /proc/self would expose this program, whichever user it acts as. */
     bool is_fit = fstat(file, &status) == 0 && fstatfs(file, &system) == 0 &&
                   system.f_type != PROC_SUPER_MAGIC && (has_rights || may_be_read_by(member, &status));
     return is_fit ? file : refuse(file, EPERM);
 }
 
-/* The member's user may own a folder on the way, and put a link there. */
+/* Opens a path that has no symbolic link in it. The member's user may own a folder on the way, and plant one. */
 static int open_without_links(const char *path)
 {
     char link[DESCRIPTOR_PATH_SIZE], reached[PATH_MAX] = "";
@@ -103,7 +103,7 @@ int host_member_open(const struct host_member *member, const char *path)
     return -1;
 }
 
-/* The folder may be a link to a private one, so no file is named unless it could be opened. */
+/* The folder may be a link to a private one, so errors never reveal the name of a file in it. */
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
                                     host_file_fn *take, void *context)
 {
@@ -128,7 +128,7 @@ const char *host_member_read_folder(const struct host_member *member, const char
     return count > FOLDER_ENTRIES_MAX ? arena_printf(arena, "%s has too many files", folder) : NULL;
 }
 
-/* A session may look for its member again and again, so a file keeps its descriptor. */
+/* A session may search for its member many times, so a file that is pinned already reuses its descriptor. */
 const char *host_pin(struct arena *arena, int file)
 {
     static _Thread_local int pins[PINS_MAX];

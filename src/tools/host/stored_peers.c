@@ -9,17 +9,17 @@
 
 #include <unistd.h>
 
-enum { SEGMENTS_MAX = 2 }; /* the newest ones; each takes a tenth of a second */
+enum { SEGMENTS_MAX = 2 }; /* only the newest are read, at 0.1 s each */
 
 struct replay {
     const struct host_member *member;
     struct arena *arena;
     struct cluster *cluster;
-    uint64_t index; /* of the last entry that `cluster` reflects */
+    uint64_t index; /* the last entry applied to `cluster` */
     bool has_gap;
 };
 
-/* Frees the error. */
+/* Returns whether there was no error, and frees the error otherwise. */
 static bool succeeds(struct error *error)
 {
     bool is_good = error == NULL;
@@ -55,7 +55,7 @@ static void take_entry(struct replay *replay, const struct raft_entry *entry)
     cluster_change_deinit(&change);
 }
 
-/* Takes the entries behind the index `after`. Returns whether the segment was read to its end. */
+/* Applies the entries after index `after`. Returns whether the segment was read to its end. */
 static bool read_segment(struct replay *replay, const char *path, uint64_t after)
 {
     struct wal_source source = {.path = path};

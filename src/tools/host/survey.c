@@ -20,7 +20,8 @@ bool survey_is_alone(const struct survey *survey)
 
 /* ---- The last minute of the log ---- */
 
-/* A health check or a port scanner is rejected too, but shows no certificate. */
+/* Turns a log line into a fact, or F_NONE. A rejected caller counts only if it presented a certificate, which health
+ * checks and port scanners do not. */
 static struct fact fact_of(const struct survey *survey, const struct member_log_line *line)
 {
     const char *words = ending_quote(survey->arena, line);
@@ -43,12 +44,12 @@ static struct fact fact_of(const struct survey *survey, const struct member_log_
     return (struct fact){.kind = F_NONE};
 }
 
-/* A trouble is present if its line comes again and again, and the next one is not overdue. */
+/* Reports the problems that the log repeats, as long as the next repetition is not overdue. */
 static void survey_log(const struct survey *survey)
 {
     static const struct {
         enum fact_kind kind;
-        int64_t pause; /* clients back off; members do not */
+        int64_t pause; /* the longest gap between repetitions; clients back off */
     } troubles[] = {{F_HOST_REJECTS, MINUTE / 2},
                     {F_HOST_CALLED, MINUTE / 2},
                     {F_HOST_PEER_TLS, 10 * SECOND},
@@ -76,7 +77,8 @@ static void survey_log(const struct survey *survey)
     }
 }
 
-/* The folder of a process gets its time when it is first looked at, which is never before the start. */
+/* Notes a process that started before its certificates were renewed. Without a start in the log it uses the time of
+ * /proc/PID, which is set on first access and so is never too early. */
 static void survey_start(const struct survey *survey)
 {
     const struct member_log *log = &survey->log;
@@ -92,7 +94,7 @@ static void survey_start(const struct survey *survey)
     if (started < survey->renewed) STATE(HOST_STARTED, .value = (double)started / 1e9);
 }
 
-/* ---- The whole ---- */
+/* ---- Running the survey ---- */
 
 static bool is_client_of(const struct survey *survey, const struct host_api_server *server)
 {
@@ -116,7 +118,7 @@ static void read_log(struct survey *survey)
         STATE(HOST_LOG_CUT, .text = "the newest lines of the log on this host, since journalctl is slow");
 }
 
-/* k3s and RKE2 add and remove their members themselves. */
+/* Adds the commands that replace this member. k3s and RKE2 get none, since they manage their members themselves. */
 static void survey_replacement(const struct survey *survey)
 {
     const struct host_member *member = survey->member;
@@ -192,7 +194,7 @@ void survey_write(struct host *host, const struct postmortem_subject *subjects, 
     }
 }
 
-/* A member that answers mostly has unlisted peers because they were removed, and their hosts may be gone. */
+/* An answering member gets short timeouts: its unlisted peers were probably removed, and their hosts may be gone. */
 struct survey_terms survey_terms_of(const struct model *model)
 {
     int64_t dial = collect_dial_timeout(&model->intent), delay = model->own_delay;

@@ -16,7 +16,7 @@ enum { FILES_MAX = 32, SPARES_LISTED = 4 };
 struct file {
     const char *path;
     enum certificate_role role;
-    enum certificate_state state; /* apart from its dates */
+    enum certificate_state state; /* ignores the validity dates */
     STACK_OF(X509) * chain;
     int64_t written;
     bool is_leftover; /* no setting names it, and the installer does not use it */
@@ -26,7 +26,7 @@ struct inventory {
     struct survey *survey;
     struct file files[FILES_MAX];
     size_t count;
-    STACK_OF(X509) * relied_on; /* borrowed from the files: those on the way from a certificate to its CA */
+    STACK_OF(X509) * relied_on; /* the certificates in verified chains; borrowed from `files` */
 };
 
 static int64_t seconds_of(const ASN1_TIME *time)
@@ -37,12 +37,12 @@ static int64_t seconds_of(const ASN1_TIME *time)
 
 /* ---- Reading and checking ---- */
 
-/* Returns NULL if there is no path. A file that has several roles counts in its first one. */
+/* Reads a certificate file into the inventory; NULL if there is no path. A file keeps the first of its roles. */
 static struct file *add_file(struct inventory *inventory, const char *path, enum certificate_role role)
 {
     const struct survey *survey = inventory->survey;
     if (path == NULL || path[0] == 0 || inventory->count == FILES_MAX) return NULL;
-    /* The way into a container has ended with its process. */
+    /* A path through /proc/PID/root is gone once the process has exited. */
     if (survey->member->pid == 0 && host_starts_with(host_plain_path(survey->host, path), "/proc/"))
         return NULL;
     for (size_t i = 0; i < inventory->count; i++)
@@ -64,7 +64,7 @@ static struct file *add_file(struct inventory *inventory, const char *path, enum
     return file;
 }
 
-/* The dates are judged for each certificate by itself. */
+/* A verification callback that ignores validity dates, which row_of checks for each certificate separately. */
 static int ignore_dates(int is_good, X509_STORE_CTX *context)
 {
     int error = X509_STORE_CTX_get_error(context);
@@ -76,7 +76,7 @@ static int compare_ends(const X509 *const *a, const X509 *const *b)
     return ASN1_TIME_compare(X509_get0_notAfter(*b), X509_get0_notAfter(*a));
 }
 
-/* True also if that cannot be known. Of two copies of a CA, the one that lasts longer counts. */
+/* Whether the file verifies against the CAs; true if there are none. Of two copies of a CA, the longer-lived counts. */
 static bool is_vouched_for(struct inventory *inventory, const struct file *file,
                            const struct file *authorities)
 {
@@ -115,8 +115,8 @@ static enum certificate_state check_key(const struct survey *survey, const struc
 }
 
 enum pair_trait {
-    SERVES = 1 << 0,   /* otherwise it is shown by the side that connects */
-    KNOWN_CA = 1 << 1, /* otherwise the other side may trust other authorities than this host does */
+    SERVES = 1 << 0,   /* a server certificate, not a client's */
+    KNOWN_CA = 1 << 1, /* the other side is known to trust the same CAs as this host */
     LEFTOVER = 1 << 2,
 };
 
@@ -127,7 +127,7 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     struct file *file = add_file(inventory, pair.cert, role);
     if (file == NULL || ((traits & LEFTOVER) != 0 && inventory->count == known)) return;
     file->is_leftover = (traits & LEFTOVER) != 0;
-    if (file->role == CERTIFICATE_OF_CA) file->role = role; /* it vouches for itself */
+    if (file->role == CERTIFICATE_OF_CA) file->role = role; /* a self-signed certificate */
     if (file->state > CERTIFICATE_NOT_CHECKED) return;
 
     uint32_t use = (traits & SERVES) != 0 ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
@@ -160,7 +160,7 @@ static enum certificate_role installed_role(const struct survey *survey, const c
     return CERTIFICATE_ROLES;
 }
 
-/* The certificates of clients that lie in the usual places. */
+/* Adds the client certificates that are in the usual places. */
 static void add_clients(struct inventory *inventory, const struct file *ca)
 {
     const struct survey *survey = inventory->survey;
@@ -206,7 +206,7 @@ static void take_inventory(struct inventory *inventory)
 
 /* ---- The result ---- */
 
-/* A bundle may keep CAs that nothing here relies on any more. */
+/* Whether the certificate at this position of a file is in use. A bundle may hold CAs that no longer are. */
 static bool is_needed(const struct inventory *inventory, const struct file *file, int at)
 {
     if (file->is_leftover) return false;
@@ -238,7 +238,8 @@ static struct model_certificate row_of(const struct inventory *inventory, const 
     return row;
 }
 
-/* With its own key, a CA stays the issuer of all that it has signed. "": that is not possible here. */
+/* Returns a command that extends a CA with its own key, which keeps all that it has signed valid. Returns "" if that
+ * is not possible on this host. */
 static const char *extend_authority(const struct survey *survey, const struct file *file)
 {
     const char *dot = strrchr(file->path, '.');
@@ -313,7 +314,7 @@ void survey_certificates(struct survey *survey)
             if (row.role == CERTIFICATE_OF_CA) authority = file;
             *(row.role == CERTIFICATE_OF_CA ? &authorities : &leaves) += 1;
             are_renewable &= row.role == CERTIFICATE_OF_CA || row.state < CERTIFICATE_WRONG_USE;
-            /* No installer makes these. */
+            /* No installer renews the files of --client-cert-file and --peer-client-cert-file. */
             are_renewable &=
                 file->path != settings[HOST_CLIENT_CERT] && file->path != settings[HOST_PEER_CLIENT_CERT];
         }

@@ -1,4 +1,4 @@
-/* What the parts of the survey share. */
+/* The state that the parts of the survey (survey.h) share, and shorthands for functions that have a `survey`. */
 #ifndef TOOLS_HOST_SURVEY_INTERNAL_H
 #define TOOLS_HOST_SURVEY_INTERNAL_H
 
@@ -13,20 +13,20 @@
 #define TEXT(...)        arena_printf(survey->arena, __VA_ARGS__)
 #define STEP(name)       installer_step(survey->host, survey->member, INSTALLER_##name, survey->arena)
 
-/* Of one member. */
+/* The survey of one local member. */
 struct survey {
     const struct host *host;
     const struct host_member *member;
-    const struct postmortem_subject *subject, *rows; /* its own row, and all */
+    const struct postmortem_subject *subject, *rows; /* this member, and all members of the model */
     size_t row_count;
     struct survey_terms *terms;
-    struct host_api_server api_server; /* if it is this member's client */
+    struct host_api_server api_server; /* set only if the API server uses this member */
     struct member_log log;
-    int64_t renewed; /* wall; when the newest of the certificates was written */
+    int64_t renewed; /* when the newest certificate was written; wall clock */
 
     struct arena *arena;
     struct facts *facts;
-    struct buf *out; /* for the lines that are no facts */
+    struct buf *out; /* takes the report's lines other than facts */
 };
 
 void survey_certificates(struct survey *survey);

@@ -1,5 +1,6 @@
-/* Asks the peers that this host knows of, and that the member list lacks, for their own list. If the member here is silent,
- * that tells where the cluster can be asked. If it answers, it shows whether the member has left its cluster behind. */
+/* Asks the peers that this host knows of, but that the member list lacks, for their own member list. If the local
+ * member is silent, the answer shows where the cluster can be reached. Otherwise it shows whether the local member
+ * has split from its cluster. */
 #include "tools/host/survey_internal.h"
 
 #include "base/duration.h"
@@ -16,14 +17,14 @@
 
 enum { PEERS_MAX = 12, LIST_BYTES_MAX = 256 * 1024 };
 
-/* One question for the member list, and its answer. */
+/* One request for a peer's member list, and its answer. */
 struct inquiry {
     const struct survey *survey;
     const char *url;
     bool is_over;
-    bool is_verified;                    /* by TLS, against the member's CA */
+    bool is_verified;                    /* TLS has verified the peer against the member's CA */
     uint64_t cluster_id;                 /* 0: no answer */
-    struct words peer_urls, client_urls; /* one of each for a member; "": it has none */
+    struct words peer_urls, client_urls; /* one entry per member in each; "" for a missing URL */
 };
 
 static bool has_url(const struct words *urls, const char *url)
@@ -43,7 +44,8 @@ static struct words own_peer_urls(const struct survey *survey)
     return host_split(survey->arena, bytes_from_string(urls), ',');
 }
 
-/* Any user of this host can take the port of a member that is down, and name endpoints that would get the password. */
+/* Whether an untrusted local user may be behind the URL. Anybody can take the port of a stopped member, and name
+ * endpoints that would then receive the password. */
 static bool is_strangers(const struct survey *survey, const char *url)
 {
     const struct peer_users trusted = host_trusted_users(survey->host);
@@ -75,7 +77,7 @@ static void add_logged(const struct survey *survey, const struct member_log *log
     }
 }
 
-/* A run names its peers in its first lines, unless it crashes before. */
+/* Searches the start of each container's log for peers. A run logs them early, unless it crashes first. */
 static void add_from_old_containers(const struct survey *survey, struct words *urls)
 {
     enum { FILES_MAX = 64, HEAD_BYTES = 128 * 1024 };
@@ -96,7 +98,8 @@ static void add_from_old_containers(const struct survey *survey, struct words *u
     }
 }
 
-/* The flags of a cluster's first member name only itself. Its data and its logs have those that joined later. */
+/* Collects the peer URLs that the model lacks. The flags of a cluster's first member name only itself, so its data
+ * and logs are searched, too. */
 static struct words unknown_peers(const struct survey *survey, const struct words *stored)
 {
     struct words urls = {0},
@@ -137,7 +140,7 @@ static void take_member(struct inquiry *inquiry, const char *peer_url, const cha
               bytes_from_string(client_url == NULL ? "" : client_url));
 }
 
-/* An address of loopback leads to another member only if that has no other. */
+/* Prefers any client URL to a loopback address, which would not lead to a member on another host. */
 static const char *better_url(const struct inquiry *inquiry, const char *best, const char *next)
 {
     return best == NULL || host_is_loopback(host_url_parse(inquiry->survey->arena, best).name) ? next : best;
@@ -196,8 +199,9 @@ static bool lists_this_member(const struct inquiry *inquiry)
     return false;
 }
 
-/* An address in an old configuration may belong to an unrelated cluster by now, but one that the API server uses may not.
- * A first member that starts anew computes the cluster id that it had before, so equal ids prove nothing. */
+/* Whether an answer is about this member's cluster and adds something. An address from an old configuration may
+ * belong to an unrelated cluster by now, unless the API server uses it. Equal cluster ids prove nothing, since a
+ * first member that starts empty computes its old id again. */
 static bool is_telling(const struct inquiry *inquiry)
 {
     const struct survey *survey = inquiry->survey;
@@ -208,7 +212,7 @@ static bool is_telling(const struct inquiry *inquiry)
            (survey_is_alone(survey) && inquiry->peer_urls.count > 1);
 }
 
-/* Returns the first answer that tells something; NULL: none does. */
+/* Waits for the first useful answer. Returns NULL if all requests end without one. */
 static const struct inquiry *await_answer(struct loop *loop, const struct inquiry *inquiries, size_t count)
 {
     for (;; loop_run_once(loop, SECOND)) {
@@ -231,7 +235,7 @@ static struct inquiry *new_inquiries(const struct survey *survey, const struct w
     return inquiries;
 }
 
-/* Asks as the member itself does when it joins, with no files but those that it may read. */
+/* Requests /members at the peer ports, like a joining member, using only files that the member may read. */
 static const struct inquiry *ask_peer_ports(const struct survey *survey, struct loop *loop,
                                             const struct words *urls)
 {
@@ -314,9 +318,10 @@ static const struct inquiry *ask_client_ports(const struct survey *survey, struc
     return answer;
 }
 
-/* ---- The result ---- */
+/* ---- Reporting the peers ---- */
 
-/* Without TLS, whoever has a former peer's address could choose where the password goes. */
+/* Whether the user's login may be sent to this URL. Without TLS, whoever has taken over a former peer's address
+ * could choose where the password goes. */
 static bool may_ask(const struct inquiry *answer, const char *url)
 {
     enum model_login login = answer->survey->terms->login;
@@ -336,7 +341,7 @@ static void tell_unasked(const struct survey *survey, const char *urls)
     buf_deinit(&word);
 }
 
-/* A client uses TLS for all its endpoints or for none. */
+/* Reports the other members' endpoints. They must match the given scheme, since a client cannot mix TLS and plain. */
 static void take_endpoints(const struct survey *survey, const struct inquiry *answer)
 {
     const struct words own = own_peer_urls(survey);
@@ -376,7 +381,7 @@ void survey_peers(const struct survey *survey)
     struct words peers = unknown_peers(survey, &stored.urls), endpoints = {0};
     for (size_t i = 0; i < survey->api_server.endpoints.count; i++)
         add_unknown(survey, &endpoints, word_string(&survey->api_server.endpoints, i));
-    /* The peer certificate may be the very fault. Members mostly have the same client port. */
+    /* Try the peers' client ports, too, since the peer certificate may be at fault. Assume the same port as here. */
     for (size_t i = 0; i < peers.count && subject->is_silent; i++) {
         struct host_url url = host_url_parse(survey->arena, subject->endpoint);
         const struct host_url peer = host_url_parse(survey->arena, word_string(&peers, i));

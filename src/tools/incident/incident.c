@@ -22,14 +22,14 @@
 
 enum { VERDICTS_MAX = 16 };
 
-/* Each has an equal share of a budget, and what those before it have left over. */
+/* Each stage gets an equal share of the time budget, plus what the earlier stages have left. */
 enum stage { STAGE_FETCH, STAGE_HOST, STAGE_PLAYBACK, STAGES };
 
 struct incident {
     struct arena *arena;
     struct history *history;
     struct flights *flights;
-    struct span wanted; /* with the lead-in */
+    struct span wanted; /* widened by HISTORY_LEAD_IN */
     struct model_intent intent;
     incident_progress_fn *on_progress;
     void *context;
@@ -40,17 +40,17 @@ struct incident {
     int64_t deadlines[STAGES]; /* monotonic */
     bool is_cut[STAGES];
 
-    /* Of a running cluster. */
+    /* The members of the running cluster, copied from its model. */
     struct known_member {
         struct postmortem_subject subject;
         uint64_t id;
         const char *label;
         int64_t started;  /* 0: not known */
-        const char *lack; /* why it has given no recorder; or NULL */
+        const char *lack; /* why the member's recorder is missing, or NULL */
     } members[MODEL_MEMBERS_MAX];
     size_t member_count;
     int64_t now;
-    int64_t last_line; /* of the log that is being read */
+    int64_t last_line; /* the latest time in the log that is being read */
     const char *log_problem;
 };
 
@@ -135,7 +135,7 @@ static void take_summary(void *context, const struct log_summary *summary)
     history_add_summary(incident->history, summary);
 }
 
-/* The other files of a bundle would count as lines that were not understood. */
+/* Selects the files that are no logs: recorders, and a bundle's reports, which would count as unknown lines. */
 static bool claims(void *context, const char *file, struct bytes head)
 {
     (void)context;
@@ -166,8 +166,8 @@ static void take_report(struct incident *incident, const char *file, struct byte
     }
 
     struct moment made;
-    struct error *error =
-        moment_parse(text_in(incident, report, "time"), 0, &made); /* older bundles have none */
+    /* Older bundles have no time. */
+    struct error *error = moment_parse(text_in(incident, report, "time"), 0, &made);
     if (error == NULL) history_add_end(incident->history, made.time);
     error_free(error);
 
@@ -209,7 +209,7 @@ static bool may_have(struct incident *incident, const char *folder, const char *
     return access(arena_printf(incident->arena, "%s/%s", folder, name), F_OK) == 0 || errno == EACCES;
 }
 
-/* Of a data directory's folder "member", only the recorder is read. The WAL may have a folder of its own. */
+/* Skips WAL files, which may be anywhere, and a data directory's "member" folder except for its recorder. */
 static bool skips(void *context, const char *path)
 {
     struct incident *incident = context;
@@ -328,7 +328,7 @@ static void read_local_recorder(struct incident *incident, const struct host_mem
     if (problem != NULL) history_add_note(incident->history, "%s", problem);
 }
 
-/* Returns whether this host has the member's past. */
+/* Reads a local member's log, and its recorder if needed. Returns whether anything was found. */
 static bool read_local(struct incident *incident, const struct host *host, const struct host_member *local,
                        uint64_t id, bool needs_recorder)
 {
@@ -345,7 +345,7 @@ static bool read_local(struct incident *incident, const struct host *host, const
                                          .on_progress = take_progress});
     history_expect(incident->history, 0, NULL);
 
-    /* A log that is quiet is not missing. */
+    /* The member still runs, so the time since its last line is quiet and not a gap. */
     if (local->pid != 0 && !incident->is_cut[STAGE_HOST] && incident->last_line != 0 &&
         incident->last_line < incident->now)
         history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});

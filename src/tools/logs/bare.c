@@ -1,9 +1,9 @@
-/* Text in no format: who has written it, by its program or its shape. */
+/* Classifies lines that are in no log format, by their program or their shape, and cleans up pasted text. */
 #include "tools/logs/log_entry.h"
 
 #include "tools/logs/scan.h"
 
-/* What Go and C programs print when they die. */
+/* Whether the text is what a Go or C program prints as it dies. */
 static bool is_last_word(const char *text)
 {
     return SCAN_OVER_ANY(text, "panic: ", "fatal error: ", "flag provided but not defined", "flag needs an ",
@@ -80,7 +80,8 @@ void log_read_bare(struct log_entry *entry, const char *program, const char *tex
     }
 }
 
-/* The size of what stands here for the character *plain, which is 0 for nothing. 0: the text is as it was written. */
+/* Recognizes a colour code or a mangled character at `at`, and returns its length, or 0 if there is none. *plain
+ * becomes the original character, or 0 if the sequence is to be dropped. */
 static size_t find_disguise(const char *at, bool has_curly_json, char *plain)
 {
     static const struct {

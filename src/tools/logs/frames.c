@@ -1,4 +1,4 @@
-/* Finds the record in a line, and what the frames around it say. */
+/* Finds the log record in a line, and reads the frames that the journal, Docker and others put around it. */
 #include "tools/logs/log_entry.h"
 
 #include "tools/logs/scan.h"
@@ -20,7 +20,7 @@ static void set_name(char name[LOG_NAME_SIZE], struct bytes text)
     name[text.size] = 0;
 }
 
-/* An inner frame is closer to the event, but a zone counts more. */
+/* Prefers the time of an inner frame, which is closer to the event, unless only the outer one has a zone. */
 static void set_frame_time(struct log_entry *entry, const struct log_stamp *stamp)
 {
     if (stamp->form != LOG_STAMP_NONE && (stamp->has_zone || !entry->frame.has_zone)) entry->frame = *stamp;
@@ -41,7 +41,7 @@ static bool is_address(const char *at, const char *end)
     return at == end && dots == 3;
 }
 
-/* Unlike a word of prose, a counter or a random id. */
+/* Whether a word looks like a host name or address, and not like prose, a counter or a random id. */
 static bool is_like_host(const char *at, const char *end)
 {
     if (scan_is_digit(*at)) return is_address(at, end);
@@ -68,7 +68,7 @@ static bool guess_origin(struct log_parser *parser, const char *at, const char *
     return best.size > 0;
 }
 
-/* Remembers an unknown frame, to take it off bare text, too. */
+/* Remembers an unknown prefix before a record, so that it can be removed from unstructured lines, too. */
 static void learn_label(struct log_parser *parser, const char *start, const char *end)
 {
     start = scan_blanks(start);
@@ -130,7 +130,7 @@ static struct buf *inner_buffer(struct log_parser *parser)
     return &parser->unquoted[parser->depth];
 }
 
-/* Parses what is in that buffer. `rest` follows the frame. */
+/* Parses the line in inner_buffer. `rest` is the text after the frame. */
 static void parse_inner(struct log_parser *parser, const char *rest)
 {
     struct buf *inner = &parser->unquoted[parser->depth];
@@ -146,7 +146,7 @@ static void parse_inner(struct log_parser *parser, const char *rest)
     parser->entry.rest = rest;
 }
 
-/* The same for text that need not be a line of a log. If it is none, the entry stays as it was. */
+/* Like parse_inner, but if the text is no log line, restores the entry and returns false. */
 static bool try_inner(struct log_parser *parser, const char *rest)
 {
     struct log_entry before = parser->entry;
@@ -300,7 +300,7 @@ static bool read_object(struct log_parser *parser, const char *at, const char *e
     }
     if (is_record) return true;
 
-    /* What a program has written to the journal is no frame, unless it begins like Docker's. */
+    /* JSON that a program wrote to the journal is not a frame, unless it begins like Docker's. */
     bool may_be_frame = parser->program[0] == 0 || scan_over(at, "{\"log\":") != NULL;
     if (may_be_frame && read_json_frame(parser, at, (const char *)json.at)) return true;
     parser->failures++;
@@ -326,7 +326,7 @@ static void unquote_k0s(struct log_parser *parser)
     parse_inner(parser, NULL);
 }
 
-/* A record of zap whose beginning was not copied. */
+/* Reads a zap record whose beginning was cut off. */
 static bool read_headless(struct log_parser *parser, const char *text)
 {
     const char *message = strstr(text, "\"msg\":\"");
@@ -344,7 +344,7 @@ static bool read_headless(struct log_parser *parser, const char *text)
 
 /* ---- Frames that begin with a time ---- */
 
-/* A walk along a line. */
+/* The position of the search for a record within one line. */
 struct walk {
     const char *at, *end;
     const char *body;       /* what follows the known frames */
@@ -390,7 +390,7 @@ static const char *skip_uptime(struct log_parser *parser, const char *text)
     return body != NULL ? body : scan_blanks(end);
 }
 
-/* Goes on after a time that begins no record. Returns true if that has completed the entry. */
+/* Handles a timestamp that belongs to a frame, not to a record. Returns true if the entry is then complete. */
 static bool pass_time(struct log_parser *parser, struct walk *walk, const struct log_stamp *stamp,
                       const char *after)
 {
@@ -409,7 +409,8 @@ static bool pass_time(struct log_parser *parser, struct walk *walk, const struct
     }
     entry->is_framed |= body != NULL;
 
-    /* kubectl --timestamps. Member ids may have only digits, and begin many of raft's lines. */
+    /* kubectl --timestamps puts a time first. An epoch there needs a fraction, since many of raft's lines begin with
+     * a member id, which may consist of digits. */
     bool is_first = walk->at == start && (stamp->form != LOG_STAMP_EPOCH || walk->at[10] == '.');
     if (body == NULL && is_first && (scan_is_blank(*after) || *after == 0)) body = after + (*after != 0);
     if (body == NULL) {
@@ -426,7 +427,7 @@ static bool pass_time(struct log_parser *parser, struct walk *walk, const struct
     return read_piece(parser, (struct loose_value){.text = scan_span(body, walk->end)}, tag[-1] == 'F', NULL);
 }
 
-/* ---- The walk ---- */
+/* ---- Searching a line for its record ---- */
 
 /* Skips the "[PID]: " of a journal whose time is missing or has an unknown form. */
 static const char *skip_pid(struct log_parser *parser, const struct walk *walk)

@@ -101,7 +101,7 @@ static const char *read_klog(const char *text, struct log_stamp *stamp)
     return read_time_of_day(text + 5, stamp);
 }
 
-/* Only the years 2001 to 2065, so that few other numbers pass for a time. */
+/* Reads a Unix time. Only the years 2001 to 2065 are accepted, so that few other numbers pass for one. */
 static const char *read_epoch(const char *text, ptrdiff_t digits, struct log_stamp *stamp)
 {
     const int64_t first_unit = 1000000000 * SECOND;
@@ -115,7 +115,7 @@ static const char *read_epoch(const char *text, ptrdiff_t digits, struct log_sta
     return *at == '.' ? add_digits(at + 1, SECOND / 10, stamp) : at;
 }
 
-/* 0: not known. */
+/* Returns the month, from 1, for its name in one of several languages; 0 if it is unknown. */
 static int month_of(const char *name)
 {
     enum { NAMES_MAX = 8 };
@@ -191,7 +191,7 @@ static int64_t civil_in(int months, const struct log_stamp *stamp)
     return (days - DAYS_BEFORE_1970) * DAY + stamp->time;
 }
 
-/* Chooses what the stamp lacks so that it comes closest to `near`. */
+/* Fills in a missing year or month so that the time comes closest to `near`. */
 static int64_t civil_near(const struct log_stamp *stamp, int64_t near)
 {
     if (stamp->year != 0) return civil_in(stamp->year * 12 + stamp->month - 1, stamp);
@@ -212,7 +212,7 @@ static int64_t civil_of(const struct log_clock *clock, const struct log_stamp *s
     if (stamp->year != 0 || clock->knows_year) return civil;
     if (clock->recent != 0 && llabs(civil - clock->recent) < MEAN_MONTH) return civil;
 
-    /* The year that ends when the file was written. */
+    /* Assume that the line is from the twelve months before the file was last written. */
     return civil_near(stamp, clock->modified + 2 * DAY - 6 * MEAN_MONTH);
 }
 
@@ -229,7 +229,7 @@ static int64_t local_offset(struct log_clock *clock, int64_t civil)
     return clock->local_offset;
 }
 
-/* The zone in which the stamp stands for about this instant, if there is one. */
+/* Infers the time zone in which a stamp without one would be close to `wall`. */
 static struct log_zone zone_between(const struct log_stamp *stamp, int64_t wall)
 {
     if (stamp->form == LOG_STAMP_NONE || stamp->has_zone) return (struct log_zone){0};
@@ -263,7 +263,7 @@ static void tell_by_record(struct log_clock *clock, const struct log_stamp *own,
     if (finer > line->wall && finer - line->wall < 2 * SECOND) line->wall = finer;
 }
 
-/* The frame gives the zone. It is written a little later than the record, which therefore gives the rest. */
+/* Takes the zone from the frame, but the exact time from the record, since the frame is written a little later. */
 static void tell_by_frame(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
                           struct log_line *line)
 {

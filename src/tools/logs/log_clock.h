@@ -1,4 +1,6 @@
-/* log_clock: reads the times in a log, and completes those that lack a zone or a year from the others. */
+/* log_clock: parses the timestamps in a log. Many formats lack a time zone or a year, so a clock for each file
+ * infers them from other lines, from the frame (the prefix that the journal or a container runtime adds), or from
+ * the file's modification time. */
 #ifndef TOOLS_LOGS_LOG_CLOCK_H
 #define TOOLS_LOGS_LOG_CLOCK_H
 
@@ -13,16 +15,16 @@ enum log_stamp_form {
     LOG_STAMP_EPOCH,  /* 1767323045.678, 1.767323045678e+09, or milli-, micro- or nanoseconds */
 };
 
-/* A time as it is written. */
+/* A timestamp as the log has it, possibly incomplete. */
 struct log_stamp {
     enum log_stamp_form form;
     int year, month, day; /* 0: the year or month is not known */
     bool has_zone, has_fraction;
-    int64_t time;   /* since that day began */
-    int64_t offset; /* east of UTC */
+    int64_t time;   /* nanoseconds since the start of that day */
+    int64_t offset; /* nanoseconds east of UTC */
 };
 
-/* Returns the end of the time that the text begins with; or NULL, and then leaves `stamp` alone. */
+/* Parses a timestamp at the start of `text` and returns its end. On failure, returns NULL and leaves `stamp` alone. */
 const char *log_stamp_read(const char *text, struct log_stamp *stamp);
 
 struct log_zone {
@@ -30,7 +32,7 @@ struct log_zone {
     int64_t offset;
 };
 
-/* What the lines of one file have shown so far. Begin with zeros and `modified`. */
+/* What is known about the year and zones of one file. Zero it, and set `modified` to the file's time. */
 struct log_clock {
     int64_t modified;
     int64_t recent; /* the time of a line nearby; 0: none */

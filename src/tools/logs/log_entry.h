@@ -14,12 +14,12 @@ enum { LOG_NAME_SIZE = 128, LOG_QUOTING_MAX = 4, LOG_LABELS_MAX = 16 };
 
 enum log_entry_kind {
     LOG_ENTRY_UNKNOWN,
-    LOG_ENTRY_BARE,  /* but it is clear what it is */
+    LOG_ENTRY_BARE,  /* no record, but recognized, such as a stack trace */
     LOG_ENTRY_PIECE, /* a container runtime has split a line, and `message` is not its last part */
     LOG_ENTRY_RECORD,
 };
 
-/* Points into the line and the parser. */
+/* A parsed line. It points into the line's text and into the parser. */
 struct log_entry {
     enum log_entry_kind kind;
     struct log_stamp own, frame;
@@ -27,31 +27,31 @@ struct log_entry {
     enum log_voice voice;
     struct loose_value message;
     struct bytes fields;
-    const char *rest; /* of the line, which may have more records; or NULL */
-    bool is_framed;   /* by the journal, a container runtime, or an export */
+    const char *rest; /* the rest of the line, which may hold more records; or NULL */
+    bool is_framed;   /* the journal, a container runtime or an export has wrapped the line */
     bool is_open;     /* the line ends within a JSON object */
-    bool is_headless; /* it begins within one */
-    bool names_pod;   /* a log store has added that to the record's fields */
-    bool ends_pieces; /* it includes the parser's `pieces` */
+    bool is_headless; /* the line begins within a JSON object */
+    bool names_pod;   /* a log store has added the pod's name to the fields */
+    bool ends_pieces; /* the entry includes the parser's `pieces` */
 };
 
-/* Begin with zeros. */
+/* The parser's state for one file. Zero-initialised is ready. */
 struct log_parser {
     struct log_entry entry;
     char origin[LOG_NAME_SIZE], program[LOG_NAME_SIZE];
-    struct buf pieces; /* the caller collects them here */
+    struct buf pieces; /* the parts of a split line so far, which the caller collects */
 
     struct buf unquoted[LOG_QUOTING_MAX], fields, value;
     size_t depth;        /* how many of `unquoted` are in use */
     size_t failures;     /* objects in this line that were no record */
-    bool keeps_newlines; /* the file's JSON frames do, so a line without one is a piece */
+    bool keeps_newlines; /* the file's JSON frames end whole lines with \n, so others are pieces */
     char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown frames that have stood before records */
     size_t label_count;
 };
 
 /* ---- frames.c ---- */
 
-/* Sets `entry`, `origin` and `program`. */
+/* Parses a line into the parser's `entry`, `origin` and `program`. */
 void log_parse_line(struct log_parser *parser, const char *text);
 /* Looks for another record in the entry's `rest`. */
 bool log_parse_rest(struct log_parser *parser);
@@ -59,11 +59,11 @@ void log_parser_deinit(struct log_parser *parser);
 
 /* ---- records.c. These fill the entry if they return true. ---- */
 
-/* Walks to the end of the object. */
+/* Reads a JSON record of zap, and advances `json` to the end of the object. */
 bool log_read_zap(struct log_entry *entry, struct loose_json *json);
-/* Formats that begin with their time. `text` follows it. */
+/* Reads the formats that begin with a timestamp. `text` is what follows the timestamp. */
 bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, const char *text);
-/* Formats that begin with a letter. */
+/* Reads the formats that begin with a letter, such as klog and logrus. */
 bool log_read_lettered(struct log_parser *parser, const char *text);
 
 /* ---- bare.c ---- */

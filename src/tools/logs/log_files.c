@@ -55,7 +55,7 @@ static bool has_at(struct bytes head, size_t offset, const char *magic)
     return head.size >= offset + strlen(magic) && memcmp(head.data + offset, magic, strlen(magic)) == 0;
 }
 
-/* 0 for a time that cannot be right. */
+/* Converts a file's time to nanoseconds; 0 if it is implausible. */
 static int64_t time_of(uint64_t seconds)
 {
     return seconds <= UINT32_MAX ? (int64_t)seconds * SECOND : 0;
@@ -90,7 +90,7 @@ static bool is_tar(struct bytes head)
            memchr(head.data, 0, sizeof(struct tar_header)) != NULL;
 }
 
-/* Octal, or binary if the first bit is set. */
+/* Reads a number of a tar header: octal, or binary if the first bit is set. */
 static uint64_t tar_number(const char field[12])
 {
     char digits[13] = {0};
@@ -185,7 +185,7 @@ static bool skip_zip_sizes(struct log_input *input)
     return false;
 }
 
-/* Returns a problem or NULL. */
+/* Reads all files of a zip archive. Returns what went wrong, or NULL. */
 static const char *read_zip(struct reading *reading, struct item archive, struct log_input *input)
 {
     static const char unsupported[] =
@@ -239,7 +239,7 @@ const char *log_files_why_no_log(struct bytes head)
     return log_reader_takes(head) ? NULL : "it is not text";
 }
 
-/* Returns a problem or NULL. */
+/* Passes a whole file to the sink's on_file. Returns what went wrong, or NULL. */
 static const char *read_claimed(const struct reading *reading, const char *name, struct log_input *input)
 {
     struct buf content = {0};
@@ -272,7 +272,7 @@ static void read_packed(struct reading *reading, struct item item, struct log_in
     item.nesting++;
     read_item(reading, item, unpacked);
 
-    /* `cat etcd.log.1.gz etcd.log` */
+    /* Plain text may follow the compressed data, as after `cat etcd.log.1.gz etcd.log`. */
     bool has_ended = log_input_peek(unpacked, 1).size == 0 && log_input_problem(unpacked) == NULL;
     log_input_free(unpacked);
     struct bytes rest = has_ended ? log_input_peek(input, 1) : BYTES_EMPTY;
@@ -353,7 +353,7 @@ static void keep_node(void *node)
 
 static void find(struct reading *reading, const char *path, int depth);
 
-/* Returns a problem or NULL. */
+/* Adds all that is below a folder. Returns what went wrong, or NULL. */
 static const char *find_in_folder(struct reading *reading, const char *path, int depth)
 {
     struct dirent **entries;
@@ -392,7 +392,7 @@ static void find(struct reading *reading, const char *path, int depth)
     } else if (tfind(status, &reading->seen, compare_identity) != NULL) {
         return;
     } else if (S_ISDIR(status->st_mode) && depth > 0 && is_link(path)) {
-        /* In a copy of another host's files, it may lead to all of this one's. */
+        /* In a copy of another host's files, a link may lead anywhere on this host. */
         found->problem = "it is a link to a folder: name it directly to have it read";
     } else if (S_ISDIR(status->st_mode)) {
         (void)tsearch(status, &reading->seen, compare_identity);
@@ -404,7 +404,7 @@ static void find(struct reading *reading, const char *path, int depth)
         reading->has_pipe |= !S_ISREG(status->st_mode);
         reading->total += (uint64_t)status->st_size;
         if (depth > 0 && status->st_size == 0)
-            found->problem = "it is empty"; /* or of /proc, where a read may wait */
+            found->problem = "it is empty"; /* or in /proc, where a read may block */
     } else {
         found->problem = "it is a device, pipe or socket";
     }

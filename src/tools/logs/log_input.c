@@ -15,7 +15,7 @@
 
 struct log_input {
     void (*fill)(struct log_input *input); /* makes some progress, or sets has_ended */
-    size_t start, end;                     /* of the bytes in the window that are not taken yet */
+    size_t start, end;                     /* the unconsumed part of `window` */
     bool has_ended;
     const char *problem;
 

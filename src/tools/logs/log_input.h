@@ -1,5 +1,5 @@
-/* log_input: a stream of bytes that can be looked at before it is taken: a file, a part of another stream, or what
- * another stream unpacks to. It never seeks, so pipes and nested archives work like files. */
+/* log_input: a byte stream with lookahead. It reads a file, reads a part of another stream, or decompresses another
+ * stream. It never seeks, so pipes and nested archives work like files. */
 #ifndef TOOLS_LOGS_LOG_INPUT_H
 #define TOOLS_LOGS_LOG_INPUT_H
 
@@ -18,16 +18,16 @@ struct log_input;
 
 /* Reads from the descriptor's position, and does not close it. `on_read` may be NULL; it returns false to stop. */
 struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context);
-/* These two borrow `outer`, and take no more from it than belongs to them. */
+/* These two streams borrow `outer`, and consume only their own bytes from it. */
 struct log_input *log_input_of_part(struct log_input *outer, uint64_t size);
 struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing);
 void log_input_free(struct log_input *input);
 
 /* The next bytes: at least `least` (up to LOG_INPUT_WINDOW) unless the stream ends. Valid until the next peek or skip. */
 struct bytes log_input_peek(struct log_input *input, size_t least);
-/* Returns false if the stream ends before that. */
+/* Consumes `size` bytes. Returns false if the stream ends first. */
 bool log_input_skip(struct log_input *input, uint64_t size);
-/* By the next bytes. */
+/* Detects the compression format from the next bytes. */
 enum log_packing log_input_packing(struct log_input *input);
 /* Why the stream has ended early; or NULL. */
 const char *log_input_problem(const struct log_input *input);

@@ -1,7 +1,8 @@
 /* log_line: one line of a log, in the same form whatever wrote, wrapped or stored it.
  *
- * A line is only valid during the call that passes it on. Its texts come from others, and may hold any bytes but
- * zero. None of them is NULL. */
+ * A line is only valid during the call that passes it on. Its texts are untrusted, and may hold any bytes but zero.
+ * None of them is NULL.
+ */
 #ifndef TOOLS_LOGS_LOG_LINE_H
 #define TOOLS_LOGS_LOG_LINE_H
 
@@ -18,9 +19,9 @@ enum log_voice {
 };
 
 struct log_line {
-    const char *file; /* for people: "m1/0.log.gz", "sent.tar.gz:host/m1/log.txt", "standard input" */
-    uint64_t number;  /* in that file, from 1; 0: it has no lines */
-    /* What tells the writers of one file apart: the journal's host, or the prefix of kubectl or compose. */
+    const char *file; /* for display: "m1/0.log.gz", "sent.tar.gz:host/m1/log.txt", "standard input" */
+    uint64_t number;  /* the line number, from 1; 0 if unknown */
+    /* Tells several members in one file apart: the journal's host name, or the prefix of kubectl or compose. */
     const char *origin;
     int64_t wall;    /* nanoseconds since 1970. A line without a time has that of the one before it, or 0 */
     bool lacks_zone; /* neither the line nor its frame names a time zone, so `wall` assumes the local one */
@@ -31,26 +32,25 @@ struct log_line {
     struct bytes fields; /* a JSON object, which may be cut off; or empty */
     const char *program; /* as the journal or syslog names it: "etcd", "k3s"; or "" */
     bool lacks_year; /* the file names no year, so `wall` assumes the last one that fits the file's time */
-    /* The message came without a time and level of its own. So does capnslog's in the journal, where it also lacks its
-     * package, and cannot be told from what the member's start script prints. */
+    /* The message had no time and level of its own. That includes capnslog's lines in the journal, which also lack
+     * their package and so look like the output of a start script. */
     bool is_bare;
 };
 
-/* Replaces `value` with a field: a string without its quotes and escapes, anything else as JSON. Returns that as a
- * string, which is empty if there is no such field. A value that is cut off counts only if it has several words, because
- * "104m" is not a part of the truth about "104ms". */
+/* Puts a field into `value` and returns it: a string without quotes and escapes, anything else as JSON, and "" if
+ * the field is missing. A truncated value counts only if it has several words, since "104m" would misstate "104ms". */
 const char *log_line_field(const struct log_line *line, const char *name, struct buf *value)
     __attribute__((returns_nonnull));
 
-/* What has become of one file. */
+/* The outcome of reading one file. */
 struct log_summary {
     const char *file;
-    uint64_t lines;      /* that are not blank */
-    uint64_t unknown;    /* of those: in no known format, and no part of a panic */
-    const char *problem; /* why it was not read, or not to its end; NULL: it was */
+    uint64_t lines;      /* blank lines are not counted */
+    uint64_t unknown;    /* lines in no known format that are not part of a panic */
+    const char *problem; /* why the file was not read completely, or NULL */
 };
 
-/* Takes what a reader finds. Only on_line is required. */
+/* The callbacks that receive what a reader finds. Only on_line is required. */
 struct log_sink {
     void *context;
     void (*on_line)(void *context, const struct log_line *line);
@@ -58,7 +58,7 @@ struct log_sink {
     /* Sees the first bytes of each unpacked file. If it returns true, the file is no log, and goes to on_file whole. */
     bool (*claims)(void *context, const char *file, struct bytes head);
     void (*on_file)(void *context, const char *file, struct bytes content);
-    /* Bytes as they are stored; `total` is 0 for a pipe. Returns false to stop the reader. */
+    /* Reports progress in bytes before decompression; `total` is 0 for a pipe. Returns false to stop. */
     bool (*on_progress)(void *context, uint64_t done, uint64_t total);
     /* Sees each path that is found in a folder. If it returns true, that is left out with all below it. */
     bool (*skips)(void *context, const char *path);

@@ -1,5 +1,5 @@
-/* Bytes become UTF-8, that becomes rows (the lines of the file), and rows become entries. An entry may take several rows:
- * pieces of a container runtime, JSON that is wrapped or pretty-printed, or the fields of the journal. */
+/* The reader decodes bytes to UTF-8, splits that into rows (the lines of the file), and parses rows into entries. An
+ * entry may span rows: pieces from a container runtime, wrapped or pretty-printed JSON, or the journal's fields. */
 #include "tools/logs/log_reader.h"
 
 #include "base/duration.h"
@@ -16,7 +16,7 @@ enum {
     SLICE_SIZE = 16 * 1024,
     SAMPLE_SIZE = 4096,
     HELD_ROWS_MAX = 256,
-    SCOUTED_LINES = 200, /* with a zone: after so many, looking further ahead is not worth its time */
+    SCOUTED_LINES = 200, /* the lookahead stops after this many lines with a time zone */
 };
 
 enum encoding { ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
@@ -38,7 +38,7 @@ struct log_reader {
     bool follows_return; /* the last row has ended with \r */
     bool is_overlong;    /* the rest of this row is dropped */
 
-    struct buf held, joined; /* rows of an unfinished JSON object: each with a zero after it; as one line */
+    struct buf held, joined; /* an unfinished JSON object: its zero-terminated rows, and these as one line */
     uint64_t held_number;
     size_t held_count;
     bool is_pretty;
@@ -49,7 +49,7 @@ struct log_reader {
     struct log_stamp pieces_time;
     uint64_t pieces_number;
 
-    struct log_line line; /* the last one */
+    struct log_line line; /* the line that was last passed to the sink */
     char origin[LOG_NAME_SIZE];
     struct buf message;
 };
@@ -65,7 +65,7 @@ static void keep_piece(struct log_reader *reader, uint64_t number)
     if (parser->pieces.size > LOG_LINE_MAX) parser->pieces.size = LOG_LINE_MAX;
 }
 
-/* Passes the parser's entry on. */
+/* Passes the parser's entry to the sink. */
 static void emit(struct log_reader *reader, uint64_t number)
 {
     struct log_parser *parser = &reader->parser;
@@ -104,7 +104,7 @@ static void emit(struct log_reader *reader, uint64_t number)
     reader->sink.on_line(reader->sink.context, line);
 }
 
-/* The same, with the records that follow it in its line. */
+/* Emits the parser's entry, and any further records in the same line. */
 static void emit_all(struct log_reader *reader, uint64_t number)
 {
     do emit(reader, number);
@@ -133,7 +133,8 @@ static size_t width_of(const char *row)
     return width;
 }
 
-/* A terminal wraps all rows at one width, and a copy loses spaces at their ends. Mail wraps in place of a space. */
+/* Rejoins wrapped rows, and restores lost spaces. A terminal wraps all rows at one width, and copying drops trailing
+ * spaces. Mail replaces a space with the line break. */
 static const char *join_held(struct log_reader *reader)
 {
     enum { RAGGED = 3 };
@@ -168,7 +169,7 @@ static void hold(struct log_reader *reader, const char *row)
     buf_append(&reader->held, row, strlen(row) + 1);
 }
 
-/* Without the sign by which a pager or a person shows that it is cut. */
+/* Removes the mark with which a pager or a person shows that a row is truncated. */
 static struct bytes without_cut_mark(const char *row)
 {
     static const char *const marks[] = {">", "...", "…"};
@@ -180,7 +181,7 @@ static struct bytes without_cut_mark(const char *row)
     return bytes_of(row, size);
 }
 
-/* The object has no end, so the first row was cut off, and the others have nothing to do with it. */
+/* Gives up on a JSON object that never ended. Its first row was truncated, so each row is parsed on its own. */
 static void flush_held(struct log_reader *reader)
 {
     const char *row = (const char *)reader->held.data;
@@ -249,7 +250,7 @@ static void flush_journal(struct log_reader *reader)
     buf_clear(&reader->journal);
 }
 
-/* Returns false if the row is no part of such an entry. */
+/* Collects a row of journalctl's export or verbose output. Returns false for any other row. */
 static bool add_to_journal(struct log_reader *reader, const char *row)
 {
     bool begins_export = SCAN_OVER_ANY(row, "__CURSOR=", "__REALTIME_TIMESTAMP=") != NULL;
@@ -264,7 +265,7 @@ static bool add_to_journal(struct log_reader *reader, const char *row)
         flush_journal(reader);
     }
 
-    /* "Fri 2026-01-02 03:04:05.678901 CET [s=CURSOR]" */
+    /* A verbose entry begins with "Fri 2026-01-02 03:04:05.678901 CET [s=CURSOR]". */
     const char *time = scan_is_letter(*row) ? scan_blanks(scan_to_blank(row)) : "";
     const char *cursor = scan_over(time, "####-") != NULL ? strstr(time, " [s=") : NULL;
     if (cursor != NULL) add_journal_field(reader, BYTES_LITERAL("time"), scan_span(time, cursor));
@@ -297,7 +298,8 @@ static void take_row(struct log_reader *reader)
         emit_all(reader, reader->number);
 }
 
-/* A full row is one long record, which is cut, or many, as in an exported array. Of those it takes the first half. */
+/* Handles a row that has reached LOG_LINE_MAX. One long record is truncated. If the row has many records, as an
+ * exported array does, those in its first half are emitted to make room. */
 static void take_full_row(struct log_reader *reader)
 {
     struct log_parser *parser = &reader->parser;
@@ -328,7 +330,7 @@ static void add_to_row(struct log_reader *reader, const char *text, size_t size)
     }
 }
 
-/* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
+/* A zero byte ends a row, too. Zeros appear where an open file was truncated, or a crash lost some data. */
 static void end_row(struct log_reader *reader, char ending)
 {
     bool is_empty = reader->row.size == 0 && !reader->is_overlong;
@@ -361,7 +363,7 @@ static enum encoding encoding_of(struct bytes head)
 
 bool log_reader_takes(struct bytes head)
 {
-    enum { BYTES_PER_CONTROL = 25 }; /* in random bytes, it is 10 */
+    enum { BYTES_PER_CONTROL = 25 }; /* random data has a control byte in every 10 */
     if (encoding_of(head) != ENCODING_BYTES) return true;
 
     size_t controls = 0, seen = 0;
@@ -381,7 +383,7 @@ static uint32_t unit_at(const struct log_reader *reader, size_t at)
                                                             : unit[0] << 8 | unit[1]);
 }
 
-/* iconv would need modules that a static program cannot load. */
+/* UTF-16 is decoded by hand, because iconv needs modules that a static program cannot load. */
 static void decode_utf16(struct log_reader *reader, struct bytes bytes)
 {
     size_t at = 0;
@@ -402,7 +404,7 @@ static void decode_utf16(struct log_reader *reader, struct bytes bytes)
     buf_consume(&reader->undecoded, at);
 }
 
-/* Reads the first bytes of the text, and returns the others. */
+/* Processes up to SLICE_SIZE bytes of the text, and returns the rest. */
 static struct bytes take_slice(struct log_reader *reader, struct bytes text)
 {
     size_t size = text.size < SLICE_SIZE ? text.size : SLICE_SIZE;

@@ -19,10 +19,10 @@ struct log_reader *log_reader_new(const char *file, int64_t modified, const stru
 void log_reader_feed(struct log_reader *reader, struct bytes text);
 /* Passes on the last lines, calls on_end, and frees the reader. */
 void log_reader_finish(struct log_reader *reader);
-/* The same, with the summary's `problem`, which may be NULL. */
+/* Like log_reader_finish, and puts `problem`, which may be NULL, into the summary. */
 void log_reader_finish_with(struct log_reader *reader, const char *problem);
 
-/* Whether a file that begins so is text, in UTF-16 or in an encoding that includes ASCII. */
+/* Whether a file with these first bytes is text, in UTF-16 or in an encoding that includes ASCII. */
 bool log_reader_takes(struct bytes head);
 
 #endif

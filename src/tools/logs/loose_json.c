@@ -44,7 +44,7 @@ static void read_string(struct loose_json *json, const uint8_t *start)
     for (; quote < end && !ends_member(quote + 1, end); quote = loose_json_find_quote(quote + 1, end)) {
         if (!bytes_starts_with(between(quote - 1, end), BYTES_LITERAL("{\"level\":"))) continue;
 
-        /* The writer died in this line, and its successor has appended to it. */
+        /* The process died in the middle of this record, and the next run appended to the same line. */
         json->at = quote - 1;
         json->value = (struct loose_value){between(start, json->at), .is_string = true, .is_cut = true};
         return;

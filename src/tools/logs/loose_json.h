@@ -8,7 +8,7 @@
 #include "base/buf.h"
 
 struct loose_value {
-    struct bytes text; /* of a string: between its quotes, with its escapes */
+    struct bytes text; /* for a string: the text between the quotes, still escaped */
     bool is_string, is_cut;
 };
 
@@ -16,7 +16,7 @@ enum loose_state {
     LOOSE_READING,
     LOOSE_CLOSED,
     LOOSE_CUT,    /* the text ends within the object */
-    LOOSE_BROKEN, /* something else follows */
+    LOOSE_BROKEN, /* the object goes on with invalid syntax */
 };
 
 struct loose_json {

@@ -1,4 +1,4 @@
-/* The formats of logging libraries. */
+/* Parses the record formats of logging libraries: zap, capnslog, klog, logrus, and those of raft and gRPC. */
 #include "tools/logs/log_entry.h"
 
 #include "base/text.h"
@@ -8,7 +8,7 @@
 
 #define IS(bytes, literal) bytes_equal(bytes, BYTES_LITERAL(literal))
 
-/* By its first letters. */
+/* Recognizes a level by the first letters of its name. */
 static enum log_level level_of(const char *word)
 {
     switch (word[0] | ' ') {
@@ -29,7 +29,7 @@ static enum log_level level_of(const char *word)
     }
 }
 
-/* NULL: the text does not begin with the name of a level. */
+/* Returns the end of the level name that the text begins with, or NULL. */
 static const char *skip_level(const char *text)
 {
     static const char *const names[] = {"info",  "warning", "warn",  "error",
@@ -96,7 +96,7 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
     return true;
 }
 
-/* "etcdserver/util.go:170" */
+/* Whether the word is a source location, such as "etcdserver/util.go:170". */
 static bool is_caller(const char *word)
 {
     const char *end = scan_to_blank(word), *number = end;
@@ -124,7 +124,8 @@ static void split_console(struct log_entry *entry, const char *message)
     }
 }
 
-/* TIME  LEVEL  [LOGGER]  [CALLER]  MESSAGE  [{FIELDS}], with tabs. If they have become spaces, it needs the caller. */
+/* Reads zap's console format: TIME LEVEL [LOGGER] [CALLER] MESSAGE [{FIELDS}], separated by tabs. If the tabs have
+ * become spaces, the caller is required. */
 static bool read_console(struct log_entry *entry, const struct log_stamp *stamp, const char *level)
 {
     const char *gap = skip_level(level);
@@ -145,9 +146,9 @@ static bool read_console(struct log_entry *entry, const struct log_stamp *stamp,
     return true;
 }
 
-/* ---- Others ---- */
+/* ---- Other libraries ---- */
 
-/* TIME W | PACKAGE: MESSAGE */
+/* Reads "TIME W | PACKAGE: MESSAGE". */
 static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp, const char *level)
 {
     static const char next[] = " ####-##-## ##:##:##.###### ";
@@ -162,7 +163,7 @@ static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp
                 entry->rest != NULL ? scan_span(message, entry->rest) : bytes_from_string(message));
 }
 
-/* TIME INFO: MESSAGE, of raft and of newer releases of gRPC. */
+/* Reads "TIME INFO: MESSAGE", the format of raft and of newer releases of gRPC. */
 static bool read_go(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
                     enum log_voice voice)
 {
@@ -178,7 +179,7 @@ bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, cons
                             read_go(entry, stamp, level, LOG_VOICE_OTHER));
 }
 
-/* raft2020/01/02 03:04:05 INFO: MESSAGE. Only its panics name no level. */
+/* Reads "raft2020/01/02 03:04:05 INFO: MESSAGE". A line without a level is a panic. */
 static bool read_raft(struct log_entry *entry, const char *text)
 {
     struct log_stamp stamp;
@@ -190,7 +191,7 @@ static bool read_raft(struct log_entry *entry, const char *text)
            take(entry, &stamp, "panic", LOG_VOICE_MEMBER, bytes_from_string(at));
 }
 
-/* WARNING: 2020/01/02 03:04:05 MESSAGE */
+/* Reads "WARNING: 2020/01/02 03:04:05 MESSAGE". */
 static bool read_grpc(struct log_entry *entry, const char *text)
 {
     struct log_stamp stamp;
@@ -272,7 +273,7 @@ bool log_read_lettered(struct log_parser *parser, const char *text)
     struct log_entry *entry = &parser->entry;
     if (*text >= 'a') return read_raft(entry, text) || read_logrus(parser, text);
 
-    /* Somebody has removed or rewritten the time. */
+    /* Accept a capnslog line whose time somebody has removed or rewritten. */
     if (scan_over(text + 1, " | ") != NULL && scan_to_blank(text + 4)[-1] == ':')
         return read_capnslog(entry, &(struct log_stamp){0}, text);
     return read_klog(entry, text) || read_grpc(entry, text) || read_logrus_terminal(entry, text);

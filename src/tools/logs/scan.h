@@ -1,4 +1,4 @@
-/* scan: small steps through a string. They do not depend on the locale. */
+/* scan: inline helpers for parsing C strings by hand. Unlike <ctype.h>, they do not depend on the locale. */
 #ifndef TOOLS_LOGS_SCAN_H
 #define TOOLS_LOGS_SCAN_H
 
@@ -45,7 +45,7 @@ static inline const char *scan_to_blank(const char *at)
     return at;
 }
 
-/* What follows `start`; NULL: the text does not begin so. In `start`, # stands for any digit. */
+/* Returns what follows the prefix `start`, or NULL if `at` lacks it. In `start`, # matches any digit. */
 static inline const char *scan_over(const char *at, const char *start)
 {
     for (; *start != 0; at++, start++)
@@ -53,7 +53,7 @@ static inline const char *scan_over(const char *at, const char *start)
     return at;
 }
 
-/* The same for the first that fits of a list that ends with NULL. */
+/* Like scan_over, for the first prefix that matches in a NULL-terminated list. */
 static inline const char *scan_over_any(const char *at, const char *const *starts)
 {
     const char *end = NULL;

@@ -44,7 +44,7 @@ void answers_give_status(const struct answers *answers, const Etcdserverpb__Stat
     status.raftindex = progress->raftindex;
     status.raftappliedindex = progress->raftappliedindex;
     model_apply_status(model, answers->member->serial, &status, sample->late * MILLISECOND, now);
-    /* Gauges are not read at one instant, so only two samples show that they belong together. */
+    /* Gauges are not read atomically, so only two distinct samples prove that index and revision match. */
     answers->member->is_at_rest &= now == answers->point->record.wall;
 
     if (sample->lists != NULL && sample->lists->clients != NULL)
@@ -61,7 +61,7 @@ static double element(const uint64_t *list, size_t count, size_t index)
     return index < count ? (double)list[index] : 0;
 }
 
-/* Leaves all other values unknown. */
+/* Initializes the scrape from the recorded gauges, and leaves all other values unknown. */
 static void read_gauges(struct scrape *scrape, const Cetcdpb__FlightLists *lists, int64_t at)
 {
     struct buf page = {0};
@@ -164,7 +164,7 @@ static void give_read(const struct answers *answers)
     }
     model_apply_read(answers->model, member->serial, failure, (int64_t)(fmax(0, fmin(took, 1e3)) * 1e9),
                      now->at);
-    member->experience.asked = member->experience.refused = 0; /* the member has not counted it */
+    member->experience.asked = member->experience.refused = 0; /* the member never served this read */
 }
 
 void answers_give_metrics(const struct answers *answers)
@@ -181,7 +181,7 @@ void answers_give_metrics(const struct answers *answers)
     read_histogram(&scrape.range, sample->reads);
     read_histogram(&scrape.write, sample->writes);
 
-    /* The model's window is meant to be about ten seconds of one process. */
+    /* Drop scrapes that are too old or from another run: the window should cover ten seconds of one process. */
     struct model_member *member = answers->member;
     while (member->scrape_count > 1 &&
            scrape.at - model_scrape(member, member->scrape_count - 2)->at >= MODEL_WINDOW * SECOND)

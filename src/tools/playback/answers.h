@@ -1,11 +1,12 @@
-/* answers: gives a model the parts of a sample, as a collector gives it a member's answers. Internal to src/tools/playback. */
+/* answers: feeds a flight recorder's sample into triage's model, in the form in which the collector delivers a live
+ * member's answers: report, status and metrics. Internal to src/tools/playback. */
 #ifndef TOOLS_PLAYBACK_ANSWERS_H
 #define TOOLS_PLAYBACK_ANSWERS_H
 
 #include "tools/playback/track.h"
 #include "tools/triage/collect/model.h"
 
-/* A sample, and the row of the member that has taken it. */
+/* A sample, and the model's member that recorded it. */
 struct answers {
     struct model *model;
     struct model_member *member;
@@ -13,17 +14,17 @@ struct answers {
     const Cetcdpb__FlightSample *sample;
 };
 
-/* Whether it is of the first seconds of a process, in which it is normal not to serve. */
+/* Whether the report is from the first seconds of a process, in which it is normal not to serve. */
 bool answers_is_starting(const Cetcdpb__Report *report);
 
-/* Its own report and those of others, `age` nanoseconds old at `now`. */
+/* Applies the member's report and those that it had from its peers. The sample is `age` nanoseconds old at `now`. */
 void answers_give_reports(const struct answers *answers, int64_t now, int64_t age);
-/* `progress` is the status from which the indexes and the revision are taken. */
+/* Applies the member's status. `progress` is the status from which the indexes and the revision are taken. */
 void answers_give_status(const struct answers *answers, const Etcdserverpb__StatusResponse *progress,
                          int64_t now);
-/* Once for each sample. A recorder makes no reads, so those of the member's clients stand for the collector's. */
+/* Applies the metrics; call it once per sample. A recorder makes no test reads, so the clients' reads stand in. */
 void answers_give_metrics(const struct answers *answers);
-/* The most written prefixes, for which a collector watches, from the accounts as of the last refresh. */
+/* Derives the most written prefixes from the client accounting at the last refresh. A live collector uses a watch. */
 void answers_give_traffic(struct model *model);
 
 #endif

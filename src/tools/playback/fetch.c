@@ -13,12 +13,12 @@
 
 #define PIECE_TIMEOUT (10 * SECOND)
 
-enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* more than a member has */
+enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* above any real recorder's size */
 
 struct inquiry {
     struct flight_fetch *fetch;
     uint64_t serial;
-    struct client_call *call; /* NULL: it is over */
+    struct client_call *call; /* NULL once the download has ended */
     size_t pieces, bytes;
     bool has_lack;
 };
@@ -26,7 +26,7 @@ struct inquiry {
 struct flight_fetch {
     struct flights *flights;
     struct client *client;
-    const struct model *model; /* NULL: it is canceled */
+    const struct model *model; /* NULL once the fetch is canceled */
     struct flight_span span;
     struct flight_fetch_handler handler;
     struct inquiry inquiries[MODEL_MEMBERS_MAX];
@@ -108,7 +108,7 @@ static void on_reply(void *context, struct client_reply *reply)
     if (handler.on_done != NULL) handler.on_done(handler.context);
 }
 
-/* A refusal that is certain would only fill the audit log. */
+/* Starts one member's download, unless it is certain to fail: a refusal would only fill the audit log. */
 static void begin(struct inquiry *inquiry, const struct model_member *member)
 {
     const struct model_fetch *asked = member->status.good ? &member->clients : &member->status;
@@ -155,7 +155,7 @@ bool flight_fetch_examined(struct flights *flights, struct examination *examinat
                            (struct flight_span){.since = since}, handler);
     if (fetch == NULL) return true;
 
-    fetch->open++; /* so that it outlasts its last reply */
+    fetch->open++; /* keeps on_reply from freeing the fetch */
     for (int64_t left; fetch->open > 1 && (left = deadline - clock_monotonic()) > 0;)
         loop_run_once(examine_loop(examination), MIN(left, SECOND));
     bool is_whole = fetch->open == 1;

@@ -1,4 +1,5 @@
-/* fetch: asks running members for what their flight recorders have kept (proto/flight.proto). */
+/* fetch: downloads the flight recorders of running members into a `struct flights`. All members are asked at once,
+ * each piece by piece through the RPC of proto/flight.proto. */
 #ifndef TOOLS_PLAYBACK_FETCH_H
 #define TOOLS_PLAYBACK_FETCH_H
 
@@ -9,7 +10,7 @@ struct client;
 struct examination;
 struct flight_fetch;
 
-/* Why a member has not given all of it. */
+/* Why a member's recording is missing or incomplete. */
 enum flight_lack {
     FLIGHT_UNSUPPORTED, /* etcd itself, an earlier release, or a proxy */
     FLIGHT_REFUSED,     /* the user is not root */
@@ -21,9 +22,9 @@ enum flight_lack {
 /* Either function may be NULL. */
 struct flight_fetch_handler {
     void *context;
-    /* At most once for a member. `why` is for people, and does not name the member. */
+    /* Called at most once per member. `why` is for display, and does not name the member. */
     void (*on_lack)(void *context, const struct model_member *member, enum flight_lack lack, const char *why);
-    void (*on_done)(void *context); /* the fetch is gone by then */
+    void (*on_done)(void *context); /* called after the fetch has been freed */
 };
 
 /* Asks all members of the model at once, on the client's loop. Everything but the handler is borrowed until on_done.
@@ -34,8 +35,8 @@ struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *
 /* Nothing borrowed is used after this, and the handler is not called. NULL is allowed. */
 void flight_fetch_cancel(struct flight_fetch *fetch);
 
-/* The same from `since` to now, after examine_look. Blocks, but not beyond the monotonic `deadline`: then it returns
- * false, and keeps what has come. */
+/* A blocking fetch from `since` to now, for use after examine_look. At the monotonic `deadline` it returns false,
+ * and keeps what has arrived. */
 bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,
                            int64_t deadline, const struct flight_fetch_handler *handler);
 

@@ -15,7 +15,7 @@
 enum { TRACKS_MAX = 64 };
 
 struct flights {
-    struct arena *arena; /* of the chunks' heads */
+    struct arena *arena; /* holds the decoded heads of the chunks */
     struct track tracks[TRACKS_MAX];
     size_t count;
 };
@@ -42,7 +42,7 @@ bool flight_is_file(struct bytes head)
     return chunk_begins(head);
 }
 
-/* NULL: it is malformed. */
+/* Decodes the first record of a chunk, which names the member. Returns NULL if it is malformed. */
 static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct arena *arena)
 {
     struct chunk_reader reader = chunk_reader_of(chunk->data);
@@ -103,7 +103,7 @@ static struct error *add_path(struct flights *flights, const char *path)
     buf_deinit(&content);
     if (!error_is(error, ERROR_NOT_FOUND)) return error;
 
-    error_free(error); /* its member has just dropped it */
+    error_free(error); /* the running member has just deleted the file */
     return NULL;
 }
 
@@ -161,7 +161,7 @@ void flights_export(struct flights *flights, size_t index, struct buf *out)
 
 /* ---- Events ---- */
 
-/* Those of one microsecond keep the order of their chunk. */
+/* Sorts events by time. Those within one microsecond keep their order in the chunk. */
 static int compare_events(const void *one, const void *other)
 {
     const struct chunk_record *a = one, *b = other;

@@ -1,8 +1,9 @@
-/* flights: what the flight recorders of any number of members have kept, from files or from the members themselves
+/* flights: holds the flight recordings of any number of members, read from files or from the members themselves
  * (fetch.h). Events come out as lines of a log, and playback.h turns the samples into the ordinary model.
  *
- * The same record may be added any number of times, and in any order. Times are nanoseconds since 1970.
- * Safe with any input. One thread at a time. */
+ * The same record may be added any number of times, and in any order. Times are nanoseconds since 1970. Safe with
+ * any input. One thread at a time.
+ */
 #ifndef TOOLS_PLAYBACK_FLIGHTS_H
 #define TOOLS_PLAYBACK_FLIGHTS_H
 
@@ -12,12 +13,12 @@
 struct flights;
 struct log_sink;
 
-/* A time in which a member ran and its samples are there. */
+/* A period in which a member ran, and for which there are samples. */
 struct flight_span {
     int64_t since, until;
 };
 
-/* Valid until something is added. */
+/* A member that has a recording. Valid until more is added to the flights. */
 struct flight_member {
     uint64_t id, cluster_id;
     const char *name;                /* printable */
@@ -29,21 +30,20 @@ struct flights *flights_new(void) __attribute__((returns_nonnull, warn_unused_re
 /* NULL is allowed. */
 void flights_free(struct flights *flights);
 
-/* Whether a file that begins so is a recorder's, of whichever version. It needs 16 bytes. */
+/* Whether a file with these first bytes is a recording, of any version. It needs 16 bytes. */
 bool flight_is_file(struct bytes head);
-/* Copies the content. What is intact is added even if there is an error, which names the file and the place:
- * ERROR_CORRUPT for damage, ERROR_INVALID for a later format. */
+/* Adds a copy of a recorder's file. What is intact is added even if there is an error, which names the file and the
+ * place: ERROR_CORRUPT for damage, ERROR_INVALID for a later format. */
 struct error *flights_add_file(struct flights *flights, const char *name, struct bytes content)
     __attribute__((warn_unused_result));
-/* The same for all files of the recorder in a data directory, whether its member runs or not. ERROR_NOT_FOUND: there
- * are none. */
+/* Adds all recorder files of a data directory, whether its member runs or not. ERROR_NOT_FOUND if there are none. */
 struct error *flights_add_directory(struct flights *flights, const char *data_directory)
     __attribute__((warn_unused_result));
 
 size_t flights_count(const struct flights *flights);
 const struct flight_member *flights_member(struct flights *flights, size_t index)
     __attribute__((returns_nonnull));
-/* From the first sample of any member to the last; all zeros if there are none. */
+/* Returns the time from the first sample of any member to the last; all zeros if there are none. */
 struct flight_span flights_span(struct flights *flights);
 /* Appends all that is known of one member, as one file for flights_add_file. */
 void flights_export(struct flights *flights, size_t index, struct buf *out);

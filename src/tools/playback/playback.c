@@ -9,33 +9,33 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* Members take their samples at each full second, and the model is refreshed this much later: that is a tick. */
+/* Members take a sample at each full second. The model is refreshed this much later, which is called a tick. */
 #define TICK_DELAY (250 * MILLISECOND)
 #define OVERDUE    (2 * SECOND) /* as long as a collector waits for an answer */
 #define LEAD_IN    (MODEL_WINDOW * SECOND)
 #define TIME_MAX   (INT64_MAX / 2)
 
 enum {
-    FOUNDING_MS = 15000, /* for which it is normal that a new member has not started */
-    CALM_STEPS = 240,    /* in a span without troubles, at least */
-    JUDGED_STEPS = 20,   /* at the end of playback_at; the earlier ones only fill the charts */
+    FOUNDING_MS = 15000, /* how long a new member may take to start */
+    CALM_STEPS = 240,    /* the least number of steps in a span without problems */
+    JUDGED_STEPS = 20,   /* playback_at diagnoses the last steps; the others only fill charts */
 };
 
 /* What a member's own recorder says about a tick. */
 enum presence {
     ABSENT,
-    STOPPED, /* between two runs */
-    STALLED, /* its next sample has come late */
-    HELD,    /* its last sample still stands */
+    STOPPED, /* the member was between two runs */
+    STALLED, /* the next sample came late */
+    HELD,    /* the previous sample is still valid */
     SAMPLED,
 };
 
 struct seat {
     struct track *track;
     enum presence presence;
-    const struct track_point *point;     /* the last until the tick */
-    const struct track_point *given;     /* to the model */
-    const Cetcdpb__FlightSample *sample; /* at that point; NULL if it is of no use */
+    const struct track_point *point;     /* the last point at or before the tick */
+    const struct track_point *given;     /* the point that the model last received */
+    const Cetcdpb__FlightSample *sample; /* the sample at `point`; NULL if it is unusable */
     bool goes_on;                        /* a later sample shows that the process has lived on */
 };
 
@@ -49,7 +49,7 @@ struct playback {
 #define EACH_SEAT(seat, playback)                                                                            \
     for (struct seat *seat = (playback)->seats; seat < (playback)->seats + (playback)->count; seat++)
 
-/* The first tick that knows of a sample at this time. */
+/* Returns the first tick at or after `wall`. */
 static int64_t tick_of(int64_t wall)
 {
     return (wall - TICK_DELAY + SECOND - 1) / SECOND * SECOND + TICK_DELAY;
@@ -77,7 +77,7 @@ static struct playback playback_of(struct flights *flights, int64_t interval,
     return playback;
 }
 
-/* ---- Who is there ---- */
+/* ---- Which members have a sample ---- */
 
 static void look_up(struct seat *seat, int64_t tick)
 {
@@ -131,7 +131,7 @@ static void choose_cluster(struct playback *playback)
         if (seat->track->member.cluster_id != chosen) *seat = (struct seat){.track = seat->track};
 }
 
-/* The sample that has applied most among those with a member list; NULL: there is none. */
+/* Returns the sample with the highest applied index among those that have a member list, or NULL. */
 static const Cetcdpb__FlightSample *foremost(const struct playback *playback)
 {
     const Cetcdpb__FlightSample *best = NULL;
@@ -145,7 +145,7 @@ static const Cetcdpb__FlightSample *foremost(const struct playback *playback)
     return best;
 }
 
-/* NULL: its recorder is lacking. */
+/* Returns NULL if there is no recording of the member up to this tick. */
 static struct seat *seat_of(const struct playback *playback, const struct model_member *member)
 {
     EACH_SEAT (seat, playback)
@@ -155,13 +155,13 @@ static struct seat *seat_of(const struct playback *playback, const struct model_
 
 /* ---- Members without a sample ---- */
 
-/* What the links of those with a sample say about another member. */
+/* What the recorded members' connections show about another member. */
 struct testimony {
     bool is_reached, is_new;
-    struct model_failure failure; /* why NULL: they prove none */
+    struct model_failure failure; /* `why` is NULL if they prove no failure */
 };
 
-/* One that knows no leader may be cut off itself, so its word counts only if the other's host has refused it. */
+/* A peer without a leader may be cut off itself, so its view counts only if its connection was refused. */
 static struct testimony testimony_of(const struct playback *playback, const struct model_member *member)
 {
     struct testimony said = {.is_reached = false};
@@ -188,7 +188,7 @@ static struct testimony testimony_of(const struct playback *playback, const stru
     return said;
 }
 
-/* What a collector would have met; `why` is NULL for an answer. Sets is_unseen. */
+/* Returns the failure that a live collector would have seen; `why` is NULL for an answer. Sets is_unseen. */
 static struct model_failure failure_of(const struct playback *playback, struct model_member *member,
                                        const struct seat *seat)
 {
@@ -226,7 +226,7 @@ static void give_reports(struct playback *playback, struct model_member *member)
         return;
     }
 
-    /* A report that is held must not outdate what the others hear in the meantime. */
+    /* Backdate a reused report, so that it does not override newer ones that the peers have received. */
     answers_give_reports(&answers, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND, 0);
     member->report = member->last_report;
 }
@@ -243,7 +243,7 @@ static void give_answers(struct playback *playback, struct model_member *member,
         return;
     }
 
-    /* An older sample would make its member seem to lag. */
+    /* A reused sample takes its indexes from `ahead`, or its member would seem to lag. */
     const struct answers answers = {model, member, seat->point, seat->sample};
     bool is_held = seat->presence == HELD;
     if (seat->sample->node_wait * MILLISECOND >= OVERDUE)
@@ -261,7 +261,7 @@ static void give_answers(struct playback *playback, struct model_member *member,
     seat->given = seat->point;
 }
 
-/* Returns whether any member has a sample. */
+/* Moves the model to this tick. Returns whether any member has a sample. */
 static bool advance(struct playback *playback, int64_t tick)
 {
     playback->tick = tick;
@@ -281,7 +281,7 @@ static bool advance(struct playback *playback, int64_t tick)
     return ahead != NULL;
 }
 
-/* ---- A span ---- */
+/* ---- Replaying a span ---- */
 
 /* The next tick at which this member has something to show; INT64_MAX: never. Steps end at multiples of their length,
  * so that those of all members fall together. */
@@ -352,7 +352,7 @@ void playback_run(struct flights *flights, struct flight_span span, const struct
     free(playback.seats);
 }
 
-/* ---- A moment ---- */
+/* ---- Replaying one moment ---- */
 
 bool playback_has_seconds(struct flights *flights, int64_t wall)
 {
@@ -372,7 +372,7 @@ static void raise_newest(struct ring *ring, double value)
     *newest = fmax(*newest, value);
 }
 
-/* The 99th percentile of a minute would hide a stall. */
+/* Charts the peak latencies of a long step, since the 99th percentile of a minute would hide a stall. */
 static void show_peaks(struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++) {
@@ -422,7 +422,7 @@ static void fill_ring(struct ring *ring, const struct ring *recorded)
 
 #define FILL(name) fill_ring(&to->name##_history, &from->name##_history)
 
-/* Not the round trips, which the judge reads. */
+/* The round trips are not filled in, because the live diagnosis reads them. */
 static void fill_member(struct model_member *to, const struct model_member *from)
 {
     FILL(fsync), FILL(commit), FILL(read), FILL(write), FILL(lag), FILL(db), FILL(in_use);

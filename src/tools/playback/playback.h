@@ -1,21 +1,22 @@
-/* playback: gives the samples of flights to an ordinary model, as the answers that a collector would have got then.
- * So the judge and every view work on the past as they do on the present.
+/* playback: replays the samples of flight recorders (flights.h) into triage's model, as the answers that a collector
+ * would have got then. So the judge and every view work on the past as they do on the present.
  *
  * A member without a sample counts as down or as hanging only if its own recorder or the others' links show that.
- * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the flights are of several clusters, each
- * moment shows the one of which most members have samples. Times are nanoseconds since 1970. */
+ * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the flights are of several clusters,
+ * each moment shows the one of which most members have samples. Times are nanoseconds since 1970.
+ */
 #ifndef TOOLS_PLAYBACK_PLAYBACK_H
 #define TOOLS_PLAYBACK_PLAYBACK_H
 
 #include "tools/playback/flights.h"
 #include "tools/triage/collect/model.h"
 
-/* The model has been judged at model->wall, and that stands for the `step` nanoseconds before. It is valid only
- * during the call, and serials may differ between calls: know members by their ids. Returns false to stop. */
+/* Receives the model as diagnosed at model->wall, which covers the `step` nanoseconds before. The model is valid
+ * only during the call. Identify members by id, since serials may change between calls. Returns false to stop. */
 typedef bool playback_fn(void *context, const struct model *model, int64_t step);
 
-/* Goes through a span: by seconds around a trouble, and in longer steps where the members have noted none, or the
- * same one for long. There are no calls for times of which no member has a sample. `intent` may be NULL. */
+/* Replays a span: second by second around a problem, and in longer steps while there is none or it stays the same.
+ * Times for which no member has a sample are skipped. `intent` may be NULL. */
 void playback_run(struct flights *flights, struct flight_span span, const struct model_intent *intent,
                   playback_fn *take, void *context);
 
@@ -24,7 +25,7 @@ void playback_run(struct flights *flights, struct flight_span span, const struct
 struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
                           const struct model_intent *intent)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Gives a model of the present the values and elections that its charts lack from before it began. */
+/* Fills a live model's charts with the recorded values and elections from before it started. */
 void playback_fill_charts(struct flights *flights, struct model *model);
 /* Whether there are samples of each second at this time, and not only of each minute. */
 bool playback_has_seconds(struct flights *flights, int64_t wall);

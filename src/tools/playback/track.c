@@ -20,7 +20,7 @@ void track_deinit(struct track *track)
     arena_free(track->cursor.arena);
 }
 
-/* A chunk that is still being written comes again, longer. */
+/* A chunk that is still being written may arrive again, longer. The longer copy replaces the shorter. */
 void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__FlightHead *head)
 {
     size_t at = 0;
@@ -59,7 +59,7 @@ static int compare_chunks(const void *one, const void *other)
     return order != 0 ? order : compare(a->chunk.until, b->chunk.until);
 }
 
-/* Those that count most come last. A thinned chunk has fewer clients. */
+/* Sorts the preferred points last. A thinned chunk lists fewer clients, so it loses a tie. */
 static int compare_points(const void *one, const void *other)
 {
     const struct track_point *a = one, *b = other;

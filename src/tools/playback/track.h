@@ -1,4 +1,5 @@
-/* track: the chunks of one member, with an index of their samples by time. Internal to src/tools/playback. */
+/* track: one member's flight recording. It holds the chunks in which the recorder stores its records, indexes their
+ * samples by time, and decodes a sample on demand. Internal to src/tools/playback. */
 #ifndef TOOLS_PLAYBACK_TRACK_H
 #define TOOLS_PLAYBACK_TRACK_H
 
@@ -11,10 +12,10 @@
 struct track_chunk {
     struct chunk chunk; /* owns its data */
     const Cetcdpb__FlightHead *head;
-    int64_t clock_until; /* the last record of all chunks with the same run and clock */
+    int64_t clock_until; /* the time of the last record with the same run and clock */
 };
 
-/* Where a sample is. */
+/* The position of one sample in a track. */
 struct track_point {
     struct chunk_record record;
     const struct track_chunk *chunk;
@@ -27,13 +28,13 @@ struct track {
     size_t chunk_count;
 
     bool is_indexed;
-    struct track_point *points; /* in the order of time, no two at the same */
+    struct track_point *points; /* sorted by time, with distinct times */
     size_t point_count;
     struct buf spans;
 
     /* The last sample that was decoded. */
     struct track_cursor {
-        const struct track_chunk *chunk; /* NULL: there is none */
+        const struct track_chunk *chunk; /* NULL if nothing has been decoded */
         struct chunk_reader reader;
         struct arena *arena;
         Cetcdpb__FlightSample *sample;
@@ -43,20 +44,21 @@ struct track {
 void track_deinit(struct track *track);
 /* Copies the chunk, and borrows its head. */
 void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__FlightHead *head);
-/* Sets the points and spans. Where a clock that was set back has passed a time twice, the one that ran longer counts. */
+/* Builds the points and spans. If a clock was set back and passed a time twice, the pass that ran later counts. */
 void track_index(struct track *track);
 
-/* The last point until this time, and the first after it; NULL: there is none. */
+/* Return the last point at or before `wall`, and the first point after it; NULL if there is none. */
 const struct track_point *track_until(const struct track *track, int64_t wall);
 const struct track_point *track_after(const struct track *track, int64_t wall);
-/* For neighbours: whether the member has taken no sample between them. */
+/* Whether `later` is the very next sample that the member took after `earlier`. */
 bool track_is_next(const struct track_point *earlier, const struct track_point *later);
-/* The same, or those between them have only been thinned out. */
+/* Like track_is_next, but also true if the samples in between were only thinned out. */
 bool track_continues(const struct track_point *earlier, const struct track_point *later);
-/* With a status, its header and a report; NULL if it is malformed. Valid until the next call. Going forward is cheap. */
+/* Decodes a sample, which has a status with a header, and a report; NULL if it is malformed. It is valid until the
+ * next call. Samples are stored as deltas, so moving forward is cheap. */
 const Cetcdpb__FlightSample *track_sample(struct track *track, const struct track_point *point);
 
-/* Indexed. In flights.c. */
+/* Returns a member's track, with its index built. Defined in flights.c. */
 struct track *flights_track(struct flights *flights, size_t index) __attribute__((returns_nonnull));
 
 #endif

@@ -36,17 +36,17 @@ enum model_severity { MODEL_NOTE, MODEL_WARNING, MODEL_ALERT };
 
 /* One cause of trouble. All pointers lead to static texts. */
 struct model_finding {
-    const char *code; /* of its row in the catalogue, such as "member-down.killed" */
+    const char *code; /* the catalogue's code, such as "member-down.killed" */
     char id[32];      /* the code up to the dot */
-    enum sign sign;   /* of the error that it rests on */
+    enum sign sign;   /* the class of the underlying error */
     enum model_severity severity;
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the facts do not decide */
     uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
     uint64_t subject;           /* tells findings with one code apart */
-    bool hurts;                 /* clients feel it */
-    bool is_guess;              /* the cause is no more than candidates */
+    bool hurts;                 /* clients are affected */
+    bool is_guess;              /* `cause` only lists candidates */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
-    int64_t since;              /* wall */
+    int64_t since;              /* wall-clock time */
     char text[MODEL_TEXT];      /* what is wrong, in one line */
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most telling first */
     size_t evidence_count;
@@ -54,9 +54,9 @@ struct model_finding {
     char advice[MODEL_TEXT * 7];
     char command[MODEL_TEXT * 6]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
-    unsigned advice_effects;      /* of following the advice now: enum effect */
+    unsigned advice_effects;      /* what following the advice entails: a set of enum effect */
     unsigned command_effects;
-    /* These keep the rest of a report in step with the finding; NULL: it knows no better. */
+    /* Short texts that keep the rest of a report consistent with the finding; NULL leaves the default. */
     const char *brief; /* for the top line, while the health is unknown */
     const char *state; /* for the row of the member at fault, while that does not answer */
 };

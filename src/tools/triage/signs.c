@@ -19,7 +19,7 @@ const struct sign_entry *sign_entry(enum sign sign)
     return &entries[sign];
 }
 
-/* Users choose their paths, so only the ending of each absolute one counts. */
+/* Reduces each absolute path to its extension, so that a name chosen by the user cannot match a pattern. */
 static void append_without_paths(struct buf *out, const char *text)
 {
     for (const char *at = text; *at != 0;) {

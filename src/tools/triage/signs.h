@@ -1,5 +1,6 @@
-/* signs: the one classifier of text. Errors of the system, of etcd and of systemd, and the messages that members have
- * logged, reach us as words. signs.def turns them into kinds, and all further code decides by those. Any thread. */
+/* signs: classifies error texts and log messages. Errors of the system, etcd and systemd reach triage only as text.
+ * signs.def matches such a text against patterns and gives it a class, called its sign, with a meaning and a remedy.
+ * All other code decides by signs, never by text. Any thread. */
 #ifndef TOOLS_TRIAGE_SIGNS_H
 #define TOOLS_TRIAGE_SIGNS_H
 
@@ -10,27 +11,27 @@
 /* Where a text was found. The same words can mean different things in two places. */
 enum sign_place {
     AT_ENDPOINT = 1 << 0,     /* the error of our own connection or call */
-    AT_ENDPOINT_TLS = 1 << 1, /* the same, if it is known to be one of TLS */
-    AT_PEER = 1 << 2,         /* of one member's connection to another */
-    AT_SYSTEM = 1 << 3,       /* what the system has refused a member */
-    AT_END = 1 << 4,          /* other errors on which a member stops; asked together with AT_SYSTEM */
-    AT_CALL = 1 << 5,         /* with which a member has refused a client */
+    AT_ENDPOINT_TLS = 1 << 1, /* such an error that is known to come from TLS */
+    AT_PEER = 1 << 2,         /* the error of one member's connection to another */
+    AT_SYSTEM = 1 << 3,       /* the error of a member's system call */
+    AT_END = 1 << 4,          /* other fatal errors; used together with AT_SYSTEM */
+    AT_CALL = 1 << 5,         /* the error with which a member refused a client's call */
     AT_MESSAGE = 1 << 6,      /* a warning of a member that runs */
     AT_LINE = 1 << 7,         /* a line of a log that marks a step of the run */
     AT_UNIT = 1 << 8,         /* what systemd has done to a run */
-    AT_EXIT = 1 << 9,         /* how systemd has seen it end */
+    AT_EXIT = 1 << 9,         /* how the process exited, according to systemd */
     AT_PAST = 1 << 15,        /* a warning that only a timeline reads */
     AT_CALLER = 1 << 10,      /* why a member has turned a caller away, in its log */
 };
 
-/* What it means to follow a piece of advice, or to run a command. */
+/* What following a piece of advice, or running a command, requires or causes. */
 enum effect {
-    STOPS_MEMBER = 1 << 0, /* one that runs */
+    STOPS_MEMBER = 1 << 0, /* stops a running member */
     NEEDS_QUORUM = 1 << 1,
-    LOSES_DATA = 1 << 2, /* gives up a member's copy */
-    NEEDS_ROOT = 1 << 3, /* the role */
-    NO_START = 1 << 4,   /* of a remedy: it is not followed by a start */
-    NEEDS_ROOM = 1 << 5, /* on the disk, for a copy of the database */
+    LOSES_DATA = 1 << 2, /* discards a member's copy of the data */
+    NEEDS_ROOT = 1 << 3, /* needs etcd's root role */
+    NO_START = 1 << 4,   /* the member is not to be started after this remedy */
+    NEEDS_ROOM = 1 << 5, /* needs disk space for a copy of the database */
 };
 
 enum sign {
@@ -45,19 +46,19 @@ struct sign_entry {
     const char *name;
     unsigned places;
     Cetcdpb__Resource resource;
-    unsigned effects; /* of the remedy */
+    unsigned effects; /* the remedy's effects: a set of enum effect */
     const char *patterns, *meaning, *remedy;
 };
 
-/* The texts of SIGN_NONE are empty. */
+/* Returns the sign's row of signs.def. The texts of SIGN_NONE are empty. */
 const struct sign_entry *sign_entry(enum sign sign) __attribute__((returns_nonnull));
-/* `places` is a set of enum sign_place. Safe with any text. */
+/* Classifies a text. `places` is a set of enum sign_place. Safe with any text. */
 enum sign sign_of(unsigned places, const char *text);
 
-/* SIGN_NONE if there is none of that name. */
+/* Returns the sign with this name, or SIGN_NONE. */
 enum sign sign_named(const char *name);
 
-/* The collector's words for what it has found at a port. Recordings keep nothing else of it. */
+/* The collector's error texts for what it finds at a port. Recordings store only these texts. */
 #define WORDS_HTTP_STATUS       "HTTP status"
 #define WORDS_WAITS             "it runs, and waits for a quorum"
 #define WORDS_LACKS_TLS         "the port does not speak TLS"

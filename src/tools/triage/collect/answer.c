@@ -76,11 +76,13 @@ void answer_apply(const struct answer *answer, struct model *model)
         model_apply_read(model, answer->serial, answer->failure, answer->round_trip, answer->now);
         return;
     }
+
     if (answer->kind == ANSWER_METRICS) model_time_metrics(model, answer->serial, answer->round_trip);
     if (answer->failure.why != NULL) {
         apply_failure(answer, model);
         return;
     }
+
     assert(message == NULL || answer->message->descriptor == answer_descriptor(answer->kind));
     switch (answer->kind) {
     case ANSWER_STATUS:

@@ -1,4 +1,4 @@
-/* answer: what one question of the collector brought back, as a value. answer_apply puts it into a model; a
+/* answer: the result of one request of the collector to a member, as a value. answer_apply puts it into a model; a
  * recording stores it, to apply it to another model later (tui/data/recording.h). */
 #ifndef TOOLS_TRIAGE_COLLECT_ANSWER_H
 #define TOOLS_TRIAGE_COLLECT_ANSWER_H
@@ -18,9 +18,9 @@ enum answer_kind {
     ANSWER_CONDITIONS,
     ANSWER_USAGE, /* UsageResponse for all keys */
     ANSWER_CLIENTS,
-    ANSWER_LOCAL,   /* always a failure: why the member does not answer, as its host tells */
+    ANSWER_LOCAL,   /* evidence from the local host, as text in failure.why */
     ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */
-    ANSWER_WAITING, /* Waiting, in place of a page of metrics */
+    ANSWER_WAITING, /* Waiting: sent instead of metrics by a member that awaits a quorum */
     ANSWER_KINDS
 };
 

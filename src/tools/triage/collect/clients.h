@@ -1,4 +1,5 @@
-/* clients: the heaviest clients of the cluster, from the accounts that our members keep. */
+/* clients: tracks the cluster's heaviest clients. Each cetcd member accounts for its own clients. The model keeps
+ * each member's last list, and sums the lists at every refresh. */
 #ifndef TOOLS_TRIAGE_COLLECT_CLIENTS_H
 #define TOOLS_TRIAGE_COLLECT_CLIENTS_H
 
@@ -6,24 +7,24 @@
 
 #include "clients.pb-c.h"
 
-enum { CLIENTS_ASKED = 16 }; /* of each member, in each round */
+enum { CLIENTS_ASKED = 16 }; /* clients requested from each member per round */
 
 struct model;
 struct model_member;
 
 /* The sums over the members that have answered (accounting/summary.h); NULL: none has. */
 struct model_clients {
-    const Cetcdpb__ClientListResponse *now, *before; /* at the last two refreshes */
+    const Cetcdpb__ClientListResponse *now, *before; /* the sums at the last two refreshes */
     struct arena *now_arena, *before_arena;
-    const Cetcdpb__Client *most_connected; /* in `now`; NULL: none has many connections */
-    uint8_t gains; /* bit i: i refreshes ago it had more than before; all are cleared when it has fewer */
+    const Cetcdpb__Client *most_connected; /* points into `now`; NULL if no client has many */
+    uint8_t gains; /* bit i: that client gained connections i refreshes ago; a loss clears all */
 };
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
                    int64_t now);
-/* Bytes per second; 0 if the member does not tell. */
+/* Returns the bytes per second that the member sends to etcdtop and diagnose; 0 if it does not report them. */
 double clients_sent_to_dashboards(const struct model_member *member);
-/* For model_derive. */
+/* Recomputes model->clients. model_derive calls it. */
 void clients_derive(struct model *model);
 
 #endif

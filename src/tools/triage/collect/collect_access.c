@@ -44,8 +44,8 @@ static const struct model_member *member_to_learn_from(const struct model *model
     return best;
 }
 
-/* Members report wrong passwords that keep coming. So a refused one is tried only once more, and not because of the
- * very change that has made it wrong. */
+/* Whether to avoid sending a refused password again, since members report repeated failures. It is retried only
+ * once, and not in response to the very change that made it wrong. */
 static bool holds_back_password(struct collector *collector)
 {
     struct learning *learning = &collector->learning;
@@ -54,7 +54,7 @@ static bool holds_back_password(struct collector *collector)
     return learning->has_resent_password;
 }
 
-/* Learning may write to the raft log, so it takes a reason. Time is one only if no metrics show the changes. */
+/* The query may write to the raft log, so it needs a reason. It is periodic only if no metrics show auth changes. */
 void collector_learn_access(struct collector *collector)
 {
     struct model *model = collector->model;
@@ -86,7 +86,8 @@ void collector_learn_access(struct collector *collector)
     access_query(collector->client, member->endpoint, collector_deadline(collector), on_learnt, collector);
 }
 
-/* A refusal that the known access does not explain puts it in doubt. One without an endpoint was only remembered. */
+/* A refusal that the known permissions do not explain triggers a new query. A reply without an endpoint comes from
+ * the client's cache of refusals, and is ignored. */
 void collector_note_refusal(struct collector *collector, const struct client_reply *reply, bool is_of_keys)
 {
     struct learning *learning = &collector->learning;

@@ -1,4 +1,5 @@
-/* collect_internal: shared by the files of the collector. */
+/* The state of the collector (collect.h), which polls the members. collect.c runs the rounds of requests, and
+ * collect_access.c tracks what the user is allowed to read. */
 #ifndef TOOLS_TRIAGE_COLLECT_COLLECT_INTERNAL_H
 #define TOOLS_TRIAGE_COLLECT_COLLECT_INTERNAL_H
 
@@ -7,7 +8,7 @@
 #include "tools/triage/collect/collect.h"
 #include "tools/triage/collect/delay.h"
 
-/* Between two checks of the login, and of the access if no metrics show its changes. */
+/* The interval between checks of the login, and of the user's permissions if no metrics show their changes. */
 #define ACCESS_PERIOD (30 * SECOND)
 
 struct collector {
@@ -21,35 +22,35 @@ struct collector {
     struct loop_timer metrics_timer, delay_timer;
     struct delay_meter delays;
     int64_t leases_asked, access_asked, advertised_asked, hash_asked, usage_asked;
-    struct client_watch *watch; /* on all keys, for a moment; NULL: none */
-    struct traffic traffic;     /* seen by that watch */
-    int64_t looked_at; /* the revision at the last look; while it stays, there are no writes to see */
+    struct client_watch *watch; /* a brief watch on all keys that samples writes, or NULL */
+    struct traffic traffic;     /* the writes that this watch has seen */
+    int64_t looked_at;          /* the revision at the last watch; no new one starts until it changes */
     bool is_logging_in, login_was_slow;
     int64_t login_begun;
-    uint64_t tokens_refused; /* as the client has last counted them */
-    unsigned rounds_refused; /* bit i: that has happened i rounds ago */
-    struct tls *probe_tls;   /* or NULL */
-    struct learning {        /* of model.access */
+    uint64_t tokens_refused; /* the last value of client_tokens_refused */
+    unsigned rounds_refused; /* bit i: a token was refused i rounds ago */
+    struct tls *probe_tls;   /* for probing whether a port speaks TLS; or NULL */
+    struct learning {        /* the query that updates model.access */
         bool is_running, has_failed;
-        bool is_wanted;           /* because of a refusal */
-        bool is_urgent;           /* the user has asked */
-        bool has_resent_password; /* a refused one, without being asked to */
+        bool is_wanted;           /* an unexpected refusal calls for a query */
+        bool is_urgent;           /* the user has asked for a reload */
+        bool has_resent_password; /* a refused password has had its one automatic retry */
         int64_t begun;
-        struct question *hold; /* keeps the round open while reads wait; NULL: they do not */
+        struct question *hold; /* keeps the round open while reads wait; otherwise NULL */
         struct loop_timer patience;
     } learning;
-    bool health_is_refused; /* the key that reads use unless the access is limited */
+    bool health_is_refused; /* the user may not read "health", the default key of test reads */
     bool closed;
 };
 
-/* For a question that is asked now. */
+/* Returns the deadline for a request that starts now. */
 int64_t collector_deadline(const struct collector *collector);
-/* Begins to learn the user's access, if there is a reason to. */
+/* Starts a query of the user's permissions, if there is a reason to. */
 void collector_learn_access(struct collector *collector);
-/* Takes any reply. `is_of_keys`: it is that to a Range. */
+/* Checks any reply for a refusal that suggests changed permissions. `is_of_keys` marks the reply to a Range. */
 void collector_note_refusal(struct collector *collector, const struct client_reply *reply, bool is_of_keys);
 
-/* Reads wait between these two calls, but only for a moment. */
+/* The test reads are postponed between these two calls, but only briefly. */
 void collector_hold_reads(struct collector *collector);
 void collector_release_reads(struct collector *collector);
 

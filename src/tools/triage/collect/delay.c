@@ -13,7 +13,7 @@
 /* How often the program must get to run for one answer: to connect, for TLS and HTTP/2, to log in, to ask and to read. */
 enum { TURNS = 6 };
 
-/* The file has the time on a CPU, the time in the run queue, and a count. */
+/* schedstat has the time on a CPU, the time in the run queue, and a count. */
 int64_t delay_read_queued(void)
 {
     char text[80] = "";

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DELAY_TICK          (25 * MILLISECOND) /* between two samples, at most */
+#define DELAY_TICK          (25 * MILLISECOND) /* the longest interval between two samples */
 #define DELAY_ALLOWANCE_MAX (20 * SECOND)
 
 /* The time lost within some span. */
@@ -21,9 +21,9 @@ struct delay {
 
 /* Zero-initialised is ready. */
 struct delay_meter {
-    int64_t sampled, queued; /* at the last sample; `sampled` is 0 while nothing is measured */
+    int64_t sampled, queued; /* the arguments of the last sample; `sampled` is 0 while idle */
     int64_t total;
-    struct delay recent[2]; /* in this period of ten seconds, and in the one before */
+    struct delay recent[2]; /* the current period of ten seconds, and the one before */
     int64_t period_begun;
 };
 
@@ -31,12 +31,12 @@ struct delay_meter {
 int64_t delay_read_queued(void);
 /* Returns the time lost since the last sample. */
 int64_t delay_sample(struct delay_meter *meter, int64_t now, int64_t queued);
-/* Takes a deliberate wait out of the next sample, except for its time in the run queue. Returns what it has taken. */
+/* Excludes a deliberate wait from the next sample, except for its time in the run queue. Returns the time excluded. */
 int64_t delay_excuse(struct delay_meter *meter, int64_t waited, int64_t queued);
 void delay_add(struct delay *delay, int64_t lost);
 struct delay delay_recent(const struct delay_meter *meter);
 
-/* How much longer than usual a question should be waited for now. */
+/* Returns how much to extend timeouts by, given the recent delays. */
 int64_t delay_allowance(const struct delay_meter *meter);
 /* Whether a question may have timed out only because of this delay. `timeout` is what a member is granted. */
 bool delay_explains_timeout(struct delay delay, int64_t took, int64_t timeout);

@@ -8,7 +8,7 @@
 #include <math.h>
 #include <string.h>
 
-#define TRAFFIC_KEPT (30 * SECOND) /* the collector looks twice in that time, while there are writes */
+#define TRAFFIC_KEPT (30 * SECOND) /* while there are writes, two samples fall into this time */
 
 /* An answer counts as fresh for two intervals plus the time that a slow answer may take. */
 enum { FRESH_SLACK_SECONDS = 2 };
@@ -63,16 +63,19 @@ const char *model_member_state(const struct model *model, const struct model_mem
         [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "TLS refused", [MODEL_LOGIN_REFUSED] = "login",
         [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
     };
+
     if (member->is_foreign) return "foreign";
     if (member->is_unseen) return "not seen";
     if (member->is_up && member->leader == 0) return "no leader";
     if (member->is_up && member->id == member->leader && member->term < model->term) return "ex-leader";
     if (member->is_up)
         return member->is_learner ? "learner" : member->id == member->leader ? "leader" : "follower";
+
     for (size_t i = 0; i < model->finding_count; i++) {
         const struct model_finding *finding = &model->findings[i];
         if (finding->member == member->serial && finding->state != NULL) return finding->state;
     }
+
     if (member->endpoint[0] == 0) return "unstarted";
     if (model_member_waits(member)) return "waits";
     /* Another member answers at its address, which is that of a load balancer. */
@@ -103,7 +106,7 @@ bool model_member_is_voter(const struct model *model, const struct model_member 
 
 int64_t model_quota_full_in(const struct model_member *member)
 {
-    enum { HORIZON = 60 }; /* times the period that was observed */
+    enum { HORIZON = 60 }; /* predict at most this multiple of the observed period */
     if (!(member->growth > 0) || !(member->quota_used > 0)) return 0;
     double left =
         ((double)member->db_size / member->quota_used - (double)member->db_size) / member->growth * 1e9;
@@ -118,16 +121,19 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->sent_rate = member->grant_rate = NAN;
     member->has_metrics = member->scrape_count > 0 && model_is_fresh(model, &member->metrics);
     if (!member->has_metrics) return;
+
     const struct scrape *now = model_scrape(member, 0);
     if (member->scrape_count < 2) return;
     const struct scrape *last = model_scrape(member, 1),
                         *first = model_scrape(member, member->scrape_count - 1);
     int64_t span = now->at - last->at;
+
     member->put_rate = scrape_rate(last->puts, now->puts, span);
     member->range_rate =
         scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
     if (member->range_rate < 0) member->range_rate = 0;
     series_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
+
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
     member->txn_rate = scrape_rate(last->txns, now->txns, span);
     member->failure_rate = scrape_rate(last->rpc_failures, now->rpc_failures, span);
@@ -136,8 +142,10 @@ static void derive_metrics(struct model *model, struct model_member *member)
     if (member->event_rate < 0) member->event_rate = 0;
     member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span);
     member->cpu = scrape_rate(last->cpu, now->cpu, span);
+
     member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at);
     member->grant_rate = scrape_rate(first->leases_granted, now->leases_granted, now->at - first->at);
+
     /* One bad second does not make a slow disk, so the typical latency needs several scrapes. */
     bool is_long = member->scrape_count >= LOOKS_LEAST || model->is_glance;
     if (is_long && histogram_observed(&first->fsync, &now->fsync) >= TYPICAL_LEAST)
@@ -167,6 +175,7 @@ static void add_change_events(struct model *model, struct model_member *member)
     const struct model_label named = model_member_label(member);
     const char *label = named.text;
     if (member->is_unseen) return;
+
     if (member->was_up && !member->is_up) {
         bool is_silent = member->trouble == MODEL_REFUSED || member->trouble == MODEL_UNREACHABLE ||
                          member->trouble == MODEL_HANGS || member->status.good;
@@ -176,12 +185,14 @@ static void add_change_events(struct model *model, struct model_member *member)
             model_add_event(model, MODEL_ALERT, "%s cannot be asked: %s", label, member->status.why);
         member->down_since = model->wall;
     }
+
     if (!member->was_up && member->is_up && member->down_since != 0) {
         model_add_event(model, MODEL_NOTE, "%s answers again, after %s", label,
                         units_age(model->wall - member->down_since).text);
         member->down_since = 0;
     }
     member->was_up = member->is_up;
+
     /* The lower threshold for recovery avoids a series of events when the latency stays near the limit. */
     double threshold = member->was_slow ? MODEL_FSYNC_SLOW * 0.8 : MODEL_FSYNC_SLOW;
     if (isnan(member->fsync_typical)) return;
@@ -226,7 +237,7 @@ static void derive_growth(struct model *model, struct model_member *member)
     derive_recent_growth(member);
 }
 
-/* A report that has come through another member is older by the time between two that they exchange. */
+/* Decides whether the last report is current. One relayed by a peer may be a second older, which is allowed for. */
 static void derive_report(const struct model *model, struct model_member *member)
 {
     int64_t limit = model->interval + (FRESH_SLACK_SECONDS + 1) * SECOND +
@@ -234,7 +245,7 @@ static void derive_report(const struct model *model, struct model_member *member
     bool is_current = member->last_report != NULL && model->now - member->reported <= limit &&
                       member->last_report->last_words[0] == 0 && !member->is_foreign;
     member->report = is_current ? member->last_report : NULL;
-    /* An old one only serves to explain a silence. */
+    /* An old report only helps to explain a silence, so drop it once the member answers. */
     if (!is_current && member->is_up && member->status.answered > member->reported + limit)
         model_drop_report(member);
 }
@@ -286,8 +297,8 @@ static void find_leader(const struct model *model, uint64_t *term, uint64_t *lea
     }
 }
 
-/* Members that refuse our login, or cannot be reached from here, may well have a leader: if they are a majority, or
- * if nobody else tells. */
+/* Whether there may be a leader that we cannot see. Members that refuse our login or are out of reach may have one,
+ * if they are a majority or if no other member answers. */
 static bool is_leader_hidden(const struct model *model)
 {
     size_t voters = 0, may_run = 0, leaderless = 0;
@@ -312,6 +323,7 @@ static void derive_leader(struct model *model)
         if (model->members[i]->is_up && model->members[i]->term > model->term)
             model->term = model->members[i]->term;
     model->leader = leader;
+
     if (is_leader_hidden(model)) {
         model->leaderless_since = 0;
         return;
@@ -319,6 +331,7 @@ static void derive_leader(struct model *model)
     if (leader == 0 && model->leader_since != 0 && model->leaderless_since == 0)
         model->leaderless_since = model->wall;
     if (leader == before) return;
+
     const struct model_member *new = model_find(model, leader), *old = model_find(model, before);
     struct model_label new_label = {"?"}, old_label = {"none"};
     if (new != NULL) new_label = model_member_label(new);
@@ -328,6 +341,7 @@ static void derive_leader(struct model *model)
         model_add_event(model, MODEL_ALERT, "leader %s lost", old_label.text)->is_election = true;
         return;
     }
+
     bool is_first = model->leader_since == 0;
     model->leader_since = model->wall;
     model->leader_since_is_known = !is_first;
@@ -340,7 +354,7 @@ static void derive_leader(struct model *model)
     model->leaderless_since = 0;
 }
 
-/* A member that lags does not take the revision back. The leader does, after a restore. */
+/* A lagging member never lowers the cluster's revision. The leader can, after a restore. */
 static void derive_revision(struct model *model)
 {
     const struct model_member *leader = model_find(model, model->leader);
@@ -361,6 +375,7 @@ static void derive_sums(struct model *model)
     model->put_rate = model->range_rate = model->txn_rate = model->watchers = NAN;
     model->proposal_rate = model->commit = model->range = model->fsync_worst = model->keys = NAN;
     model->fsync_worst_member = NULL;
+
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         if (!member->has_metrics || member->is_foreign) continue;
@@ -377,12 +392,14 @@ static void derive_sums(struct model *model)
         model->fsync_worst = member->fsync;
         model->fsync_worst_member = member;
     }
-    /* A member that catches up applies more than is written. */
+
+    /* Prefer the leader's rates: a member that catches up applies more than clients write. */
     const struct model_member *leader = model_find(model, model->leader);
     if (leader != NULL && !isnan(leader->put_rate)) {
         model->put_rate = leader->put_rate;
         model->proposal_rate = leader->proposal_rate;
     }
+
     ring_push(&model->put_history, model->put_rate);
     ring_push(&model->range_rate_history, model->range_rate);
     ring_push(&model->proposal_history, model->proposal_rate);
@@ -478,11 +495,13 @@ static void derive_connections(struct model *model)
 {
     const struct model_member *leader = model_find(model, model->leader);
     model->voters = model->voters_up = model->members_up = 0;
+
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         model->members_up += member->is_up;
         model->voters += model_member_is_voter(model, member);
         model->voters_up += member->is_up && model_member_is_voter(model, member);
+
         bool was_isolated = member->is_isolated;
         /* A member that has just started may not know the leader yet. */
         member->is_isolated = member->is_up && member->leader == 0 && model->leader != 0 &&
@@ -492,6 +511,7 @@ static void derive_connections(struct model *model)
         if (was_isolated && member->is_up && member->leader != 0)
             model_add_event(model, MODEL_NOTE, "%s follows the leader again",
                             model_member_label(member).text);
+
         member->is_connected =
             member == leader || (leader != NULL && link_carries(link_of(model, leader, member).state));
         member->disk_hangs = model_log_wait(member) >= DISK_HANGS_SECONDS;
@@ -503,15 +523,18 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
     model->now = now;
     model->wall = wall;
     if (model->generation++ == 0) model->watched_since = now;
+
     model_follow_endpoints(model);
     if (model->traffic.ended != 0 && now - model->traffic.ended > TRAFFIC_KEPT)
         model->traffic = (struct traffic){0};
     ring_push(&model->wall_history, (double)wall / 1e9);
+
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         derive_member(model, member);
         if (member->is_fresh && model->begun == 0) model->begun = wall;
     }
+
     derive_leader(model);
     derive_revision(model);
     derive_lag(model);

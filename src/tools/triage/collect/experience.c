@@ -8,14 +8,14 @@
 #include <stdlib.h>
 
 #define WINDOW       (10 * SECOND)
-#define RECENT       (3 * SECOND) /* what has been good for this long is over */
+#define RECENT       (3 * SECOND) /* a problem is over after this long without it */
 #define TIMED_OUT    (3 * SECOND / 2)
 #define STUCK        (3 * SECOND / 2)
-#define BAD_SHARE    0.2  /* of reads or writes */
-#define FAILED_SHARE 0.05 /* of calls, with codes that blame the member */
-#define DENIED_SHARE 0.3  /* of calls, with codes that blame the client */
+#define BAD_SHARE    0.2  /* the share of bad reads or writes that is a problem */
+#define FAILED_SHARE 0.05 /* the limit for calls that fail through the member's fault */
+#define DENIED_SHARE 0.3  /* the limit for calls that fail through the client's fault */
 
-/* One slow call is an election or an accident. */
+/* The minimum counts for a problem. A single slow call may be an election or chance. */
 enum { BAD_LEAST = 2, FAILED_LEAST = 3, DENIED_LEAST_PER_SECOND = 3 };
 
 void experience_init(struct experience *experience)
@@ -63,6 +63,7 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
     size_t count = 0;
     int64_t last_bad = 0, bad_time = 0, begun = now;
     experience->reads_failed = experience->reads_slow = 0;
+
     for (; count < experience->ring_count && count < EXPERIENCE_READS_MAX; count++) {
         const struct experience_read *read = read_at(experience, count);
         if (now - read->at > WINDOW + 2 * interval) break;
@@ -73,6 +74,7 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
         bad_time += read->took;
         if (last_bad == 0) last_bad = read->at;
     }
+
     const struct experience_read *last = count > 0 ? read_at(experience, 0) : NULL;
     bool is_current = last != NULL && now - last->at <= RECENT + interval;
     size_t bad = experience->reads_failed + experience->reads_slow;
@@ -80,16 +82,19 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
     bool is_frequent = bad >= BAD_LEAST && (experience->reads_failed >= FAILED_LEAST ||
                                             (double)bad >= BAD_SHARE * (double)count ||
                                             (double)bad_time >= BAD_SHARE * (double)(now - begun));
+
     experience->reads = count;
     experience->read_last = is_current ? times[0] : NAN;
     experience->read_peak = experience->read_last;
     for (size_t age = 0; age < count && experience->derived_count + age < experience->ring_count; age++)
         experience->read_peak = fmax(experience->read_peak, times[age]);
     experience->derived_count = experience->ring_count;
+
     experience->cannot_read = is_current && last->has_failed &&
                               (last->took >= TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
     experience->reads_are_bad = experience->cannot_read || (is_recent && is_frequent);
     experience->is_doubtful = bad > 0;
+
     qsort(times, count, sizeof(times[0]), compare_doubles);
     experience->read_typical = count > 0 ? times[count / 2] : NAN;
     experience->read_worst = count > 0 ? times[count - 1] : NAN;
@@ -135,10 +140,10 @@ static double increase(double before, double now)
     return now < before ? now : now - before;
 }
 
-/* Those of clients between two scrapes. */
+/* The clients' calls between two scrapes. */
 struct calls {
     double all, failed, seconds;
-    enum grpc_code code; /* the commonest among those that failed */
+    enum grpc_code code; /* the most frequent code of the failed calls */
     bool often_fail;
 };
 
@@ -214,7 +219,7 @@ bool experience_has_waits(const struct experience *experience)
            experience->writes_are_slow || experience->writes_are_stuck;
 }
 
-/* ---- Words ---- */
+/* ---- Descriptions ---- */
 
 static void describe_reads(struct buf *out, const struct experience *experience, const char *member)
 {

@@ -1,7 +1,8 @@
-/* experience: what a client experiences at one member. Everything else in triage starts from this.
+/* experience: the latency and the failures that clients see at one member. Everything else in triage starts from
+ * this.
  *
- * Reads are measured: the collector makes linearizable ones. Writes are not, since triage changes nothing. For
- * them, and for the share of calls that fail, the member's metrics tell how its real clients have fared.
+ * Reads are measured: the collector makes linearizable ones. Writes are not, since triage changes nothing. For them,
+ * and for the share of calls that fail, the member's metrics tell how its real clients have fared.
  */
 #ifndef TOOLS_TRIAGE_COLLECT_EXPERIENCE_H
 #define TOOLS_TRIAGE_COLLECT_EXPERIENCE_H
@@ -14,41 +15,41 @@
 enum { EXPERIENCE_READS_MAX = 64 };
 
 struct experience_read {
-    int64_t at, took; /* monotonic; when it ended */
+    int64_t at, took; /* when the read ended (monotonic), and its duration */
     bool has_failed;
 };
 
 /* Times that are doubles are in seconds. NAN: unknown. */
 struct experience {
     struct experience_read ring[EXPERIENCE_READS_MAX];
-    size_t ring_count;       /* of all that were added since experience_forget */
-    uint64_t asked, refused; /* our reads that the member has counted, and has counted as failed */
-    char read_error[100];    /* of the last read that failed */
+    size_t ring_count;       /* all reads added since experience_forget */
+    uint64_t asked, refused; /* our reads, and failed reads, in the member's own counters */
+    char read_error[100];    /* the error of the last failed read */
 
-    /* Derived, from about the last ten seconds. */
+    /* experience_derive computes the remaining fields from about the last ten seconds. */
     size_t reads, reads_failed, reads_slow;
-    double read_peak;     /* of the reads since the last derivation; without any, the last one */
-    size_t derived_count; /* ring_count then */
+    double read_peak;     /* the slowest read since the last derivation, or else the last read */
+    size_t derived_count; /* ring_count at the last derivation */
     double read_last, read_typical, read_worst;
     double write_typical, write_p99;
-    double calls, failed_share; /* of clients */
-    enum grpc_code failed_code; /* the commonest */
+    double calls, failed_share; /* the clients' calls, and the share that failed */
+    enum grpc_code failed_code; /* the most frequent code of the failed calls */
 
-    bool cannot_read;      /* the last read has failed, and that is no exception */
-    bool reads_are_bad;    /* many are slow or fail */
-    bool writes_are_slow;  /* many are */
+    bool cannot_read;      /* the last read timed out, or the last two failed */
+    bool reads_are_bad;    /* many reads are slow or fail */
+    bool writes_are_slow;  /* many writes take longer than EXPERIENCE_SLOW */
     bool writes_are_stuck; /* proposals wait, and nothing is applied */
     bool calls_fail;
-    bool is_bad;      /* any of these */
+    bool is_bad;      /* any of the flags above is set */
     bool is_doubtful; /* not bad, but something has gone wrong once: more samples will decide */
 };
 
 void experience_init(struct experience *experience);
-/* `error` is NULL if the read succeeded. */
+/* Records a test read. `error` is NULL if the read succeeded. */
 void experience_add_read(struct experience *experience, int64_t now, int64_t took, const char *error);
 /* Drops the reads so far, because the process that answered them has ended. */
 void experience_forget(struct experience *experience);
-/* `scrapes` are the member's last ones, newest first. */
+/* Computes the derived fields. `scrapes` are the member's recent metrics, newest first. */
 void experience_derive(struct experience *experience, const struct scrape *const *scrapes, size_t count,
                        int64_t now, int64_t interval);
 /* Whether the last read began at this time or later, and has succeeded. */

@@ -7,16 +7,16 @@
 #include "tools/triage/collect/model.h"
 
 enum model_trouble failure_of_call(const struct client_error *error);
-/* For requests to the member's HTTP server. */
+/* Classifies the error of a request to the member's HTTP server. */
 enum model_trouble failure_of_request(const struct error *error);
-/* For recordings of the first releases, which contain only the text. */
+/* Classifies an error by its text, which is all that recordings of the first releases contain. */
 enum model_trouble failure_of_words(const char *text);
 /* Whether there was no connection, so that every other request to that address fails as well. */
 bool failure_is_of_connection(enum model_trouble trouble);
-/* Whether the member has answered, but not to this user. */
+/* Whether the member answered, but refused this user. */
 bool failure_is_refusal(enum model_trouble trouble);
 
-/* The text for people: why there was no connection, else the server's message. */
+/* Returns the text to display: why there was no connection, or else the server's message. */
 const char *failure_words(const struct client_error *error);
 
 #endif

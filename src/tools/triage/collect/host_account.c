@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LAST_SECOND INT64_C(253402300799) /* of the year 9999 */
+#define LAST_SECOND INT64_C(253402300799) /* the end of the year 9999 */
 
 enum { TYPE, ROLE, STATE, NEEDED, POSITION, BEGINS, ENDS, PATH, FIELDS };
 

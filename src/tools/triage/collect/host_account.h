@@ -1,4 +1,4 @@
-/* host_account: what this host shows about its members (tools/host/survey.h), as the model keeps it.
+/* host_report: writes and parses the result of the survey of local members (tools/host/survey.h).
  *
  * It travels and is recorded as lines with tabs between their fields. Unknown lines are skipped:
  *
@@ -24,11 +24,11 @@ enum certificate_role {
     CERTIFICATE_ROLES
 };
 
-/* From the harmless to the worst. */
+/* The states are ordered from harmless to worst. */
 enum certificate_state {
     CERTIFICATE_GOOD,
     CERTIFICATE_NOT_CHECKED, /* its dates are good, but its key or issuer cannot be checked here */
-    CERTIFICATE_UNREADABLE,  /* for this user */
+    CERTIFICATE_UNREADABLE,  /* this user may not read the file */
     CERTIFICATE_ENDS_SOON,
     CERTIFICATE_NOT_YET_VALID,
     CERTIFICATE_EXPIRED,
@@ -41,11 +41,11 @@ enum certificate_state {
 };
 
 struct model_certificate {
-    uint64_t member; /* its serial */
+    uint64_t member; /* the serial of the member in the model */
     enum certificate_role role;
     enum certificate_state state;
-    bool is_needed;       /* otherwise nothing on this host is known to use it */
-    unsigned position;    /* in its file, from 1 */
+    bool is_needed;       /* something on this host is known to use the certificate */
+    unsigned position;    /* the position in its file, from 1 */
     int64_t begins, ends; /* seconds since 1970; 0: not known */
     const char *path;
 };
@@ -65,12 +65,12 @@ void host_account_write_member(struct buf *out, uint64_t serial);
 void host_account_write_certificate(struct buf *out, const struct model_certificate *certificate);
 void host_account_write_endpoint(struct buf *out, const char *url);
 
-/* Safe with any text. */
+/* Parses a report. Safe with any text. */
 struct model_host *host_account_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));
 /* NULL is allowed. */
 void host_account_free(struct model_host *host);
 
-/* Stable words, such as "api-server" and "wrong-issuer". */
+/* Return the names used in reports and JSON, such as "api-server" and "wrong-issuer". They must not change. */
 const char *certificate_role_name(enum certificate_role role);
 const char *certificate_state_name(enum certificate_state state);
 

@@ -30,7 +30,7 @@ const char *link_state_name(enum link_state state)
 
 /* ---- From a report ---- */
 
-/* Those that ended a run of the other member are not the link's. */
+/* Counts the recent connection breaks to a peer, except those that its own restart caused. */
 static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double peer_uptime)
 {
     size_t most = 0;
@@ -60,6 +60,7 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
         .error = told->dial_error,
         .proxy = told->proxy,
     };
+
     bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
     /* Keepalives come only over the connection that this member opens. */
     enum sign sign = sign_of(AT_PEER, told->dial_error);
@@ -67,10 +68,12 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
         is_open && sign_entry(sign)->resource == CETCDPB__RESOURCE__LINK && sign != SIGN_PEER_SILENT;
     is_closed_to_us |= is_open && sign == SIGN_NAME_UNKNOWN;
     bool is_silent = told->silence * MILLISECOND > SILENCE && !is_closed_to_us;
+
     if (told->unacknowledged >= UNACKNOWLEDGED)
         link.host_is_silent = MODEL_YES;
     else if (is_open)
         link.host_is_silent = MODEL_NO;
+
     if (is_silent || link.host_is_silent == MODEL_YES || (!can_dial && !is_open))
         link.state = LINK_CUT;
     else if (!can_dial)
@@ -79,7 +82,8 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
         link.state = LINK_LOSSY;
     else
         link.state = link.round_trip >= ROUND_TRIP_HIGH ? LINK_SLOW : LINK_WHOLE;
-    if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN; /* new */
+    /* The link is too new to judge. */
+    if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN;
     return link;
 }
 
@@ -99,7 +103,7 @@ static enum model_answer hears(const struct model_member *member, uint64_t other
     return MODEL_NOT_KNOWN;
 }
 
-/* Bytes per second; NAN: not watched for long enough. */
+/* Returns the keepalive bytes that the member receives per second, or NAN if it is too early to tell. */
 static double keepalive_rate(const struct model_member *member)
 {
     if (!member->has_metrics) return NAN;
@@ -122,7 +126,7 @@ static bool misses_keepalives(const struct model *model, const struct model_memb
     }
     bool is_watching =
         member->has_metrics && scrape_peer(model_scrape(member, 0), 0) != NULL && model->interval >= SECOND;
-    if (is_watching && isnan(keepalive_rate(member))) return true; /* as far as is known yet */
+    if (is_watching && isnan(keepalive_rate(member))) return true; /* too early to rule it out */
     return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 
@@ -158,20 +162,24 @@ static enum link_state scraped_state(const struct model *model, const struct mod
                              *first = scrape_peer(model_scrape(from, from->scrape_count - 1), to->id);
     if (peer == NULL || isnan(peer->active)) return LINK_UNKNOWN;
     if (peer->active == 0) return LINK_CUT;
+
     enum model_answer heard = hears(from, to->id, SILENCE / 2);
     bool has_leader = from->id == model->leader || to->id == model->leader;
     bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
     if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
+
     if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader, SILENCE / 2) != MODEL_YES)
         return is_only_ignored(model, from, to) ? LINK_WHOLE : LINK_CUT;
     if (to->is_up && to->leader == 0 && !to->is_learner && model->leader == 0 &&
         hears(from, to->id, SILENCE) == MODEL_NO)
         return LINK_CUT;
+
     if (!has_leader && misses_keepalives(model, from) && misses_keepalives(model, to))
         return !isnan(keepalive_rate(from)) && !isnan(keepalive_rate(to)) &&
                        probes_fail(model, from, peer, first)
                    ? LINK_CUT
                    : LINK_UNKNOWN;
+
     bool has_restarted =
         !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
     if (first != NULL && peer->sent_failures > first->sent_failures && !has_restarted) return LINK_LOSSY;

@@ -1,18 +1,18 @@
-/* links: who reaches whom. Our members report each of their connections; of etcd itself, only the metrics are
- * known, which show a cut after some seconds, and neither losses nor errors. */
+/* links: derives the state of the network link between two members. A cetcd member reports on each of its
+ * connections. The original etcd offers only metrics, which show a cut after some seconds, but no losses or errors. */
 #ifndef TOOLS_TRIAGE_COLLECT_LINKS_H
 #define TOOLS_TRIAGE_COLLECT_LINKS_H
 
 #include "tools/triage/collect/model.h"
 
-enum { LINKS_WATCH_SECONDS = 5 }; /* until a cut between two followers of etcd itself shows */
+enum { LINKS_WATCH_SECONDS = 5 }; /* how long a cut between two etcd followers takes to show */
 
 enum link_state {
     LINK_UNKNOWN,
     LINK_WHOLE,
-    LINK_SLOW,    /* a round trip takes about as long as a good read may */
+    LINK_SLOW,    /* a round trip alone nearly makes a read slow */
     LINK_LOSSY,   /* many packets are lost, or the connections keep breaking */
-    LINK_ONE_WAY, /* it cannot connect to the other member, but hears it */
+    LINK_ONE_WAY, /* the member cannot connect to its peer, but hears from it */
     LINK_CUT,
 };
 
@@ -20,12 +20,12 @@ struct link {
     enum link_state state;
     double round_trip; /* seconds; NAN: unknown */
     double loss;       /* fraction of packets; NAN: unknown */
-    size_t breaks;     /* of established connections, in the last half minute */
-    /* Packets get no answer from the other's host. If they do while the other is silent, its process is
-     * the reason, and not the network. */
+    size_t breaks;     /* established connections that broke in the last half minute */
+    /* Whether packets go unacknowledged by the peer's host. If the host acknowledges them while the peer is silent,
+     * the peer's process is at fault and not the network. */
     enum model_answer host_is_silent;
-    const char *error; /* why it cannot connect; "": none is known. Valid until the model changes */
-    const char *proxy; /* through which it tries; "": none. Likewise */
+    const char *error; /* why connecting fails, or ""; valid until the model changes */
+    const char *proxy; /* the proxy that is used, or ""; valid until the model changes */
 };
 
 /* The link as `from` sees it. */
@@ -35,7 +35,7 @@ struct link link_of(const struct model *model, const struct model_member *from,
 bool link_has_traffic(const struct model_member *from, const struct model_member *to);
 /* Whether messages pass, however badly. */
 bool link_carries(enum link_state state);
-/* One or two words. */
+/* Returns the state's name for display, such as "one-way". */
 const char *link_state_name(enum link_state state);
 
 #endif

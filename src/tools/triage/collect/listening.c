@@ -6,7 +6,7 @@ struct place {
     struct bytes scheme, host, port;
 };
 
-/* All are empty if it is no address of the network. */
+/* Splits a URL. All parts are empty if it is not a network address. */
 static struct place place_of(struct bytes url)
 {
     const uint8_t *sign = bytes_find(url, BYTES_LITERAL("://")), *end = url.data + url.size;

@@ -8,7 +8,7 @@ struct model_event *model_add_event(struct model *model, enum model_severity sev
                                     ...) __attribute__((format(printf, 3, 4)));
 struct model_member *model_find(const struct model *model, uint64_t id);
 
-/* Begins anew, with the given endpoints alone, if they now lead to another cluster. */
+/* Resets the model to the user's endpoints, if these now lead to another cluster. */
 void model_follow_endpoints(struct model *model);
 void model_drop_report(struct model_member *member);
 

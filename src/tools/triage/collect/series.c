@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define HISTORY_STEP (30 * SECOND)
-#define SCORE_LEAST  0.5 /* three times as much */
+#define SCORE_LEAST  0.5 /* the score of a level three times the usual one */
 
 enum kind { GAUGE, COUNTER, HISTOGRAM };
 
@@ -46,7 +46,7 @@ void series_begin(struct series_reader *reader, struct series *series)
     }
 }
 
-/* "# TYPE NAME KIND" */
+/* Reads the comments of the form "# TYPE NAME KIND". */
 static void take_types(struct series_reader *reader, struct bytes comments)
 {
     const struct bytes mark = BYTES_LITERAL("# TYPE ");
@@ -106,7 +106,7 @@ static bool has_any(const char *name, const char *const *parts)
     return false;
 }
 
-/* Metrics that count troubles or waits come first. Those that only tell a role or the runtime do not count. */
+/* Metrics of failures and waits weigh double. Those that only describe a role or the runtime are ignored. */
 static double weight_of(const char *name)
 {
     static const char *const telling[] = {"fail", "slow", "pending", "seconds", "disconnected", NULL};
@@ -123,6 +123,7 @@ size_t series_outliers(const struct series_levels *levels, const struct series_l
                                        .unit = names.rows[i].kind == COUNTER ? "/s" : "",
                                        .level = (double)levels->levels[i],
                                        .score = NAN};
+
         for (size_t k = 0; k < usual_count; k++) {
             double other = usual[k]->at != 0 ? (double)usual[k]->levels[i] : NAN;
             double score = fabs(found.level - other) / (fabs(found.level) + fabs(other) + 1e-3);
@@ -130,8 +131,10 @@ size_t series_outliers(const struct series_levels *levels, const struct series_l
             found.score = score;
             found.usual = other;
         }
+
         if (!(found.score >= SCORE_LEAST) || weight_of(found.name) == 0) continue;
         found.score *= weight_of(found.name);
+
         size_t at = count < wanted ? count++ : wanted;
         for (; at > 0 && outliers[at - 1].score < found.score; at--)
             if (at < wanted) outliers[at] = outliers[at - 1];

@@ -1,7 +1,7 @@
-/* series: one number for every metric of a page, whatever its name, to find those that stand out.
+/* series: reduces every metric of a /metrics page to one number, in order to find outliers.
  *
- * A metric's labels are summed up. Its level is the value of a gauge, the rate of a counter, or the mean of
- * what a histogram has observed. The names are kept once, in a table of the calling thread.
+ * A metric's labels are summed up. Its level is the value of a gauge, the rate of a counter, or the mean of what a
+ * histogram has observed. The names are kept once, in a table of the calling thread.
  */
 #ifndef TOOLS_TRIAGE_COLLECT_SERIES_H
 #define TOOLS_TRIAGE_COLLECT_SERIES_H
@@ -13,12 +13,12 @@ enum { SERIES_MAX = 320 }; /* further names are ignored */
 /* The numbers of one page, by the index of their name. NAN: it has no such metric. */
 struct series {
     double values[SERIES_MAX];
-    float counts[SERIES_MAX]; /* of histograms */
+    float counts[SERIES_MAX]; /* the number of observations, for histograms */
 };
 
 struct series_reader {
     struct series *series;
-    size_t index; /* of the metric that is being read; SERIES_MAX: none */
+    size_t index; /* the metric that is being read, or SERIES_MAX */
 };
 
 void series_begin(struct series_reader *reader, struct series *series);
@@ -27,7 +27,7 @@ void series_take(struct series_reader *reader, struct bytes comments, const stru
 
 struct series_levels {
     float levels[SERIES_MAX];
-    int64_t at; /* monotonic; 0: there are none */
+    int64_t at; /* monotonic; 0 if there are no levels yet */
 };
 
 /* All zeros is empty. */
@@ -44,7 +44,7 @@ struct series_outlier {
     const char *name;
     const char *unit; /* "/s" for a rate, else "" */
     double level, usual;
-    double score; /* from 0 to 2 */
+    double score; /* how unusual the level is, from 0 to 2 */
 };
 
 /* Finds the metrics that differ most from the nearest of the `usual` levels, most unusual first. Returns their

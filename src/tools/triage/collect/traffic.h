@@ -28,7 +28,7 @@ struct traffic {
 
 /* Counts a write to the key and to its prefix, which ends at the key's last '/'. A key without one is its own. */
 void traffic_add(struct traffic *traffic, struct bytes key, size_t value_size);
-/* The same for many writes. Unless the key is whole, they count only for its prefix. */
+/* Like traffic_add, for many writes. Unless `is_whole`, `key` is only a prefix and counts only as such. */
 void traffic_add_sum(struct traffic *traffic, struct bytes key, bool is_whole, double writes, double bytes);
 /* The row with the most bytes; NULL if nothing was written. */
 const struct traffic_row *traffic_most(const struct traffic_row *rows, size_t count);

@@ -1,12 +1,13 @@
-/* How calls fare at each member, and where their time goes. */
+/* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
 #define CALLS_SLOW  0.5 /* seconds, on average */
-#define SHARE_LARGE 0.4 /* of the time of calls */
-#define CPU_HIGH    0.7 /* of one processor */
+#define SHARE_LARGE 0.4 /* a large share of the calls' total time */
+#define CPU_HIGH    0.7 /* as a fraction of one core */
 #define CPU_LOW     0.3
 
-/* A status needs no other member and no disk. The slowest of the last ones may be an accident. */
+/* Returns the second slowest of the recent Status calls, since the slowest may be chance. Status needs neither a
+ * peer nor the disk, so this measures the member's responsiveness. */
 static double status_time(const struct model_member *member)
 {
     double slowest = NAN, second = NAN;
@@ -19,7 +20,7 @@ static double status_time(const struct model_member *member)
     return isnan(second) ? slowest : second;
 }
 
-/* A read from far away takes one round trip to the member, and one from there to the leader. */
+/* Whether intended distance explains slow reads, which take a round trip to the member and one to the leader. */
 static bool is_only_far(const struct gathering *on)
 {
     const struct experience *experience = &on->member->experience;
@@ -82,6 +83,7 @@ void gather_experience(const struct gathering *on)
     const struct experience *experience = &member->experience;
     double cpu = RATE(on, cpu), status = status_time(member), open = 0;
     gather_symptoms(on);
+
     if (member->is_up && member->read.good) STATE(on, READS_WORK);
     if (commits_writes(on)) STATE(on, WRITES_COMMIT);
     if (experience->writes_are_stuck) STATE(on, WRITES_STUCK);
@@ -91,17 +93,19 @@ void gather_experience(const struct gathering *on)
         STATE(on, READS_FAIL, .text = experience->read_error);
     if (!experience->reads_are_bad && experience->read_typical < EXPERIENCE_SLOW)
         STATE(on, READS_QUICK, .value = experience->read_typical);
+
     /* A status that is a little slow does not account for reads that take far longer. */
     if (status > fmax(EXPERIENCE_SLOW / 2, experience->read_typical / 4))
         STATE(on, STATUS_SLOW, .value = status);
     if (cpu >= CPU_HIGH) STATE(on, CPU_HIGH, .value = cpu);
     if (cpu < CPU_LOW) STATE(on, CPU_LOW, .value = cpu);
+
     for (enum scrape_method method = SCRAPE_RANGE; on->now != NULL && method <= SCRAPE_TXN; method++)
         open += scrape_open(on->now, method);
     if (open > 2) STATE(on, CALLS_PILE_UP, .value = open);
 }
 
-/* The largest share of the time names the resource, and the accounts name who uses it up. */
+/* Names the resource for which calls wait most, and the client that uses it most. */
 static void gather_time(const struct gathering *on)
 {
     static const enum fact_kind kinds[WAITS] = {[WAIT_ADMISSION] = F_TIME_ADMISSION,
@@ -110,14 +114,16 @@ static void gather_time(const struct gathering *on)
                                                 [WAIT_QUORUM] = F_TIME_QUORUM,
                                                 [WAIT_APPLY] = F_TIME_APPLY,
                                                 [WAIT_PAGES] = F_TIME_PAGES};
+
     const struct waits *waits = &on->member->waits;
     enum wait wait = waits_largest(waits);
     double all = waits_service(waits);
     if (wait == WAITS || kinds[wait] == F_NONE || waits->of[wait] < SHARE_LARGE * all ||
         all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
         return;
-    bool has_user =
-        wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES; /* these are slow for anybody */
+
+    /* Waits for the disk or the quorum are no client's fault. */
+    bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
     facts_add(on->facts,
               (struct fact){.kind = kinds[wait],
                             .subject = on->subject,
@@ -126,7 +132,7 @@ static void gather_time(const struct gathering *on)
                                                : (struct fact_client){0}});
 }
 
-/* The metric that differs most from the other members', or else from a minute ago. */
+/* Finds the metric that differs most from the other members', or else from a minute ago. */
 static void gather_outlier(const struct gathering *on)
 {
     const struct series_levels *usual[MODEL_MEMBERS_MAX] = {&on->member->levels.earlier};

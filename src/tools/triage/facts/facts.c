@@ -18,7 +18,7 @@ static const struct fact_type types[FACT_KINDS] = {
 
 struct facts {
     struct arena *arena;
-    struct fact **of[FACTS_SUBJECTS]; /* by kind; NULL: the subject has no facts */
+    struct fact **of[FACTS_SUBJECTS]; /* indexed by subject and kind; NULL for a subject without facts */
     uint64_t having[FACT_KINDS];
     size_t member_count;
 };
@@ -60,7 +60,7 @@ static size_t size_to_keep(const char *text)
     return size;
 }
 
-/* One long sentence loses its middle, because a chain of errors has its cause at the end. */
+/* Copies a text as one line. A long sentence loses its middle, because a chain of errors ends with its cause. */
 static const char *copy_line(struct arena *arena, const char *text)
 {
     if (text == NULL || text[0] == 0) return "";

@@ -1,11 +1,13 @@
-/* facts: what is known about a cluster at one moment, as the judge takes it.
+/* facts: what is known about a cluster at one moment, such as "the disk of m1 is slow". Facts are the input of the
+ * judge (judge/judge.h), which turns them into findings.
  *
  * A fact has a subject, which is a member or the whole cluster, and a kind from facts.def. A subject has at most one
- * fact of a kind. Whether a number is high enough to matter is decided where it is gathered (gather.h), so the judge
- * asks only whether a fact is there.
+ * fact of a kind. Thresholds are applied where facts are gathered (gather.h), so the judge asks only whether a fact
+ * exists.
  *
- * Facts need nothing else to be judged: not the model, no clock, no network. They can be written as text and read
- * again, which is how a host's account is recorded and how tests replay a fault. Any thread. */
+ * Judging needs no model, clock or network. Facts can be written as text and read again, which is how evidence from
+ * the local host is recorded and how tests replay a fault. Any thread.
+ */
 #ifndef TOOLS_TRIAGE_FACTS_FACTS_H
 #define TOOLS_TRIAGE_FACTS_FACTS_H
 
@@ -13,7 +15,8 @@
 #include "base/buf.h"
 #include "tools/triage/finding.h"
 
-/* A subject is the index of a member, or this. Sets of members are masks, in which bit i stands for index i. */
+/* A subject is the index of a member, or FACTS_CLUSTER. Sets of members are masks, in which bit i stands for index
+ * i. */
 enum { FACTS_CLUSTER = MODEL_MEMBERS_MAX, FACTS_SUBJECTS };
 
 static inline uint64_t facts_bit(size_t subject)
@@ -21,8 +24,8 @@ static inline uint64_t facts_bit(size_t subject)
     return subject < FACTS_CLUSTER ? UINT64_C(1) << subject : 0;
 }
 
-/* How far a fact is from the root of a trouble. A cause explains only facts of later layers, so that no two findings
- * can explain each other. */
+/* How far a fact is from the root cause. A cause explains only facts of later layers, so that no two findings can
+ * explain each other. */
 enum layer {
     LAYER_ROOT,
     LAYER_TLS,       /* our own handshake fails */
@@ -32,12 +35,12 @@ enum layer {
     LAYER_STORAGE, /* a member's complaints about its files, descriptors or memory */
     LAYER_PEERS,   /* members refuse each other */
     LAYER_LINK,
-    LAYER_HOST, /* this host's account of a member that does not answer */
+    LAYER_HOST, /* local evidence about a member that does not answer */
     LAYER_JOINING,
     LAYER_QUORUM,
     LAYER_PATH,    /* a member runs, but not for clients */
-    LAYER_DOWN,    /* it does not serve */
-    LAYER_SILENCE, /* it does not answer, for no known reason */
+    LAYER_DOWN,    /* a member does not serve */
+    LAYER_SILENCE, /* a member does not answer, for no known reason */
     LAYER_SPACE,
     LAYER_LOAD,
     LAYER_FLOOD, /* very many calls of any kind */
@@ -50,10 +53,10 @@ enum layer {
     LAYER_FAILS,  /* calls fail */
     LAYER_WAITS,  /* calls wait */
     LAYER_PAST,
-    LAYER_PROBE, /* a question of ours fails */
+    LAYER_PROBE, /* one of triage's own requests fails */
     LAYER_HINT,
-    LAYER_CONTEXT, /* no trouble by itself */
-    LAYER_DOUBT,   /* watching for as many rounds as its value says may decide something */
+    LAYER_CONTEXT, /* background that is no problem by itself */
+    LAYER_DOUBT,   /* asks to keep watching, for as many rounds as the fact's value */
 };
 
 enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
@@ -61,10 +64,10 @@ enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UN
 enum fact_trait {
     OF_CLUSTER = 1 << 3,  /* its subject is always the cluster */
     UNSOUND = 1 << 0,     /* such a member cannot be counted on if others fail */
-    CONFIRMS = 1 << 1,    /* it tells where the time of calls goes, so a cause that it supports comes first */
-    IN_TRANSIT = 1 << 2,  /* on the link between its subject and `others`, so either end can explain it */
+    CONFIRMS = 1 << 1,    /* the fact shows where calls spend their time, so its cause ranks first */
+    IN_TRANSIT = 1 << 2,  /* the fact is about the link to `others`, so either end can explain it */
     FALLS = 1 << 4,       /* a lower value is worse */
-                          /* For the facts of past.def. */
+                          /* The remaining traits are for the facts of past.def. */
     CALLS_FAIL = 1 << 8,  /* clients of its subject fail while it lasts */
     MEMBER_DOWN = 1 << 9, /* its subject does not run */
     BY_LINES = 1 << 10,   /* each line of the log is one occurrence */
@@ -84,19 +87,19 @@ struct fact_type {
     const char *source; /* "probe", "metrics", "report", "accounts", "host", "log", "user" or "judge" */
     enum fact_unit unit;
     unsigned traits;
-    const char *sentence; /* as evidence, with the placeholders of judge/phrase.h; "": it is not shown */
+    const char *sentence; /* the evidence to show, as a template of judge/phrase.h; "" hides it */
 };
 
 struct fact {
     enum fact_kind kind;
     size_t subject;
     double value;     /* in the unit of its kind */
-    const char *text; /* a name, or words of others; only ever shown */
-    enum sign sign;   /* what those words mean */
-    uint64_t others;  /* the members that it is also about */
-    int degree;       /* -1: it is mild; 1: it is grave */
+    const char *text; /* a name or a quoted error, only for display */
+    enum sign sign;   /* the class of the error in `text` */
+    uint64_t others;  /* the set of other members that the fact concerns */
+    int degree;       /* adjusts the severity: -1 for mild, 1 for grave */
     double age;       /* seconds for which it is known to have held */
-    /* Who does it, by the members' accounts: "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
+    /* The responsible client: its name, such as "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
     struct fact_client {
         const char *name, *id, *requests;
     } client;
@@ -115,7 +118,7 @@ struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
 struct fact *facts_add(struct facts *facts, struct fact fact) __attribute__((returns_nonnull));
 /* The subject's own fact; NULL: there is none. */
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind);
-/* The same, or else the cluster's. */
+/* Returns the subject's own fact, or else the cluster's, or else NULL. */
 const struct fact *facts_get(const struct facts *facts, size_t subject, enum fact_kind kind);
 /* The members that have such a fact. */
 uint64_t facts_having(const struct facts *facts, enum fact_kind kind);
@@ -125,8 +128,8 @@ size_t facts_member_count(const struct facts *facts);
 /* A line for each fact, with tabs between: subject ("*" for the cluster), kind, value, sign, others in hexadecimal,
  * degree, age, text, and the three of the client. Kinds and signs are written by name. */
 void facts_write(const struct facts *facts, struct buf *out);
-/* Adds such lines, and skips all others. Unless `subject` is FACTS_SUBJECTS, all facts become its. Safe with any
- * input. */
+/* Adds the facts in the output of facts_write, and skips other lines. Unless `subject` is FACTS_SUBJECTS, it
+ * replaces the subject of every fact. Safe with any input. */
 void facts_read(struct facts *facts, struct bytes text, size_t subject);
 
 #endif

@@ -10,6 +10,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
     static gather_fn *const of_cluster[] = {gather_shape,       gather_access,      gather_links,
                                             gather_settings,    gather_spells,      gather_data,
                                             gather_shared_pain, gather_client_load, gather_host};
+
     struct gathering *all = arena_zalloc(arena, (model->member_count + 1) * sizeof(*all)),
                      *cluster = &all[model->member_count];
     *cluster = (struct gathering){.model = model,
@@ -18,6 +19,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
                                   .subject = FACTS_CLUSTER,
                                   .all = all,
                                   .cluster = cluster};
+
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         all[i] = *cluster;
@@ -28,6 +30,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
         all[i].now = model_scrape(member, 0);
         all[i].first = model_scrape(member, member->scrape_count - 1);
     }
+
     for (size_t k = 0; k < sizeof(of_members) / sizeof(of_members[0]); k++)
         EACH_MEMBER (each, cluster)
             if (!each->member->is_foreign || of_members[k] == gather_identity) of_members[k](each);
@@ -84,7 +87,7 @@ enum sign gather_sign(const Cetcdpb__Condition *condition)
                : sign_of(AT_MESSAGE, condition->message);
 }
 
-/* The detail of a slow request is its kind. */
+/* Classifies the request in a slow-apply warning, whose detail names its kind. */
 static enum sign request_of(const Cetcdpb__Condition *condition)
 {
     return gather_sign(condition) == SIGN_SLOW_APPLY ? sign_of(AT_MESSAGE, condition->detail) : SIGN_NONE;
@@ -120,7 +123,7 @@ bool gather_is_declared(const char *names, const char *name)
 bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
 {
     const char *heartbeat = gather_setting(on, "heartbeat-interval");
-    /* The usual 100 ms is no choice. */
+    /* The default of 100 ms shows no intent. */
     double interval = heartbeat == NULL ? 0 : strtod(heartbeat, NULL) / 1e3;
     return gather_is_declared(on->model->intent.far, on->member->name) ||
            (interval > 0.1 && interval >= round_trip / 2);
@@ -128,7 +131,7 @@ bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
 
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least)
 {
-    enum { FULL = 16 }; /* a member keeps no more, so they may cover less than the window */
+    enum { FULL = 16 }; /* a member keeps only this many, which may not cover the window */
     struct tally tally = {.count = 0};
     double covered = 0;
     for (size_t i = 0; i < count && recent[i]->age / 1e3 <= window; i++) {

@@ -1,7 +1,8 @@
-/* gather: turns what has been collected into facts. All thresholds of triage are on this side.
+/* gather: turns the collected model into facts (facts.h). All of triage's thresholds are applied here.
  *
- * A gatherer states what it sees, and does not ask what else is wrong: that a stopped process also has silent links is
- * the judge's to sort out. The calls of these tools themselves are left out here, so no finding can rest on them. */
+ * Each gathering function states what it sees, without regard to other problems: that a stopped process also has
+ * silent links is for the judge to sort out. The tools' own calls are left out, so no finding can rest on them.
+ */
 #ifndef TOOLS_TRIAGE_FACTS_GATHER_H
 #define TOOLS_TRIAGE_FACTS_GATHER_H
 

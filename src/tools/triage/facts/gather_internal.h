@@ -1,5 +1,5 @@
-/* What the gatherers share. Each file has one subject, with a function for a member and one for the cluster. Those for
- * the cluster run last. */
+/* Helpers for the files that turn the model into facts (gather.h). Each file covers one topic, with one function
+ * that runs for each member and one that runs for the cluster. The cluster's functions run last. */
 #ifndef TOOLS_TRIAGE_FACTS_GATHER_INTERNAL_H
 #define TOOLS_TRIAGE_FACTS_GATHER_INTERNAL_H
 
@@ -14,15 +14,15 @@
 
 #define LABEL(member) model_member_label(member).text
 #define TEXT(...)     arena_printf(on->arena, __VA_ARGS__)
-/* STATE(on, DISK_SLOW, .value = 0.15) */
+/* Adds a fact about a subject: ADD_FACT(on, DISK_SLOW, .value = 0.15). */
 #define STATE(about, name, ...)                                                                              \
     facts_add((about)->facts, (struct fact){.kind = F_##name, .subject = (about)->subject, __VA_ARGS__})
 #define HAS(about, name) (facts_own((about)->facts, (about)->subject, F_##name) != NULL)
-/* Runs over all members, with `each` as the struct gathering about one. */
+/* Loops over all members; `each` is the struct gathering of the current one. */
 #define EACH_MEMBER(each, on)                                                                                \
     for (const struct gathering *each = (on)->all; each < (on)->all + (on)->model->member_count; each++)
 
-/* Rounds that a doubt is worth. */
+/* The values of AWAIT_ facts: for how many rounds it is worth watching to settle a doubt. */
 enum { PATIENCE_SOME = 3, PATIENCE_LOAD = 5, PATIENCE_MOST = 8 };
 
 /* The subject on which facts are being gathered. */
@@ -32,20 +32,20 @@ struct gathering {
     struct arena *arena;
     size_t subject;
     const struct gathering *all, *cluster;
-    /* These are NULL for the cluster. */
+    /* The remaining fields are NULL if the subject is the cluster. */
     const struct model_member *member;
     const Cetcdpb__Report *report;    /* NULL if there is no current one */
     const struct scrape *now, *first; /* the newest and the oldest metrics; NULL if there are none */
 };
 
-/* The cluster if there is no such member. */
+/* Returns the member with this id, or the cluster if there is none. */
 const struct gathering *gather_by_id(const struct gathering *on, uint64_t id)
     __attribute__((returns_nonnull));
-/* Per second, between the oldest and the newest metrics; NAN: unknown. */
+/* A counter's increase per second between the oldest and the newest metrics; NAN if unknown. */
 #define RATE(on, field)                                                                                      \
     ((on)->now == NULL ? NAN                                                                                 \
                        : scrape_rate((on)->first->field, (on)->now->field, (on)->now->at - (on)->first->at))
-/* Seconds between them. */
+/* Returns the seconds between the oldest and the newest metrics. */
 double gather_span(const struct gathering *on);
 const char *gather_age(const struct gathering *on, double seconds);
 /* Adds a part to a list; `list` may be NULL. */
@@ -53,25 +53,25 @@ const char *gather_join(const struct gathering *on, const char *list, const char
                         const char *part);
 /* A flag's value in the member's report; NULL: unknown. */
 const char *gather_setting(const struct gathering *on, const char *name);
-/* A member tells the kind of a warning by the name of its sign. Earlier releases tell only the message. */
+/* Classifies a member's warning by its kind or, for earlier releases that send no kind, by its message. */
 enum sign gather_sign(const Cetcdpb__Condition *condition);
 /* The newest message with this sign that the member has logged in the last seconds; NULL: there is none. */
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
 /* Whether clients suffer at any member. */
 bool gather_has_symptoms(const struct gathering *on);
-/* Whether the name is among these, which are separated by commas. */
+/* Whether `name` is in the comma-separated list `names`, which may be NULL. */
 bool gather_is_declared(const char *names, const char *name);
-/* Whether the member's distance from another is declared, or the timers were made for it. */
+/* Whether a long round trip is intended: the member is in --far-members, or its heartbeat was raised to suit it. */
 bool gather_is_far_on_purpose(const struct gathering *on, double round_trip);
 
-/* The client that has much of this measure; all NULL if none has. */
+/* Returns the client that causes a large share of this measure; all NULL if none does. */
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);
 
 /* How often something has occurred in the last seconds. */
 struct tally {
     size_t count;
-    double seconds, longest; /* that it took */
-    double share;            /* of the time */
+    double seconds, longest; /* the total and the longest duration */
+    double share;            /* the total as a fraction of the window */
 };
 /* Counts the occurrences that took at least `least` seconds. */
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least);

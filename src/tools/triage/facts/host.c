@@ -1,4 +1,4 @@
-/* What this host shows about its members, set against what they show over the network. */
+/* Gathers facts by comparing the survey of local members with what they show over the network. */
 #include "tools/triage/collect/host_account.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -32,7 +32,7 @@ static const char *describe(const struct gathering *on, const struct model_certi
     return TEXT("%s %s", roles[row->role], faults[row->state]);
 }
 
-/* That of the error which the other side gets. */
+/* Returns the class of the error that a faulty certificate causes at the other end of a connection. */
 static enum sign sign_of_fault(const struct model_certificate *row)
 {
     bool is_peer = row->role == CERTIFICATE_OF_PEER;
@@ -42,7 +42,7 @@ static enum sign sign_of_fault(const struct model_certificate *row)
     return SIGN_OWN_CERTIFICATE;
 }
 
-/* Roles are in the order of the harm that their faults do. */
+/* Whether `a` has the worse fault. The roles are declared in the order of the harm that their faults do. */
 static bool is_worse(const struct model_certificate *a, const struct model_certificate *b)
 {
     if (b == NULL) return true;
@@ -50,7 +50,7 @@ static bool is_worse(const struct model_certificate *a, const struct model_certi
     return a->state > CERTIFICATE_ENDS_SOON && a->role < b->role;
 }
 
-/* All files make one finding, since they are renewed together. Returns whether there is one. */
+/* Reports all faulty certificates in one fact, since they are renewed together. Returns whether there are any. */
 static bool gather_faults(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
@@ -87,7 +87,8 @@ static bool gather_faults(const struct gathering *on)
     return true;
 }
 
-/* etcd itself reads its CAs only at its start. Any member misses a new file if the old one is mounted into its container. */
+/* Detects renewed certificates that the process has not loaded. The original etcd reads its CAs only at its start,
+ * and any member misses a new file if the old one is mounted into its container. */
 static void gather_unused(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
@@ -121,7 +122,7 @@ static void copy_fact(const struct gathering *from, enum fact_kind kind, const s
                   (struct fact){.kind = as, .subject = to->subject, .text = fact->text, .sign = fact->sign});
 }
 
-/* One installer sets up all hosts of a cluster. */
+/* Offers this host's renewal commands for the other members, assuming that one installer set up all hosts. */
 static void gather_other_hosts(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
@@ -133,8 +134,8 @@ static void gather_other_hosts(const struct gathering *on)
 
 /* ---- Replacing this host's member ---- */
 
-/* The row of the member list that has its peer URL. A member that has never started has no client URL there, so that is
- * not always the row of its endpoint. NULL: there is none. */
+/* Finds the listed member with this local member's peer URL, or NULL. A member that has never started lists no
+ * client URL, so it may differ from the one found by endpoint. */
 static const struct gathering *listed_row(const struct gathering *on)
 {
     const struct fact *url = facts_own(on->facts, on->subject, F_HOST_PEER_URL);
@@ -175,9 +176,9 @@ static void gather_replacement(const struct gathering *on)
     STATE(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
 }
 
-/* ---- The whole ---- */
+/* ---- Entry points ---- */
 
-/* NULL: the member is not on this host. */
+/* Returns the member's part of the host report, or NULL if it is not on this host. */
 static const struct host_account_member *account_of(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;

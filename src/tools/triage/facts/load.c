@@ -1,21 +1,21 @@
-/* What clients do. The metrics show the sums, also of etcd itself. The accounts that our members keep name the client,
- * and show one that the sums hide among many others. Rates are for a second. */
+/* Gathers the facts about client load. Metrics give the totals, also for the original etcd. The per-client
+ * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
 #include "accounting/summary.h"
 #include "tools/triage/facts/gather_internal.h"
 
-#define BLAMED_SHARE     0.4   /* of a measure */
-#define BUSY_SHARE       0.2   /* of a member's time */
+#define BLAMED_SHARE     0.4   /* a client with this share of a measure is named */
+#define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
 #define READ_HIGH        5e6   /* bytes to one client */
 #define READ_LARGE       200e3 /* bytes of an answer */
 #define SENT_HIGH        20e6  /* bytes to all clients */
 #define RECEIVED_HIGH    5e6
-#define HOT_BYTES        500e3 /* to one key */
-#define ERRORS_HIGH      0.7   /* for one kind of request: a loop that retries, and no person */
+#define HOT_BYTES        500e3 /* bytes written to one key */
+#define ERRORS_HIGH      0.7   /* errors of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
     SEVERAL = 4,      /* refusals in about ten seconds */
-    GRANTS_HIGH = 30, /* for one client */
+    GRANTS_HIGH = 30, /* leases granted to one client */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
@@ -26,19 +26,19 @@ enum {
     WATCHERS_MANY = 2000,
     WATCHERS_GAINED = 50,
     BACKLOG_SOME = 16384,   /* bytes of events */
-    LOCK_WAITERS_MANY = 10, /* a few are spare copies of a program */
+    LOCK_WAITERS_MANY = 10, /* a few waiters are normal: standby copies of a program */
     LOCK_HELD_LONG_MS = 10000,
 };
 
-/* ---- Who ---- */
+/* ---- Naming the client ---- */
 
-/* Runs over the clients in the accounts, without these tools. */
+/* Loops over the clients in the list, except etcdtop and diagnose themselves. */
 #define EACH_CLIENT(each, list)                                                                              \
     for (Cetcdpb__Client *const *each = (list) == NULL ? NULL : (list)->clients;                             \
          each != NULL && each < (list)->clients + (list)->n_clients; each++)                                 \
         if (!caller_is_dashboard(bytes_from_string((*each)->caller->agent)))
 
-/* NULL: no connection has most of it. */
+/* Returns the connection that causes most of the client's load by this measure, or NULL. */
 static const Cetcdpb__Connection *main_connection(const Cetcdpb__Client *client, enum measure_id id)
 {
     for (size_t i = 0; i < client->n_connections; i++)
@@ -47,7 +47,7 @@ static const Cetcdpb__Connection *main_connection(const Cetcdpb__Client *client,
     return NULL;
 }
 
-/* The member at which the client does most of it, or the cluster. */
+/* Returns the member that gets most of the client's load by this measure, or else the cluster. */
 static const struct gathering *place_of(const struct gathering *on, const Cetcdpb__Client *client,
                                         enum measure_id id)
 {
@@ -90,7 +90,7 @@ struct fact_client gather_heaviest(const struct gathering *on, enum measure_id i
 
 /* ---- Refusals ---- */
 
-/* What a code that blames the request may mean; SIGN_NONE: it blames the member. */
+/* Classifies a gRPC code that blames the request. Returns SIGN_NONE for codes that blame the member. */
 static enum sign sign_of_code(uint32_t code)
 {
     static const enum sign signs[GRPC_CODES] = {[GRPC_UNAUTHENTICATED] = SIGN_BAD_TOKEN,
@@ -103,7 +103,7 @@ static enum sign sign_of_code(uint32_t code)
     return code < GRPC_CODES ? signs[code] : SIGN_NONE;
 }
 
-/* The commonest refusal that has this method, or without one this code; NULL: no member tells one. */
+/* Returns the most frequent refusal of `method` or, if that is NULL, with `code`. NULL if no member reports one. */
 static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, const char *method,
                                                  enum grpc_code code)
 {
@@ -141,7 +141,7 @@ static void gather_refusals(const struct gathering *on)
                            LABEL(on->member), grpc_code_name(code)));
         state_refusal(on, commonest_refusal(on, NULL, code));
     }
-    /* No metric and no account counts these. One burst may be a scanner. */
+    /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
     for (size_t i = 0; on->report != NULL && i < on->report->n_refusals; i++) {
         const Cetcdpb__Refusal *refusal = on->report->refusals[i];
         if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= SEVERAL)
@@ -154,12 +154,12 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 {
     double errors = measure_of(kind->load, MEASURE_ERRORS),
            share = errors / measure_of(kind->load, MEASURE_CALLS);
-    /* Tools repeat a change of members until the cluster is ready. To a check of health, a denied read is a good one. */
+    /* Two failures are normal: tools retry membership changes, and health checks accept a denied read. */
     if (kind->load->total->errors < SEVERAL || strncmp(kind->method, "Member", strlen("Member")) == 0 ||
         (kind->exact_key && strcmp(kind->prefix, "health") == 0))
         return false;
     if (errors >= ERRORS_HIGH && share >= 0.4) return true;
-    /* A list in pages fails with one of its many calls. Tokens expire as a matter of course, and so do leases. */
+    /* Accept a low share, since a paged list fails on one of many calls. Expired tokens and leases are routine. */
     const Cetcdpb__Refusal *most = commonest_refusal(on, kind->method, GRPC_OK);
     return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= SEVERAL &&
            most->code != GRPC_UNAUTHENTICATED && strcmp(kind->method, "LeaseRevoke") != 0;
@@ -167,7 +167,7 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 
 /* ---- At one member ---- */
 
-/* In how many of its last metrics in a row the member has had many more watchers than before. */
+/* Counts the most recent consecutive scrapes in which the member gained many watchers. */
 static size_t watchers_grow(const struct model_member *member)
 {
     size_t age = 0;
@@ -179,7 +179,7 @@ static size_t watchers_grow(const struct model_member *member)
     return age;
 }
 
-/* Clients that come back after a restart bring their watchers within a few seconds. */
+/* Watchers must grow for several scrapes, since clients that reconnect after a restart add theirs within seconds. */
 static void gather_watchers(const struct gathering *on)
 {
     enum { STEPS_LEAST = 5 };
@@ -192,7 +192,7 @@ static void gather_watchers(const struct gathering *on)
                        units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text));
     else if (steps > 0)
         STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
-    /* etcd takes a moment to send a new watcher its past. */
+    /* Slow watchers must be many or persist, since etcd takes a moment to send a new watcher its history. */
     if (on->model->clients.now == NULL && (now->slow_watchers >= SLOW_WATCHERS_MANY ||
                                            (now->slow_watchers > 0 && on->first->slow_watchers > 0 &&
                                             now->pending_events >= SLOW_WATCHERS_MANY)))
@@ -200,7 +200,7 @@ static void gather_watchers(const struct gathering *on)
               .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
 
-/* These matter only while they hurt: a member that has the means may be as busy as it likes. */
+/* Gathers kinds of heavy load that count only while calls are slow. A member that copes may be as busy as it likes. */
 static void gather_strain(const struct gathering *on)
 {
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
@@ -209,12 +209,14 @@ static void gather_strain(const struct gathering *on)
                                           : 0;
     double reads = RATE(on, methods[SCRAPE_RANGE].handled),
            writes = RATE(on, methods[SCRAPE_PUT].handled) + RATE(on, methods[SCRAPE_TXN].handled);
+
     if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
         STATE(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
         STATE(on, FAN_OUT, .value = on->member->event_rate,
               .text = TEXT("%s", units_count(on->now->watchers).text),
               .client = gather_heaviest(on, MEASURE_WATCHERS));
+
     if (RATE(on, received) >= RECEIVED_HIGH)
         STATE(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
               .client = gather_heaviest(on, MEASURE_IN));
@@ -249,7 +251,7 @@ void gather_member_load(const struct gathering *on)
 
 /* ---- In the cluster ---- */
 
-/* A watcher that has asked for old revisions is behind, too, but it gains. */
+/* Whether the client's slow watchers fail to catch up. One that asked for old revisions lags, too, but gains. */
 static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
     EACH_CLIENT (before, clients->before)
@@ -259,7 +261,7 @@ static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client
     return false;
 }
 
-/* States the fact where the client causes it, unless another client causes more there. */
+/* Adds the fact at the member that the client loads, unless another client causes a higher value there. */
 static void blame(const struct gathering *on, const Cetcdpb__Client *client, enum measure_id id,
                   struct fact fact)
 {
@@ -279,6 +281,7 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
                   .client = client_of(on, client, MEASURE_ERRORS));
             state_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
+
         bool is_read =
             strncmp(kind->method, "Range", strlen("Range")) == 0 || strcmp(kind->method, "Txn") == 0;
         if (!is_read ||
@@ -288,6 +291,7 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
         calls += measure_of(kind->load, MEASURE_CALLS);
         time += measure_of(kind->load, MEASURE_TIME);
     }
+
     /* One list, as before a watch, is no fault. */
     if ((bytes >= READ_HIGH || time >= BUSY_SHARE) && calls >= 0.6)
         blame(on, client, MEASURE_OUT,
@@ -302,11 +306,13 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
     const struct model_clients *clients = &on->model->clients;
     const Cetcdpb__Load *load = client->load;
     if (client->idle_seconds <= 2) gather_requests(on, client);
+
     if (measure_of(load, MEASURE_GRANTS) >= GRANTS_HIGH && client->idle_seconds <= 1)
         blame(on, client, MEASURE_GRANTS,
               (struct fact){.kind = F_LEASE_GRANTS,
                             .value = measure_of(load, MEASURE_GRANTS),
                             .text = TEXT("%s", units_count((double)load->leases).text)});
+
     if (is_losing(clients, client))
         blame(on, client, MEASURE_BACKLOG,
               (struct fact){.kind = F_WATCHERS_SLOW,
@@ -316,15 +322,18 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
                                          units_bytes((double)load->backlog_bytes).text)});
     else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME)
         STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+
     /* A member may be behind its client for a moment, so the revision must have been awaited at the last refresh. */
     if (load->awaited_revision > (uint64_t)on->model->revision + 1 && clients->before != NULL &&
         load->awaited_revision == clients->before->load->awaited_revision)
         blame(on, client, MEASURE_WATCHERS,
               (struct fact){.kind = F_WATCH_AHEAD, .value = (double)load->awaited_revision});
+
     if (client != clients->most_connected) return;
     enum { GAINS_LEAST = 4, USUAL_MOST = 200 };
     bool has_new = clients->gains != 0;
     for (size_t i = 0; i < client->n_connections; i++) has_new |= client->connections[i]->age_seconds <= 3;
+
     if (__builtin_popcount(clients->gains) >= GAINS_LEAST)
         blame(on, client, MEASURE_CALLS,
               (struct fact){.kind = F_CONNECTIONS_GROW,
@@ -334,11 +343,12 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
         STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
-/* What the accounts have not shown, or cannot. */
+/* Finds heavy load in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
 static void gather_sums(const struct gathering *on)
 {
     const struct gathering *sender = NULL;
     double sent = 0, answers = 0, grants = 0, expiries = 0;
+
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
         sent += each->member->sent_rate;
@@ -350,19 +360,21 @@ static void gather_sums(const struct gathering *on)
         expiries = fmax(expiries, RATE(each, leases_expired));
         if (sender == NULL || each->member->sent_rate > sender->member->sent_rate) sender = each;
     }
+
     double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
     if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
         facts_having(on->facts, F_LARGE_READS) == 0 && !HAS(on, LARGE_READS))
         STATE(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
               .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
                            units_bytes(sent / answers).text));
+
     if (grants > GRANTS_MANY && facts_having(on->facts, F_LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
         STATE(on, LEASE_GRANTS, .value = grants, .text = TEXT("%s", units_count(on->model->leases).text));
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         STATE(on, LEASES_EXPIRE, .value = expiries);
 }
 
-/* Seen twice, or seen once and borne out by the count since the start. One alone may be a job's that runs hourly. */
+/* Detects frequent compactions: two seen, or one plus a high average since the start. One alone may be hourly. */
 static void gather_compactions(const struct gathering *on)
 {
     double seen = 0, seconds = 0, usual = 0;
@@ -386,6 +398,7 @@ static void gather_locks(const struct gathering *on)
 {
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
     double waiting = 0, passed = 0, seconds = 0;
+
     if (list != NULL && list->n_locks > 0) {
         const Cetcdpb__Lock *lock = list->locks[0];
         if (lock->waiters < LOCK_WAITERS_MANY || lock->held_milliseconds < LOCK_HELD_LONG_MS) return;
@@ -398,12 +411,14 @@ static void gather_locks(const struct gathering *on)
         STATE(on, LOCK_LEASE, .text = TEXT("%" PRIx64, (uint64_t)lock->lease));
         return;
     }
+
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
         waiting += fmin(scrape_open(each->now, SCRAPE_LOCK), scrape_open(each->first, SCRAPE_LOCK));
         passed += each->now->methods[SCRAPE_LOCK].succeeded - each->first->methods[SCRAPE_LOCK].succeeded;
         seconds = fmax(seconds, gather_span(each));
     }
+
     if (waiting < LOCK_WAITERS_MANY || passed > 0) return;
     if (seconds >= PATIENCE_SOME)
         STATE(on, LOCK_QUEUE, .value = waiting);

@@ -1,5 +1,5 @@
-/* What members have logged, and the times at which calls were slow. A look of a few seconds misses what comes now and
- * then, but our members remember it. Times are in seconds, and ages count back from the last refresh. */
+/* Gathers facts from the warnings and slow calls that members remember, which reveal intermittent problems that a
+ * look of a few seconds would miss. Times are in seconds, and ages count back from the last refresh. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -9,8 +9,8 @@ enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
     REPEATED = 3,
-    BURSTS_APART = 3,      /* one command may try several times */
-    BACKOFF_LONGEST = 150, /* of gRPC's clients, with its jitter */
+    BURSTS_APART = 3,      /* closer repetitions may be the retries of one command */
+    BACKOFF_LONGEST = 150, /* the longest backoff of a gRPC client, with jitter */
     FILES_MISSED = 35,     /* a member that misses its files stops within this time */
 };
 
@@ -19,8 +19,8 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
     return gather_tally(condition->recent, condition->n_recent, seconds, 0).count;
 }
 
-/* Clients that are refused try ever more rarely, and jobs have their periods. So it goes on until the next time is
- * long overdue. */
+/* Whether a warning still recurs. Clients back off and jobs run periodically, so it counts as over only when its
+ * next occurrence is long overdue. */
 static bool goes_on(const Cetcdpb__Condition *condition)
 {
     if (times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0) return true;
@@ -33,7 +33,7 @@ static bool goes_on(const Cetcdpb__Condition *condition)
     return false;
 }
 
-/* The message tells what the member was doing, but its error may tell what it lacks. */
+/* Classifies a warning. Its message says what the member was doing, but its error may name the missing resource. */
 static enum sign sign_of_condition(const Cetcdpb__Condition *condition)
 {
     enum sign message = gather_sign(condition), error = sign_of(AT_SYSTEM, condition->detail);
@@ -52,36 +52,41 @@ static bool is_of_storage(enum sign sign)
            sign_entry(sign)->resource == CETCDPB__RESOURCE__DISK;
 }
 
-/* F_LOGGED is only evidence for other findings. */
+/* Chooses the fact for a warning. F_LOGGED is only evidence for other findings. */
 static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sign)
 {
     Cetcdpb__Resource resource = sign_entry(sign)->resource != CETCDPB__RESOURCE__UNSPECIFIED
                                      ? sign_entry(sign)->resource
                                      : condition->resource;
     bool is_news = times_within(condition, REPORTED_WINDOW) > 0;
+
     if (condition->is_effect)
         return condition->peer == 0 && times_within(condition, REPEATED_WINDOW) > 0 ? F_LOGGED : F_NONE;
     if (sign == SIGN_FILES_GONE && times_within(condition, FILES_MISSED) > 0) return F_FILES_GONE;
-    /* These do not fix themselves, so they count for as long as the member remembers them. */
+
+    /* Storage errors do not fix themselves, so they count for as long as the member remembers them. */
     if (is_of_storage(sign)) return is_news || goes_on(condition) ? F_LOGS_DAMAGE : F_LOGS_NOTE;
     if ((resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY) &&
         times_within(condition, REPEATED_WINDOW) > 0)
         return F_LOGS_DAMAGE;
-    /* A member takes these back as soon as they are fixed. */
+
+    /* These warnings need no age limit: the member withdraws them once they are fixed. */
     if (sign == SIGN_NEW_CERTIFICATE || sign == SIGN_CONFIGURATION_REFUSED) return F_START_WILL_FAIL;
     if (sign == SIGN_PEER_CERTIFICATE_REFUSED) return F_PEERS_WILL_REFUSE;
     if (sign == SIGN_LOG_DROPS) return is_news ? F_LOG_DROPS : F_LOGGED;
+
     /* A port scanner or a health check causes the same words as a client with wrong settings. */
     bool may_be_stranger =
         resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
     if (goes_on(condition)) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
-    /* Any typo causes one refusal. */
+    /* A typo causes a single refusal, so only repeated ones count. */
     if (resource == CETCDPB__RESOURCE__CLIENTS || resource == CETCDPB__RESOURCE__CERTIFICATES)
         return times_within(condition, REPEATED_WINDOW) >= REPEATED ? F_LOGS_NOTE : F_LOGGED;
     return is_news ? F_LOGS_NOTE : F_LOGGED;
 }
 
-/* A member reports a contradiction in its start until that is resolved. Returns false for other conditions. */
+/* Handles a member that started empty or was restored separately, which it reports until that is resolved. Returns
+ * false for other conditions. */
 static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     enum sign sign = gather_sign(condition);
@@ -112,7 +117,7 @@ void gather_log(const struct gathering *on)
         double age = (double)(on->model->now - member->reported) / 1e9 + condition->recent[0]->age / 1e3;
         if (predates_renewal(on, sign, age)) continue;
 
-        /* A port scanner shows no certificate. */
+        /* A certificate error proves a real client, since a port scanner presents no certificate. */
         enum sign caller = sign == SIGN_REJECTS_CLIENT ? sign_of(AT_CALLER, condition->detail) : SIGN_NONE;
         if (sign_entry(caller)->resource == CETCDPB__RESOURCE__CERTIFICATES) sign = caller;
         if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
@@ -130,21 +135,21 @@ void gather_log(const struct gathering *on)
     if (member->is_up && member->errors[0] != 0) STATE(on, LOGS_ERROR, .text = member->errors);
 }
 
-/* ---- Slow spells ---- */
+/* ---- Periods of slow calls ---- */
 
 enum {
     SPELLS_WINDOW = 300,
-    APART = 1,       /* less than this between two slow calls makes them one spell */
+    APART = 1,       /* slow calls closer than this belong to one period */
     FELT = 1,        /* a single wait of this length is worth a note */
-    LASTING = 5,     /* a spell of this length is as bad as many */
-    AFTER_START = 5, /* of any member; spells until then may be those of a planned restart */
+    LASTING = 5,     /* one period of this length is as bad as many */
+    AFTER_START = 5, /* slowness this soon after any member's start may be a planned restart */
     SPELLS_MAX = 256,
     SPELLS_MANY = 3,
 };
 
-/* A time in which clients had to wait. */
+/* A period in which clients had to wait. */
 struct spell {
-    double began, ended; /* ages */
+    double began, ended; /* seconds before the last refresh */
     double longest;
     uint64_t members;
 };
@@ -169,7 +174,7 @@ static int compare_ends(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-/* Newest first. */
+/* Merges the slow calls of all voters into periods, newest first. Returns their number. */
 static size_t find_spells(const struct gathering *on, struct spell spells[SPELLS_MAX])
 {
     size_t count = 0, kept = 0;
@@ -190,7 +195,7 @@ static size_t find_spells(const struct gathering *on, struct spell spells[SPELLS
     return kept;
 }
 
-/* It is over once the next spell is long overdue. */
+/* Whether the slow periods continue. They are over once the next one is long overdue. */
 static bool spells_go_on(const struct gathering *on, const struct spell *spells, size_t count)
 {
     const struct spell *last = &spells[0], *third = &spells[SPELLS_MANY - 1];
@@ -203,7 +208,7 @@ static bool spells_go_on(const struct gathering *on, const struct spell *spells,
            last->ended < third->ended - last->began + last->longest;
 }
 
-/* Whether the member has noted this at the times of most spells, and for about as long. */
+/* Whether the member noted `sign` during most of the slow periods, and for about as long. */
 static bool coincides(const struct gathering *on, enum sign sign, const struct spell *spells, size_t count)
 {
     const Cetcdpb__Condition *logged = gather_logged(on, sign, SPELLS_WINDOW);
@@ -240,16 +245,18 @@ static bool gather_long_request(const struct gathering *on, enum sign sign)
 
 void gather_spells(const struct gathering *on)
 {
-    /* A process that stands still also has slow syncs and requests. */
+    /* The order of `signs` matters: a stalled process also has slow syncs and slow requests. */
     enum sign request = gather_long_request(on, SIGN_SLOW_REVOKE) ? SIGN_SLOW_REVOKE : SIGN_NONE;
     if (gather_long_request(on, SIGN_SLOW_DELETE)) request = SIGN_SLOW_DELETE;
     const enum sign signs[] = {request, SIGN_STOOD_STILL, SIGN_SLOW_SYNC, SIGN_SLOW_APPLY};
+
     struct spell spells[SPELLS_MAX];
     size_t found = find_spells(on, spells), count = 0;
     bool is_current = found > 0 && spells_go_on(on, spells, found);
     for (size_t i = 0; i < found && count < SPELLS_MANY; i++)
         if (is_current || spells[i].longest >= FELT) spells[count++] = spells[i];
     if (count == 0) return;
+
     struct spell all = spells[0];
     const char *times = NULL, *names = NULL;
     for (size_t i = 0; i < count; i++) {
@@ -259,6 +266,7 @@ void gather_spells(const struct gathering *on)
                                  units_clock(on->model->wall - (int64_t)(spells[i].began * SECOND)).text,
                                  units_seconds(spells[i].began - spells[i].ended).text));
     }
+
     const struct gathering *at =
         __builtin_popcountll(all.members) == 1 ? &on->all[__builtin_ctzll(all.members)] : on;
     for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]) && names == NULL; k++) {
@@ -269,6 +277,7 @@ void gather_spells(const struct gathering *on)
         }
         if (names != NULL) STATE(at, SPELL_SIGN, .text = names, .sign = signs[k]);
     }
+
     STATE(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
           .text = TEXT("calls were slow from %s", times));
 }

@@ -1,4 +1,4 @@
-/* Whether members reach each other and keep up, and the network between them and their clients. */
+/* Gathers facts on whether members reach each other and keep up, and on the network to their clients. */
 #include "base/duration.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
@@ -28,7 +28,7 @@ static void gather_client_links(const struct gathering *on)
     }
 }
 
-/* One snapshot that breaks off is the effect of a restart. If all do, that is the fault. */
+/* A restart can break one snapshot transfer, so only repeated failures count as a fault. */
 static void gather_snapshots(const struct gathering *on, const struct gathering *sender)
 {
     const struct scrape_peer *peer = sender->now == NULL ? NULL : scrape_peer(sender->now, on->member->id);
@@ -63,7 +63,7 @@ void gather_replication(const struct gathering *on)
     if (model_member_is_original(member) && model->voters > 2)
         STATE(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
 
-    /* Only its next requests for votes show which of its links still work. */
+    /* Only an isolated etcd's next vote requests show which of its links still work. */
     if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
         STATE(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
     double nearest = NAN;
@@ -90,7 +90,7 @@ struct complaint {
     enum sign sign;
 };
 
-/* Of a refused handshake the caller learns only an alert, or that it ends. The reason is in the other's log. */
+/* After a refused handshake, the caller sees only an alert or a hang-up, so take the reason from the peer's log. */
 static struct complaint complaint_of(const struct gathering *from, const struct gathering *to)
 {
     struct complaint complaint = {from, to, link_of(from->model, from->member, to->member), SIGN_NONE};
@@ -115,8 +115,8 @@ static bool is_settled(const struct gathering *on)
     return (answers(on) || on->report != NULL) && !(model_uptime(on->model, on->member) < CONNECTING);
 }
 
-/* A member may listen elsewhere than at its peer URL if that is forwarded, as into a container. So this counts only if
- * its address answers, or if nobody has come in since its start. */
+/* Whether the called member does not listen at its peer URL. That URL may be forwarded, as into a container, so this
+ * counts only if the address rejects the call, or if no peer has connected since the start. */
 static bool listens_elsewhere(const struct complaint *call)
 {
     const Cetcdpb__Report *report = call->about->report;
@@ -129,7 +129,8 @@ static bool listens_elsewhere(const struct complaint *call)
            call->sign == SIGN_PEER_STATUS;
 }
 
-/* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
+/* Classifies the fault of a link from both ends' views. Failing to reach a member that is down is no link fault, but
+ * a TLS or cluster-id refusal proves that the member runs. */
 static enum fact_kind fault_of(const struct complaint *there, const struct complaint *back,
                                const struct gathering *a, const struct gathering *b)
 {
@@ -137,15 +138,18 @@ static enum fact_kind fault_of(const struct complaint *there, const struct compl
     if (one == CETCDPB__RESOURCE__DATA || other == CETCDPB__RESOURCE__DATA) return F_PEERS_FOREIGN;
     if (one == CETCDPB__RESOURCE__CERTIFICATES || other == CETCDPB__RESOURCE__CERTIFICATES)
         return F_PEERS_TLS;
+
     if (!is_settled(a) || !is_settled(b)) return F_NONE;
     if (one == CETCDPB__RESOURCE__NAMES || other == CETCDPB__RESOURCE__NAMES) return F_PEERS_NAME;
+
     enum link_state worst = there->link.state > back->link.state ? there->link.state : back->link.state;
     if (worst != LINK_CUT)
         return worst == LINK_ONE_WAY ? F_LINK_ONE_WAY
                : worst == LINK_LOSSY ? F_LINK_LOSSY
                : worst == LINK_SLOW  ? F_LINK_SLOW
                                      : F_NONE;
-    /* The report of a process that has just ended or stopped is still current. Its host answers for it. */
+
+    /* A process that has just ended still has a current report, so blame the link only if its host is silent. */
     if ((!answers(a) || !answers(b)) && (answers(a) ? there : back)->link.host_is_silent != MODEL_YES)
         return F_NONE;
     if (there->link.state == LINK_LOSSY || back->link.state == LINK_LOSSY) return F_LINK_LOSSY;
@@ -156,11 +160,11 @@ static enum fact_kind fault_of(const struct complaint *there, const struct compl
                : F_LINK_ONE_WAY;
 }
 
-/* All links. The kinds of their faults are in the order of facts.def, from the most telling to the least. */
+/* The matrix of all links. facts.def orders the kinds of link faults from the most specific to the least. */
 struct mesh {
     size_t size;
     struct edge {
-        struct complaint said; /* by the first member about the second */
+        struct complaint said; /* what the first member reports about the second */
         enum fact_kind fault;
     } * edges;
 };
@@ -179,18 +183,19 @@ static uint64_t faulty_links(const struct mesh *mesh, const struct gathering *on
     return found & among;
 }
 
-/* Whose fault the error is by itself; NULL: either's. */
+/* Returns the member that the error alone shows to be at fault, or NULL if it could be either. */
 static const struct gathering *culprit_of(const struct complaint *said, const struct complaint *answer)
 {
     if (said->sign == SIGN_PEER_FILE_MISSING || said->link.proxy[0] != 0) return said->by;
-    /* Who answers in another's place refuses its callers, but is not refused by them. */
+    /* A foreign member at a peer's address refuses its callers, but is not refused by them. */
     if (said->sign == SIGN_PEER_FOREIGN && answer->sign == SIGN_NONE) return said->about;
     return said->sign == SIGN_PEER_NAME_MISSING || said->sign == SIGN_PEER_EXPIRED || listens_elsewhere(said)
                ? said->about
                : NULL;
 }
 
-/* A fault of one member shows on all of its links. On a tie, it is the one whose clients suffer, and not the leader. */
+/* Scores how likely a member is to cause the faults, which then show on all its links. On a tie, prefer one whose
+ * clients suffer, and then a follower. */
 static int suspicion(const struct mesh *mesh, const struct gathering *on, uint64_t among)
 {
     int links = 0;
@@ -229,8 +234,8 @@ static int weight_of(const struct complaint *said)
            8 * (sign_entry(said->sign)->resource != CETCDPB__RESOURCE__LINK && !is_vague);
 }
 
-/* The flag counts only at the first start, so it is often left out later: its default does not mean a move.
- * NULL: the member list has one of the URLs that the member wants. */
+/* Returns the member's --initial-advertise-peer-urls if the member list has none of them, else NULL. The flag
+ * matters only at the first start and is often dropped later, so its default does not mean a move. */
 static const char *new_peer_urls(const struct gathering *on)
 {
     const char *told = on->report == NULL ? "" : on->report->advertise_peer_urls;
@@ -246,6 +251,7 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
 {
     const struct complaint *best = NULL, *other = NULL;
     bool is_dialed = true, is_told = on->report != NULL;
+
     EACH_MEMBER (each, on) {
         if ((links & facts_bit(each->subject)) == 0) continue;
         const struct complaint *both[] = {&edge_of(mesh, each, on)->said, &edge_of(mesh, on, each)->said};
@@ -261,6 +267,7 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
             STATE(on, PEERS_ELSEWHERE, .text = on->report->listen_peer_urls);
     }
     if (best == NULL) return;
+
     facts_add(on->facts, (struct fact){.kind = fault,
                                        .subject = on->subject,
                                        .others = links,
@@ -272,8 +279,8 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
     if (!is_dialed && new_peer_urls(on) != NULL) STATE(on, MOVED, .text = new_peer_urls(on));
 }
 
-/* Gives the links with this fault to the member that is most suspect, and what is left to the next. If all links have
- * it, no member is more at fault than another. */
+/* Attributes the links with this fault to the most suspect member, and the remaining ones to the next. If all links
+ * have the fault, all members get it. */
 static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault, uint64_t *left)
 {
     bool is_everywhere = __builtin_popcountll(*left) > 2;
@@ -297,7 +304,7 @@ static void blame(const struct mesh *mesh, const struct gathering *on, enum fact
     }
 }
 
-/* A distance that was planned for is no fault, and such a member can be counted on. */
+/* Classifies all links and attributes their faults. A link that is slow by intended distance counts as sound. */
 static void gather_mesh(const struct gathering *on)
 {
     size_t size = on->model->member_count;
@@ -305,6 +312,7 @@ static void gather_mesh(const struct gathering *on)
     uint64_t left = facts_having(on->facts, F_LISTED);
     EACH_MEMBER (a, on)
         EACH_MEMBER (b, on) edge_of(&mesh, a, b)->said = complaint_of(a, b);
+
     EACH_MEMBER (a, on) {
         uint64_t unsound = 0, unknown = 0;
         EACH_MEMBER (b, on) {
@@ -319,9 +327,11 @@ static void gather_mesh(const struct gathering *on)
                 there->fault = fault_of(&there->said, &back->said, a, b);
             if (worst != LINK_WHOLE) *(worst == LINK_UNKNOWN ? &unknown : &unsound) |= facts_bit(b->subject);
         }
+
         if (unsound != 0) STATE(a, LINKS_UNSOUND, .others = unsound);
         if (unknown != 0) STATE(a, LINKS_UNKNOWN, .others = unknown);
     }
+
     for (enum fact_kind fault = F_PEERS_FOREIGN; fault <= F_LINK_SLOW; fault++)
         blame(&mesh, on, fault, &left);
 }
@@ -336,7 +346,7 @@ static double count_recent(const struct model *model, const int64_t ring[MODEL_E
     return recent;
 }
 
-/* Each may have cost an election, as in a rolling restart. */
+/* Counts the member's recent restarts. Each may have caused an election, as in a rolling restart. */
 static double count_restarts(const struct gathering *on)
 {
     double count = 0, now = (double)on->model->wall / 1e9;
@@ -348,8 +358,8 @@ static double count_restarts(const struct gathering *on)
     return count;
 }
 
-/* Those seen here, or those that a member has counted since a recent start. It also counts its first leader, and when
- * it finds the same one again, so another must have as many. */
+/* Detects frequent elections, from those seen here or from a recently started member's counter. That counter
+ * includes its first leader and reconnections to the same one, so a second member must confirm it. */
 static void gather_elections(const struct gathering *on)
 {
     const struct model *model = on->model;

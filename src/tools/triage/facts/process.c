@@ -1,14 +1,14 @@
-/* What a member's process lacks, how its runs have ended, and its settings. */
+/* Gathers facts about a member's process: missing resources, crashes and restarts, and settings. */
 #include "tools/triage/facts/gather_internal.h"
 
 /* Times are in seconds. */
-#define NEARLY_ALL      0.9 /* of descriptors or memory */
+#define NEARLY_ALL      0.9 /* the share of the descriptor or memory limit that counts as full */
 #define STALLED_SHARE   0.25
 #define STALLED_SUSPECT 0.08 /* enough if clients suffer, and the other members stall much less */
 enum {
     RESTARTS_WINDOW = 600,
-    RESTARTS_RAPID = 120, /* for orderly stops, and for etcd itself, which does not say how a run has ended */
-    FAILURE_NEWS = 60,    /* for which a run that has ended on an error is a warning */
+    RESTARTS_RAPID = 120, /* the window for orderly stops, and for etcd, which reports no reasons */
+    FAILURE_NEWS = 60,    /* how long a failed run remains a warning */
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
     STALLS_WINDOW = 10,
@@ -33,7 +33,7 @@ static enum sign sign_of_end(const char *words)
 
 /* ---- Ends and starts ---- */
 
-/* Last words explain ports that refuse connections. If these take them, something else has happened since. */
+/* A fatal error that the member sent to its peers explains closed ports. If they are open, the error is outdated. */
 static void gather_last_words(const struct gathering *on, const char *words, double age)
 {
     const struct fact *dead = facts_own(on->facts, on->subject, F_DEAD);
@@ -48,7 +48,7 @@ static void gather_last_words(const struct gathering *on, const char *words, dou
     if (list != NULL) STATE(on, INITIAL_CLUSTER, .text = list);
 }
 
-/* What a member that does not answer has last told the others. */
+/* Gathers facts from the last report that a silent member sent to its peers. */
 static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
 {
     double age = (double)(on->model->now - on->member->reported) / 1e9;
@@ -68,7 +68,7 @@ static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
 
 struct restarts {
     size_t crashes, rapid;
-    double span; /* since the first of them */
+    double span; /* seconds since the first restart that was counted */
 };
 
 static struct restarts told_restarts(const Cetcdpb__Report *report, double uptime)
@@ -109,6 +109,7 @@ static void gather_restarts(const struct gathering *on)
                                      [CETCDPB__RUN__END__STOPPED] = SIGN_STOPPED,
                                      [CETCDPB__RUN__END__FAILED] = SIGN_FAILED,
                                      [CETCDPB__RUN__END__OUT_OF_MEMORY] = SIGN_NO_MEMORY};
+
     const struct model_member *member = on->member;
     const Cetcdpb__Report *report = member->last_report;
     const Cetcdpb__Run *run =
@@ -118,15 +119,18 @@ static void gather_restarts(const struct gathering *on)
     double uptime = report == NULL
                         ? model_uptime(on->model, member)
                         : (double)report->uptime / 1e3 + (double)(on->model->now - member->reported) / 1e9;
+
     const struct restarts restarts = report != NULL ? told_restarts(report, uptime) : seen_restarts(on);
     double count = (double)(restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid);
     bool are_many = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
                                    : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
     bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
-    /* etcd itself keeps no memory for us, so a second restart has to be seen. */
+
+    /* The original etcd does not report earlier runs, so wait to see a second restart. */
     if (model_member_is_original(member) && restarts.rapid == 1 && uptime < 10)
         STATE(on, AWAIT_RESTART, .value = PATIENCE_MOST);
-    /* It is over once a run has lasted much longer than those before. */
+
+    /* A restart loop is over once a run has lasted much longer than those before. */
     if (are_many && !(uptime > 30 + 3 * (restarts.span - uptime) / count))
         STATE(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span), .age = restarts.span);
     else if (are_many || (member->is_up && (restarts.crashes >= 2 || has_reason)))
@@ -134,6 +138,7 @@ static void gather_restarts(const struct gathering *on)
               .degree = has_reason && uptime < FAILURE_NEWS);
     else
         return;
+
     if (!isnan(uptime)) STATE(on, JUST_STARTED, .value = uptime);
     if (run != NULL)
         STATE(on, LAST_END, .text = run->error,
@@ -175,7 +180,7 @@ static bool is_starved(const struct gathering *on)
         return false;
     if (stalls_of(on, FREEZES_WINDOW, 1).count >= 2 && stalls_of(on, FREEZES_WINDOW / 2.0, 1).count > 0)
         return true;
-    /* A single stop is over once the member answers. */
+    /* A single stall is not starvation: it is over once the member answers. */
     if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
     EACH_MEMBER (each, on)
         if (each != on) others = fmax(others, stalls_of(each, STALLS_WINDOW, 0).share);
@@ -189,25 +194,29 @@ void gather_process(const struct gathering *on)
     const struct model_member *member = on->member;
     const Cetcdpb__Report *report = on->report;
     bool is_member = member->listed || on->model->member_list.answered == 0;
+
     if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
         gather_end(on, member->last_report);
     if (report != NULL && report->is_stopping) STATE(on, NOT_SERVING);
     gather_restarts(on);
     gather_descriptors(on);
+
     if (report == NULL) {
-        /* All that etcd shows of standing still: it is slow in work that takes nothing, and sends heartbeats late. */
+        /* The original etcd shows stalls only indirectly: a slow Status with little CPU use, and late heartbeats. */
         const struct fact *status = facts_own(on->facts, on->subject, F_STATUS_SLOW);
         if (status != NULL && HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) &&
             !(member->fsync_typical > status->value / 4))
             STATE(on, HELD_UP, .value = status->value, .text = TEXT("%s", units_percent(RATE(on, cpu)).text));
         return;
     }
+
     const char *limit =
         report->memory_limit == 0 ? NULL : TEXT("%s", units_bytes((double)report->memory_limit).text);
     if (lacks_memory(report))
         STATE(on, MEMORY_FULL, .value = (double)report->memory_used, .text = limit);
     else if (report->page_faults >= PAGE_FAULTS_MANY && gather_has_symptoms(on))
         STATE(on, PAGING, .value = report->page_faults, .text = limit);
+
     if (report->throttled_percent >= THROTTLED_PERCENT)
         STATE(on, THROTTLED, .value = report->throttled_percent / 100.0);
     if (is_starved(on))
@@ -258,6 +267,7 @@ void gather_settings(const struct gathering *on)
         }
         if (values != NULL) STATE(each, SETTING_VALUES, .text = values);
     }
+
     /* Tests and throwaway clusters do without syncs on all members. On only some, it is a leftover. */
     if ((size_t)__builtin_popcountll(facts_having(on->facts, F_SYNCS_OFF)) >= on->model->voters_up) return;
     EACH_MEMBER (each, on)

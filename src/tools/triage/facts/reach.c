@@ -1,11 +1,11 @@
-/* Whether a member answers us, and if not, what its address, the other members and this host say about it. */
+/* Gathers facts on whether a member answers, and if not, what its address, its peers and this host show. */
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
 
-/* What the members that can tell say about their links to one. */
+/* What the peers report about their links to one member. */
 struct hearsay {
     bool is_reached, is_lost;
-    uint64_t receivers; /* of its messages, just now */
+    uint64_t receivers; /* the peers that have just received messages from it */
     enum model_answer host_is_silent;
     const char *error;
 };
@@ -26,7 +26,8 @@ static struct hearsay hearsay_of(const struct gathering *on)
     return said;
 }
 
-/* With etcd itself, the connections of a stopped process look open for a while. So only messages outweigh our timeout. */
+/* Whether the peers prove that the member runs. With the original etcd, a stopped process's connections look open
+ * for a while, so only actual messages outweigh our timeout. */
 static bool is_heard(const struct gathering *on, const struct hearsay *said)
 {
     const struct model_member *member = on->member;
@@ -54,7 +55,7 @@ static const char *words_of(const struct model_fetch *fetch)
     return fetch->why[0] == 0 ? "no answer in time" : fetch->why;
 }
 
-/* A port that has never given a status may show by its pages what it is. */
+/* Classifies a failed Status. If the port has never answered one, its HTTP pages may show what kind of port it is. */
 static enum sign sign_at(const struct model_member *member)
 {
     if (member->trouble != MODEL_OTHER_TROUBLE || member->status.answered != 0 || member->advertised.good)
@@ -79,7 +80,8 @@ static void gather_listeners(const struct gathering *on, const char *url, enum m
     if (listens == MODEL_NO && trouble == MODEL_REFUSED) STATE(on, LISTENS_NOT, .text = listeners);
 }
 
-/* An address that merely times out here may work for other clients, as with port forwarding, so that is mild. */
+/* Reports an advertised URL that does not lead to the member. A mere timeout is mild: the URL may work for other
+ * clients, as when we use port forwarding. */
 static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
 {
     const struct model_member *member = on->member;
@@ -96,7 +98,7 @@ static void gather_advertised(const struct gathering *on, const struct model_fet
     if (flag[0] != 0 && strcasestr(flag, member->client_url) == NULL) STATE(on, URL_OF_COPY, .text = flag);
 }
 
-/* An alert tells little. The member's log has the reason. */
+/* Reports a TLS failure. An alert says little, so the reason is taken from the member's log. */
 static void gather_tls(const struct gathering *on, const struct model_fetch *fetch)
 {
     const Cetcdpb__Condition *reason = gather_logged(on, SIGN_REJECTS_CLIENT, 5);
@@ -110,14 +112,14 @@ static void gather_tls(const struct gathering *on, const struct model_fetch *fet
         STATE(on, TLS_REASON, .text = reason->detail);
 }
 
-/* One failure may be an election. A missing permission is no fault of the member. */
+/* Reports a request that keeps failing. One failure may be an election, and a missing permission is no fault. */
 static void gather_refusal(const struct gathering *on, const char *what, const struct model_fetch *fetch)
 {
     if (!fetch->good && fetch->failures >= 2 && fetch->trouble == MODEL_OTHER_TROUBLE)
         STATE(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
 }
 
-/* The connection for metrics is opened anew now and then, so it shows what a client finds that comes now. */
+/* The connection for metrics is reopened periodically, so it shows whether new clients can connect. */
 static void gather_new_connections(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -127,6 +129,7 @@ static void gather_new_connections(const struct gathering *on)
     bool has_stood_still =
         on->report != NULL && gather_tally(on->report->stalls, on->report->n_stalls, 15, 0.5).count > 0;
     if (late == 1) STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+
     if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, page);
     } else if (trouble != MODEL_ANSWERS && page->sign == SIGN_OWN_LIMIT) {
@@ -137,7 +140,7 @@ static void gather_new_connections(const struct gathering *on)
                (page->good || trouble == MODEL_UNREACHABLE)) {
         STATE(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
     } else if (trouble != MODEL_ANSWERS &&
-               trouble != MODEL_REFUSED) { /* a member that ends fails only the second question */
+               trouble != MODEL_REFUSED) { /* a refusal may mean that the member exited after its Status */
         STATE(on, METRICS_UNREAD, .text = page->why,
               .degree = trouble == MODEL_HANGS && (page->answered == 0 || page->failures > 1));
         gather_error(on, page->sign, page->why);
@@ -172,6 +175,7 @@ static void gather_listed(const struct gathering *on, const struct hearsay *said
     bool is_refused = trouble == MODEL_REFUSED ||
                       (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
     double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
+
     if (is_hidden && member->is_connected) {
         STATE(on, RUNS);
     } else if (runs && (is_replaced || (!member->from_user && trouble != MODEL_HANGS))) {
@@ -186,6 +190,7 @@ static void gather_listed(const struct gathering *on, const struct hearsay *said
     } else {
         STATE(on, NO_ANSWER, .text = words, .age = age);
     }
+
     /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
     if (trouble == MODEL_HANGS
             ? member->metrics.good && !member->disk_hangs
@@ -236,7 +241,7 @@ static void gather_silence(const struct gathering *on)
     } else if (trouble == MODEL_LOGIN_SLOW) {
         STATE(on, LOGIN_SLOW);
     } else if (trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN) {
-        return; /* gather_logins has these */
+        return; /* gather_logins handles login failures */
     } else if (member->status.sign == SIGN_OWN_LIMIT) {
         STATE(on, OWN_LIMIT, .text = words);
     } else if (member->listed) {
@@ -247,7 +252,7 @@ static void gather_silence(const struct gathering *on)
     if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) STATE(on, FOUNDER);
 }
 
-/* Earlier releases have recorded lines such as "text: m1 is down". */
+/* Adds the facts of a postmortem. Recordings of earlier releases have lines such as "text: m1 is down" instead. */
 static void take_account(const struct gathering *on, const char *account)
 {
     static const struct {
@@ -285,7 +290,7 @@ void gather_reach(const struct gathering *on)
         return;
     }
     gather_silence(on);
-    /* The host does not know the member list, and would advise a start. */
+    /* Skip the postmortem of a removed member: it does not know the member list, and would advise a start. */
     if (member->listed || !model_has_witness(on->model)) take_account(on, member->local);
 }
 
@@ -338,7 +343,8 @@ static bool was_removed(const struct gathering *on)
     return on->member->has_id && on->model->member_list.answered != 0;
 }
 
-/* A member may be given under another address than it advertises, such as localhost. NULL: none is missing so. */
+/* Returns a missing member to which an unknown endpoint may belong, or NULL. The user may have given another address
+ * than the member advertises, such as localhost. */
 static const struct gathering *possible_owner(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
@@ -350,7 +356,7 @@ static const struct gathering *possible_owner(const struct gathering *on)
     return NULL;
 }
 
-/* The given endpoints that are silent, and are no known member's. */
+/* Reports the user's endpoints that are silent and belong to no known member. */
 static void gather_strays(const struct gathering *on)
 {
     uint64_t strays = 0, voters = facts_having(on->facts, F_VOTER);
@@ -361,21 +367,24 @@ static void gather_strays(const struct gathering *on)
                        trouble == MODEL_OTHER_TROUBLE;
         if (member->listed || !is_mute || HAS(each, WAITING) || HAS(each, OWN_LIMIT) || !HAS(on, WITNESSED))
             continue;
+
         const struct gathering *owner = possible_owner(each);
         if (owner != NULL) {
             STATE(owner, MAYBE_ADDRESS, .text = member->endpoint);
             if (owner->member->local[0] == 0) take_account(owner, member->local);
             continue;
         }
+
         strays |= facts_bit(STATE(each, STRAY, .text = words_of(&member->status))->subject);
         if (was_removed(each)) STATE(each, WAS_REMOVED);
         if (!member->has_id && member->metrics.good)
-            STATE(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* it may be for metrics */
+            STATE(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* the endpoint may be a metrics port */
         EACH_MEMBER (other, on)
             if (other != each && other->member->peer_url[0] != 0 &&
                 model_same_endpoint(other->member->peer_url, member->endpoint))
                 STATE(each, PEER_PORT, .text = other->member->client_url);
     }
+
     EACH_MEMBER (each, on) {
         bool is_forced = gather_setting(each, "force-new-cluster") != NULL;
         if (is_forced) STATE(each, FORCED);
@@ -401,9 +410,11 @@ void gather_access(const struct gathering *on)
     const struct model_fetch *list = &model->member_list;
     uint64_t pageless = 0;
     bool has_page = false;
+
     if (model->own_delay > 0) STATE(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
     gather_logins(on);
     gather_strays(on);
+
     if (model->members_up > 0 && list->answered == 0 && !list->asked)
         STATE(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
     if (model->members_up > 0 && list->answered == 0 && list->asked && list->trouble == MODEL_OTHER_TROUBLE)
@@ -412,6 +423,7 @@ void gather_access(const struct gathering *on)
         gather_refusal(on, "the member list", list);
     if (model->voters_up > 0 && !HAS(on, LIST_REFUSED))
         gather_refusal(on, "serializable reads", &model->key_read);
+
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         if (member->is_up && member->is_learner && (member->leader == 0 || reaches_nobody(each->now)))
@@ -421,6 +433,7 @@ void gather_access(const struct gathering *on)
             member->metrics.trouble == MODEL_HANGS && !HAS(each, WAITING))
             pageless |= facts_bit(each->subject);
     }
-    /* A status fits into one packet, and a page of metrics does not. That all fail alike points to this side. */
+
+    /* A status fits into one packet, and metrics do not. If only metrics hang, at all members, suspect our side. */
     if (!has_page && __builtin_popcountll(pageless) > 1) STATE(on, NO_LARGE_ANSWER, .others = pageless);
 }

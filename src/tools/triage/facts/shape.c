@@ -1,4 +1,4 @@
-/* Who the members are: their roles, strangers and copies among them, their versions, clocks and certificates. */
+/* Gathers facts on who the members are: roles, foreign members and duplicates, versions, clocks and certificates. */
 #include "base/duration.h"
 #include "tools/triage/collect/host_account.h"
 #include "tools/triage/collect/listening.h"
@@ -8,11 +8,11 @@
 
 #define DAY_SECONDS    86400.0
 #define CLOCK_OFF      2.0           /* seconds; the Date header has only whole ones */
-#define AFTER_ELECTION (15 * SECOND) /* in which the fault of any member may have reached all clients */
+#define AFTER_ELECTION (15 * SECOND) /* for this long, any member's fault may have affected all clients */
 #define SUCCESSOR_NEWS (10 * MINUTE)
 enum { LEARNER_CLOSE = 1000 };
 
-/* Our members also tell of the certificates that clients never see: those for peers, and the authorities. */
+/* Reports expiring certificates. cetcd members also report those that clients never see: peer certificates and CAs. */
 static void gather_certificates(const struct gathering *on)
 {
     double left = on->now->certificate_ends - (double)on->model->wall / 1e9, days = on->now->file_days;
@@ -32,12 +32,14 @@ void gather_identity(const struct gathering *on)
 {
     const struct model *model = on->model;
     const struct model_member *member = on->member;
+
     STATE(on, NAME, .text = member->is_foreign ? member->endpoint : TEXT("%s", LABEL(member)));
     STATE(on, ENDPOINT, .text = member->endpoint);
     if (member->from_user) STATE(on, GIVEN);
     if (member->is_foreign || member->metrics_endpoint[0] != 0 || (member->from_user && member->is_isolated))
         STATE(on, MISLEADS);
     if (member->is_foreign) return;
+
     if (member->has_id) STATE(on, ID, .text = TEXT("%" PRIx64, member->id));
     if (member->peer_url[0] != 0) STATE(on, PEER_URL, .text = member->peer_url);
     if (member->listed) STATE(on, LISTED);
@@ -46,17 +48,19 @@ void gather_identity(const struct gathering *on)
     if (model->leader != 0 && member->id == model->leader) STATE(on, LEADER);
     if (model_member_is_original(member)) STATE(on, ORIGINAL);
     if (RATE(on, leader_changes) > 0) STATE(on, ELECTED);
+
     if (!member->is_up) return;
     if (on->now != NULL) gather_certificates(on);
     if (member->listed && member->intruder != 0 && model->now - member->intruded_at <= MINUTE)
         STATE(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
-    /* While nothing is written, a learner that is cut off does not lag either. */
+    /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */
     if (member->is_learner && member->lag < LEARNER_CLOSE && member->leader != 0 &&
         !gather_is_declared(model->intent.standby, member->name))
         STATE(on, LEARNER_READY, .value = member->lag);
 }
 
-/* The member in whose place a stranger answers; NULL: none. One that has never served has only its peer URL. */
+/* Returns the listed member at whose address a foreign one answers, or NULL. A member that has never served is
+ * matched by its peer URL. */
 static const struct gathering *displaced_by(const struct gathering *stranger)
 {
     EACH_MEMBER (each, stranger) {
@@ -79,6 +83,7 @@ static void gather_strangers(const struct gathering *on)
         if (is_leaderless && !member->listed && model->member_list.good && model->leader != 0)
             STATE(each, OUTCAST);
         if (!member->is_foreign) continue;
+
         const struct gathering *displaced = member->listed ? each : displaced_by(each);
         if (displaced != NULL)
             STATE(displaced, USURPED, .text = member->endpoint);
@@ -87,8 +92,10 @@ static void gather_strangers(const struct gathering *on)
                   .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
                                model->cluster_id));
     }
+
     if (model_is_successor(model) && model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_NEWS)
         STATE(on, SUCCESSOR, .text = TEXT("%s", units_clock(model->renewed).text));
+
     for (size_t i = 0; i < model->alias_count; i++) {
         const struct model_member *member = model_member_by_id(model, model->aliases[i].id);
         if (!model->aliases[i].is_checked && HAS(on, MEMBERS_KNOWN))
@@ -96,6 +103,7 @@ static void gather_strangers(const struct gathering *on)
         if (model->aliases[i].is_twin && member != NULL)
             STATE(on, TWINS, .text = TEXT("%s and %s", member->endpoint, model->aliases[i].endpoint));
     }
+
     for (size_t i = 1; i < model->member_count; i++) {
         const struct model_member *a = model->members[i - 1], *b = model->members[i]; /* sorted by name */
         const struct gathering *at = &on->all[a->is_up ? i : i - 1];
@@ -106,14 +114,15 @@ static void gather_strangers(const struct gathering *on)
     }
 }
 
-/* A read that began after the leader was known, and succeeded without it, proves a second quorum. A leader that is
- * merely deposed answers none. */
+/* Detects a split brain. A read that began after the leader was known, and succeeded without it, proves a second
+ * quorum. A leader that is merely deposed answers none. */
 static void gather_split(const struct gathering *on)
 {
     const struct model *model = on->model;
     const struct model_member *leader = model_member_by_id(model, model->leader);
     uint64_t sides[2] = {0, 0};
     const char *names[2] = {NULL, NULL};
+
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         if (leader == NULL || !member->is_up || member->leader == 0) continue;
@@ -127,6 +136,7 @@ static void gather_split(const struct gathering *on)
         names[is_apart] = gather_join(on, names[is_apart], ", ", LABEL(member));
     }
     if (sides[0] == 0 || sides[1] == 0) return;
+
     int counts[2] = {__builtin_popcountll(sides[0]), __builtin_popcountll(sides[1])},
         fewer = counts[1] < counts[0];
     STATE(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[__builtin_ctzll(sides[fewer])] : on, SPLIT,
@@ -145,6 +155,7 @@ static void gather_versions(const struct gathering *on)
     int cluster = 0;
     bool is_whole = true, has_ours = false;
     uint64_t behind = 0;
+
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         is_whole &= member->is_up || !member->listed;
@@ -156,11 +167,13 @@ static void gather_versions(const struct gathering *on)
         has_ours |= each->now != NULL && !each->now->is_written_in_go;
     }
     if (oldest == NULL) return;
+
     EACH_MEMBER (each, on)
         if (each->member->is_up && strcmp(each->member->version, oldest) == 0)
             behind |= facts_bit(each->subject);
     if (strcmp(oldest, newest) != 0)
         STATE(on, VERSIONS_MIXED, .text = TEXT("%s and %s", oldest, newest), .others = behind);
+
     /* This program keeps the version of a cluster that it has taken over, so that etcd can take it back. */
     bool is_on_purpose = has_ours && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
     if (is_whole && cluster != 0 && cluster < minor_of(oldest) && !is_on_purpose)

@@ -1,26 +1,26 @@
-/* Disks, the space in the database, whether all members have the same data, and backups. */
+/* Gathers facts on disks, database space, whether all members have the same data, and backups. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define MIB             (1024.0 * 1024)
 #define WRITE_VERY_SLOW 0.25 /* seconds */
-#define WITHOUT_SYNC    1.5  /* seconds; no more than a link's silence, which would be blamed first */
-#define BUSY_SHARE      0.2  /* of the time */
+#define WITHOUT_SYNC    1.5  /* seconds; must not exceed the silence after which a link is blamed */
+#define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
 #define REQUEST_LARGEST (1.5 * MIB)
-#define FREE_MUCH       0.30        /* of the file, to be worth a finding */
-#define FREE_WORTH      0.10        /* of the file, for defragmenting to help before a compaction */
-#define FREE_SOME       0.01        /* of the file: it has not been defragmented since its last write */
-#define COPY_SHARE      1.125       /* of the part in use: what a defragmentation needs on the disk */
-#define HISTORY_LARGE   0.25        /* of the quota */
-#define SPACE_LOW       (256 * MIB) /* four segments of the log */
+#define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
+#define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
+#define FREE_SOME       0.01        /* the free share that shows writes since the last defragmentation */
+#define COPY_SHARE      1.125       /* the disk space that defragmenting needs, relative to the size in use */
+#define HISTORY_LARGE   0.25        /* the share of the quota at which a long history is reported */
+#define SPACE_LOW       (256 * MIB) /* four WAL segments */
 #define SPACE_LAST      (64 * MIB)
 enum {
-    SLOWER_THAN_OTHERS = 3, /* times */
+    SLOWER_THAN_OTHERS = 3, /* a factor, relative to the fastest member */
     HISTORY_LONG = 10000,   /* revisions */
-    INODES_LOW = 10000,     /* if that is also less than a twentieth of all */
+    INODES_LOW = 10000,     /* applies only below a twentieth of all inodes */
     INODES_LAST = 10,
-    /* In seconds. */
+    /* The remaining limits are in seconds. */
     FULL_SOON = 600,
     ARCHIVE_LAG_MAX = 30,
     ARCHIVE_GAP_NEWS = 3600,
@@ -29,7 +29,7 @@ enum {
 
 /* ---- Disks ---- */
 
-/* etcd itself does not say that it waits for its disk. But then it receives entries, syncs none, and falls behind. */
+/* Infers a hanging disk at the original etcd, which does not report one: it receives entries, syncs none, and lags. */
 static double seconds_without_sync(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -46,15 +46,15 @@ static double seconds_without_sync(const struct gathering *on)
                              *first = scrape_peer(since, leader->member->id);
     bool is_behind =
         on->now->proposals_pending > 0 || leader->now->proposals_committed > on->now->proposals_applied;
-    /* It then sends only keepalives. A follower on a bad link answers all that gets through. */
+    /* A follower with a hanging disk sends only keepalives; one on a bad link answers all that gets through. */
     bool receives = leader == on ? on->model->voters == 1
                                  : first != NULL && last != NULL && last->received > first->received &&
                                        !(last->sent - first->sent >= last->received - first->received);
     return is_behind && receives ? (double)(on->now->at - since->at) / 1e9 : 0;
 }
 
-/* The typical sync of the log counts, unless something else is much slower: the database, which can have a disk of
- * its own, or a few syncs, if clients feel them and the process has not stood still for so long. */
+/* Rates the disk by its median WAL sync. If that is fine, it checks for a few very slow syncs that clients feel and
+ * no process stall explains, and then the database, which may be on another disk. */
 static void gather_speed(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -66,10 +66,11 @@ static void gather_speed(const struct gathering *on)
     double quickest = NAN,
            stall =
                on->report == NULL ? 0 : gather_tally(on->report->stalls, on->report->n_stalls, 15, 0).longest;
+
     EACH_MEMBER (each, on)
         if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
-    if (member->fsync > 1)
-        STATE(on, SYNC_TOO_SLOW); /* for a vote to arrive within the usual election timeout */
+
+    if (member->fsync > 1) STATE(on, SYNC_TOO_SLOW); /* votes miss the default election timeout */
     if (member->fsync_typical > MODEL_FSYNC_SLOW) {
         if (!(member->fsync_typical < SLOWER_THAN_OTHERS * quickest))
             STATE(on, DISK_SLOW, .value = member->fsync_typical,
@@ -118,7 +119,7 @@ void gather_disk(const struct gathering *on)
     gather_room(on);
     if (now == NULL) return;
     if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
-    /* Our members serve meanwhile, so it matters only if their clients suffer. */
+    /* cetcd members serve while they defragment, so it matters only if their clients suffer. */
     if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
         (!member->is_up || HAS(on, SLOW)))
         STATE(on, DEFRAGMENTS);
@@ -150,7 +151,7 @@ static void gather_all_disks(const struct gathering *on)
 
 /* ---- Alarms and hashes ---- */
 
-/* The member that has raised it, or the cluster; NULL: there is no such alarm. */
+/* Returns the member that raised the alarm, the cluster if that member is unknown, or NULL without such an alarm. */
 static const struct gathering *alarm_of(const struct gathering *on, int kind)
 {
     for (size_t i = 0; i < on->model->alarm_count; i++)
@@ -176,6 +177,7 @@ static void gather_hashes(const struct gathering *on)
     const char *hashes = NULL;
     size_t listed = (size_t)__builtin_popcountll(facts_having(on->facts, F_LISTED)), outvoted = 0;
     bool differ = false, is_split = HAS(on, SPLIT) || facts_having(on->facts, F_SPLIT) != 0;
+
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         size_t answers[3] = {0};
@@ -192,10 +194,11 @@ static void gather_hashes(const struct gathering *on)
         if (2 * answers[MODEL_NO] > listed) odd = outvoted++ == 0 ? each : NULL;
         if (listed > 1 && answers[MODEL_YES] == listed) STATE(on, HASHES_AGREE);
     }
+
     if (differ) STATE(on, HASHES, .text = hashes);
     if (corrupt != NULL)
         STATE(corrupt, CORRUPT, .others = UINT64_MAX);
-    else if (differ && !is_split) /* two sides are bound to differ */
+    else if (differ && !is_split) /* the sides of a split brain always differ */
         STATE(odd != NULL ? odd : on, HASH_ODD);
 }
 
@@ -223,8 +226,8 @@ static double history_of(const struct gathering *on)
     return kept;
 }
 
-/* Our members tell what keys and history take. Of etcd that is guessed: before the first compaction, each key has
- * taken one revision, and only the rest is history. */
+/* Whether a compaction would free enough space. cetcd members report the size of their history. For etcd it is
+ * estimated: before the first compaction, each key has used one revision, and the other revisions are history. */
 static bool compaction_frees(const struct model *model, double kept, double in_use, double room)
 {
     const struct usage *usage = &model->usage.total;
@@ -245,6 +248,7 @@ static void gather_ways_out(const struct gathering *on, double goal)
     double kept = history_of(on), room = goal * quota_of(member),
            in_use = (1 - free_part(member)) * (double)member->db_size;
     double size = (double)usage_size(&model->usage.total), others = NAN;
+
     EACH_MEMBER (each, on) {
         const struct model_member *other = each->member;
         if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
@@ -253,6 +257,7 @@ static void gather_ways_out(const struct gathering *on, double goal)
             STATE(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
         if (each->now != NULL && each->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
     }
+
     if (on->now != NULL && on->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
     if ((double)member->db_size > 1.5 * others + MIB)
         STATE(on, GROWS_ALONE, .value = (double)member->db_size,
@@ -260,6 +265,7 @@ static void gather_ways_out(const struct gathering *on, double goal)
     if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
         scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
         STATE(on, SNAPSHOT_OPEN);
+
     if (in_use < room && free_part(member) >= FREE_WORTH) STATE(on, PAGES_FREE, .value = free_part(member));
     if (compaction_frees(model, kept, in_use, room))
         STATE(on, HISTORY_FILLS, .value = kept, .text = TEXT("%s", units_count(model->keys).text));
@@ -288,7 +294,7 @@ static void gather_largest(const struct gathering *on)
               .text = traffic_row_text(prefix, text));
 }
 
-/* `on` is the fullest member. */
+/* Gathers the facts about the quota. `on` is the member that has used most of it. */
 static void gather_quota(const struct gathering *on, bool is_refusing)
 {
     const struct model *model = on->model;
@@ -300,8 +306,9 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member))); /* one request must still fit */
     int64_t left = model_quota_full_in(member);
     bool is_soon = left > 0 && left < 24 * HOUR;
+
     if (is_refusing && used < with_room) {
-        /* alarm disarm would lift the other one, too */
+        /* `alarm disarm` would also lift a CORRUPT alarm, so do not suggest it then. */
         if (alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT) == NULL)
             STATE(on, ALARM_LEFT, .value = used, .text = TEXT("%s", LABEL(member)));
     } else if (is_refusing) {
@@ -314,13 +321,14 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         if (is_soon)
             STATE(on, FILLS, .value = (double)left / 1e9,
                   .text = TEXT("%s", units_bytes(member->growth * 60).text));
-        /* While it grows, a step helps only if it frees a good part of the database. */
+        /* While the database grows, a step helps only if it frees a good part of the database. */
         gather_ways_out(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
     } else if (kept > HISTORY_LONG && kept >= 10 * model->keys &&
                used * (1 - free_part(member)) >= HISTORY_LARGE) {
         STATE(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
               .text = TEXT("%s revisions of %s keys", units_count(kept).text, units_count(model->keys).text));
     }
+
     if (left != 0 || on->now == NULL) return;
     /* A writer may pause for longer than the first look takes, so the average since the start counts, too. */
     double fast = (quota_of(member) - (double)member->db_size) / FULL_SOON;
@@ -336,6 +344,7 @@ static void gather_space(const struct gathering *on)
     const struct gathering *fullest = NULL, *emptiest = NULL;
     const char *answering = NULL;
     bool is_over = on->model->voters_up > 0, misses_one = false;
+
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         /* `defrag --cluster` goes to the advertised URLs, and fails at each one where nobody answers. */
@@ -343,18 +352,20 @@ static void gather_space(const struct gathering *on)
                       (!member->is_up || (member->advertised.asked && !member->advertised.good));
         if (!member->is_up) continue;
         answering = gather_join(on, answering, ",", member->endpoint);
-        /* The alarm comes only with the next write, which it refuses. */
+        /* The NOSPACE alarm is raised only by the next write, so check the sizes, too. */
         is_over &= member->is_learner || member->quota_used >= 1;
         if (member->quota_used > (fullest == NULL ? 0 : fullest->member->quota_used)) fullest = each;
         if (free_part(member) >= FREE_MUCH && free_part(member) * (double)member->db_size >= 16 * MIB)
             emptiest = each;
     }
+
     bool is_refusing = is_over || alarm_of(on, ETCDSERVERPB__ALARM_TYPE__NOSPACE) != NULL;
     if (is_refusing || on->model->alarm_count > 0) STATE(on, ALARMED);
     if (misses_one && answering != NULL) STATE(on, DEFRAG_ENDPOINTS, .text = answering);
     if (emptiest != NULL)
         STATE(on, FRAGMENTED, .value = (double)emptiest->member->db_size,
               .text = TEXT("%s", units_bytes((double)emptiest->member->db_in_use).text));
+
     gather_largest(on);
     if (fullest != NULL)
         gather_quota(fullest, is_refusing);
@@ -386,7 +397,8 @@ static void gather_backups(const struct gathering *on)
                                  : "there is no backup");
 }
 
-/* Without a leader nothing changes. As long as one archive is whole, nothing is at risk. */
+/* Reports archives that lag or fail. Members without a leader have nothing to archive, and the problem is mild while
+ * another member's archive is current. */
 static void gather_archives(const struct gathering *on)
 {
     double least_lag = NAN, least_age = NAN;

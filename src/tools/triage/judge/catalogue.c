@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* What a cause can explain. Each set has the one before it. */
+/* Sets of layers that a cause can explain. Each set includes the previous one. */
 #define REFUSED (LAYER(VICTIMS) | LAYER(FAILS) | LAYER(PROBE))
 #define SUFFERING                                                                                            \
     (REFUSED | LAYER(ELECTIONS) | LAYER(LAG) | LAYER(SHARED) | LAYER(WAITS) | LAYER(PAST) | LAYER(HINT))

@@ -13,7 +13,7 @@
 #define READ_INTERVAL (150 * MILLISECOND)
 #define WATCH_LONGEST (9 * SECOND)        /* no further round begins after this */
 #define ROUND_LONGEST (400 * MILLISECOND) /* answers that come later count for the next round */
-#define DELAY_MADE_UP (40 * SECOND)       /* of the time for which this program is kept from running */
+#define DELAY_MADE_UP (40 * SECOND)       /* the most by which our own stalls extend the examination */
 #define WAIT_UNTOLD   (2 * SECOND)
 
 struct examination {
@@ -45,21 +45,25 @@ struct error *examine_open(const struct client_options *options, int64_t interva
     examination->loop = loop_new();
     examination->interval = interval;
     if (handler != NULL) examination->handler = *handler;
-    /* The findings say what the client would warn of. */
+
+    /* Silence the client's warnings, since the findings cover them. */
     struct client_options quiet = *options;
     if (quiet.logger != NULL && !log_wants(quiet.logger, LOG_DEBUG)) quiet.logger = NULL;
-    quiet.user_agent = "etcdctl-diagnose/" PACKAGE_VERSION; /* members and facts leave its calls out */
+    /* Lets members and triage leave out these calls. */
+    quiet.user_agent = "etcdctl-diagnose/" PACKAGE_VERSION;
     struct error *error = client_new(examination->loop, &quiet, &examination->client);
     if (error != NULL) {
         loop_free(examination->loop);
         free(examination);
         return error;
     }
+
     examination->model = model_new(interval);
     examination->model->is_glance = true;
     examination->model->login = collect_login(options);
     for (size_t i = 0; i < options->endpoint_count; i++)
         model_add_endpoint(examination->model, options->endpoints[i]);
+
     examination->collector = collector_new(examination->loop, examination->client, examination->model, &own);
     *result = examination;
     return NULL;
@@ -91,7 +95,7 @@ struct model *examine_model(const struct examination *examination)
     return examination->model;
 }
 
-/* Reads go on between rounds: a few would miss a member that fails only some. */
+/* Waits for the next round, and keeps making test reads: a few would miss a member that fails only some. */
 static void pause_until(struct examination *examination, int64_t end)
 {
     for (int64_t now = clock_monotonic(), read_at = now + READ_INTERVAL; now < end; now = clock_monotonic()) {
@@ -103,7 +107,7 @@ static void pause_until(struct examination *examination, int64_t end)
     }
 }
 
-/* A member that hangs delays no round, so the others' answers can decide without it. */
+/* Runs one round, with a time limit so that a hanging member does not hold up the diagnosis. */
 static void ask_members(struct examination *examination)
 {
     int64_t end = collector_clock(examination->collector) +
@@ -120,7 +124,7 @@ static void run_round(struct examination *examination, const struct examine_hook
     ask_members(examination);
     int64_t waited = hooks->explain == NULL ? 0 : hooks->explain(hooks->context, examination->model);
     collector_excuse(examination->collector, waited);
-    /* Answers from before a long wait would seem overdue. */
+    /* After a long wait, ask again: the earlier answers would look stale. */
     if (waited > SECOND && examination->model->members_up > 0) ask_members(examination);
 
     model_refresh(examination->model, clock_monotonic(), clock_wall());
@@ -133,8 +137,8 @@ static bool has_heard_of_all(const struct model *model)
     return true;
 }
 
-/* `informed` counts the rounds that began with the members known, and `first` is the end of the first of them.
- * Rates need that one, and it is the first to ask about the cluster as a whole. */
+/* Whether the examination can end. `informed` counts the rounds that began with the members known, and `first` is
+ * when the first of those ended. That round is required: it gives rates, and asks about the whole cluster. */
 static bool is_enough(const struct examination *examination, unsigned informed, int64_t first, bool is_late)
 {
     const struct model *model = examination->model;
@@ -172,7 +176,7 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
             hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
             has_told = true;
         }
-        /* Counters that are read twice at once would seem to stand still. */
+        /* Always pause a little, or counters that are read twice in a row would seem to stand still. */
         pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
     }
 }

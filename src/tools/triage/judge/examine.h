@@ -1,6 +1,6 @@
-/* examine: one look at a cluster, for commands without a screen. It collects rounds, one interval apart: two, since
- * rates need them, and for up to about ten seconds while the judge has doubts and has not decided. Blocks the calling
- * thread and uses its own loop. */
+/* examine: diagnoses a cluster once, for commands without a screen. It polls the members in rounds, one interval
+ * apart: at least two, since rates need them, and for up to about ten seconds while the diagnosis is in doubt. It
+ * blocks the calling thread and uses its own loop. */
 #ifndef TOOLS_TRIAGE_JUDGE_EXAMINE_H
 #define TOOLS_TRIAGE_JUDGE_EXAMINE_H
 
@@ -19,7 +19,7 @@ void examine_close(struct examination *examination);
 /* Either function may be NULL. */
 struct examine_hooks {
     void *context;
-    /* May add what it knows, before each refresh. Returns how long it has waited for other programs or hosts. */
+    /* Called before each refresh to add evidence. Returns how long it waited for other programs or hosts. */
     int64_t (*explain)(void *context, struct model *model);
     void (*tell)(void *context,
                  const char *awaited); /* called once if the look takes more than two seconds */

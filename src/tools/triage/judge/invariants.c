@@ -1,15 +1,15 @@
-/* invariants: what must hold for every report. The steps before are built so that it does, and a generator tries that
- * for all rows and pairs of rows. If one is broken all the same, the report is changed to claim less. */
+/* invariants: what must hold for every report. The earlier steps are meant to guarantee it, and a test tries all
+ * rows and pairs of rows. If an invariant breaks anyway, the report is changed to claim less. */
 #include "tools/triage/judge/judge_internal.h"
 
 #include <stdio.h>
 
-/* Each of these returns whether it is broken. Those about the verdict also correct it. */
+/* Each rule returns whether its invariant is broken. Rules about the verdict also correct it. */
 typedef bool verdict_rule(const struct facts *facts, struct judgement *judgement);
 typedef bool finding_rule(const struct facts *facts, const struct model_verdict *verdict,
                           const struct model_finding *finding);
 
-/* HEALTHY: no client suffers, and every voter answers, unless the others vouch for it. */
+/* HEALTHY requires that no client suffers, and that every voter answers or is seen running by its peers. */
 static bool hides_trouble(const struct facts *facts, struct judgement *judgement)
 {
     uint64_t silent = HAVING(VOTER) & ~(HAVING(ANSWERS) | HAVING(RUNS) | HAVING(AWAIT_ANSWER));
@@ -48,7 +48,7 @@ static bool overstates_spare(const struct facts *facts, struct judgement *judgem
     return true;
 }
 
-/* This one changes nothing: a bad verdict without a reason is still true. */
+/* This rule corrects nothing: a bad verdict without a finding is still true. */
 static bool lacks_finding(const struct facts *facts, struct judgement *judgement)
 {
     (void)facts;
@@ -97,6 +97,7 @@ const char *invariants_enforce(const struct facts *facts, struct judgement *judg
         {"no advice costs the quorum", NULL, costs_quorum},
         {"data is given up only if it is at fault and has copies", NULL, risks_data},
     };
+
     const char *broken = NULL;
     for (size_t i = 0; i < sizeof(invariants) / sizeof(invariants[0]); i++) {
         bool is_broken = invariants[i].of_verdict != NULL && invariants[i].of_verdict(facts, judgement);

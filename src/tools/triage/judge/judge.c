@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What clients feel by itself. */
+/* The layers whose facts affect clients directly. */
 #define SYMPTOMS (LAYER(QUORUM) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS))
-/* What can come of a fault at another member. */
+/* The layers whose facts can result from a fault at another member. */
 #define SPREADING                                                                                            \
     (LAYER(ELECTIONS) | LAYER(LAG) | LAYER(VICTIMS) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS) |          \
      LAYER(PAST) | LAYER(PROBE) | LAYER(HINT))
@@ -112,9 +112,9 @@ static void complete(const struct facts *facts, struct reading *reading)
     }
 }
 
-/* ---- Which explain which ---- */
+/* ---- Linking causes to effects ---- */
 
-/* A follower's fault stays with its own clients, as long as the others make a quorum. */
+/* Whether any member's fault may affect all clients. A follower's does not, while the others form a quorum. */
 static bool is_shaky(const struct trial *trial)
 {
     const struct facts *facts = trial->facts;
@@ -126,7 +126,7 @@ static bool is_shaky(const struct trial *trial)
            2 * __builtin_popcountll(faulty & HAVING(VOTER)) >= __builtin_popcountll(HAVING(VOTER));
 }
 
-/* An error that has a reason of its own is a fault of its own, whatever other clients do. */
+/* Whether calls are refused for a specific reason that the load in `cause` cannot explain. */
 static bool is_unrelated(const struct reading *cause, const struct reading *effect)
 {
     enum sign sign = effect->key->sign;
@@ -143,7 +143,7 @@ static bool explains(const struct judge_roles *roles, const struct reading *caus
     bool is_partner = (cause->lead->others & there) != 0;
     if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
     if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;
-    /* What is about a link, or is logged about another member, can be that one's doing. */
+    /* A fact about a link, or a warning about a peer, can be caused by the member at the other end. */
     if (here != 0 && effect->lead->others == here &&
         ((fact_type(effect->lead->kind)->traits & IN_TRANSIT) != 0 || layer == LAYER(LOGGED)))
         return true;
@@ -152,7 +152,7 @@ static bool explains(const struct judge_roles *roles, const struct reading *caus
     if (is_everywhere && (layer & (SPREADING | LAYER(BUSY) | LAYER(FLOOD))) != 0) return true;
     if ((layer & SPREADING) == 0 || (roles->learners & here) != 0) return false;
     if (effect->subject == FACTS_CLUSTER) return cause->severity > MODEL_NOTE;
-    /* A link is shared with its other end. But a leader does not wait for one follower. */
+    /* A link fault affects its other end, too, unless that is the leader, which waits for no single follower. */
     return (roles->leaders & here) != 0 || (roles->is_shaky && layer_of(cause) < LAYER_SPACE) ||
            (is_partner && (roles->leaders & there) == 0);
 }
@@ -185,7 +185,7 @@ static void note_symptom(struct reading *cause, const struct fact *symptom)
     }
 }
 
-/* From the symptoms to the roots, so that what clients feel is passed up a chain. */
+/* Marks the matches that others explain. It goes from symptoms to root causes, so `hurts` passes up each chain. */
 static void explain(struct trial *trial)
 {
     struct reading *end = trial->readings + trial->count;
@@ -197,7 +197,7 @@ static void explain(struct trial *trial)
             if (!explains(&roles, cause, effect)) continue;
             effect->is_explained = true;
             cause->hurts |= effect->hurts;
-            /* Nothing that needs attention may vanish behind a note. */
+            /* A note that explains a warning becomes a warning, or the problem would be hidden. */
             if (effect->severity > MODEL_NOTE && cause->severity == MODEL_NOTE &&
                 (facts_having(trial->facts, F_LEARNER) & facts_bit(effect->subject)) == 0)
                 cause->severity = MODEL_WARNING;
@@ -206,7 +206,7 @@ static void explain(struct trial *trial)
         }
 }
 
-/* ---- Their order ---- */
+/* ---- Ranking the findings ---- */
 
 static void weigh(const struct trial *trial, struct reading *reading)
 {
@@ -223,7 +223,7 @@ static void weigh(const struct trial *trial, struct reading *reading)
                             : MODEL_WARNING;
 }
 
-/* That the whole cluster has no leader is certain, even if the reason is not. */
+/* A finding about the cluster never ranks as a guess: a missing leader is certain even if the reason is not. */
 static bool is_guess(const struct reading *reading)
 {
     return (reading->row->traits & GUESS) != 0 && reading->subject != FACTS_CLUSTER;
@@ -281,9 +281,9 @@ static void write_findings(struct trial *trial, struct judgement *judgement)
     }
 }
 
-/* ---- The whole ---- */
+/* ---- The final judgement ---- */
 
-/* That the tool lacks a login is no fault of the cluster. */
+/* Whether any warning is the cluster's fault. A missing login of this tool is not. */
 static bool blames_cluster(const struct trial *trial)
 {
     for (const struct reading *reading = trial->readings; reading < trial->readings + trial->count; reading++)

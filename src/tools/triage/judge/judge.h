@@ -1,8 +1,8 @@
 /* judge: from facts to a verdict and findings. It is a pure function of the facts.
  *
  *   1. verdict.c      decides whether clients can write and read, and adds what follows from that to the facts.
- *   2. judge.c        tries every row of the catalogue on every subject, and keeps the likeliest reading of each lead.
- *                     A reading that another explains becomes evidence for that one. Those left are ranked: by
+ *   2. judge.c        tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
+ *                     A match that another explains becomes evidence for that one. Those left are ranked: by
  *                     severity, by whether clients feel them, by whether the time of calls bears them out, and by how
  *                     near they are to the root.
  *   3. wording.c      writes each out, and fits its advice and its command to the state of the cluster.
@@ -18,10 +18,9 @@ struct judgement {
     /* The most important first. `member` is the index of the subject plus one, `since` is minus the age. */
     struct model_finding findings[MODEL_FINDINGS_MAX];
     size_t finding_count;
-    bool
-        is_decided; /* clients suffer, and the first finding says why: more watching would only keep the user waiting */
-    unsigned patience; /* rounds after the first for which a doubt is worth watching; 0: there is none */
-    char awaited[MODEL_TEXT]; /* that doubt, to end "waiting for " */
+    bool is_decided;          /* the first finding explains why clients suffer, so watching can stop */
+    unsigned patience;        /* how many more rounds a doubt is worth watching; 0 if there is none */
+    char awaited[MODEL_TEXT]; /* describes that doubt, to follow "waiting for " */
     const char *broken;       /* an invariant that did not hold, and was enforced; NULL: all did */
 };
 
@@ -31,13 +30,13 @@ void judge(struct facts *facts, struct judgement *judgement);
 
 struct row;
 
-/* How far one member's fault reaches. */
+/* The members' roles, which decide how far one member's fault can spread. */
 struct judge_roles {
     uint64_t leaders, learners;
     bool is_shaky; /* the fault of any member may reach all clients */
 };
 
-/* The likeliest row for a fact that is not mere context. */
+/* Returns the likeliest row of the catalogue for a fact, which must not be mere context. */
 const struct row *judge_read(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
 /* Whether `cause`, read as this row, can have led to `effect`. */

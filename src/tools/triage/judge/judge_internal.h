@@ -1,4 +1,4 @@
-/* Shared by the steps of judge.h. */
+/* The interfaces between the four steps that turn facts into findings; judge.h describes the steps. */
 #ifndef TOOLS_TRIAGE_JUDGE_JUDGE_INTERNAL_H
 #define TOOLS_TRIAGE_JUDGE_JUDGE_INTERNAL_H
 
@@ -10,20 +10,20 @@
 
 enum { READING_SYMPTOMS_MAX = 2 };
 
-/* A row that applies to a subject. */
+/* A row of the catalogue that applies to a subject: a candidate for a finding. */
 struct reading {
     const struct row *row;
     size_t subject;
     const struct fact *lead, *key;
     enum model_severity severity;
     bool is_explained, hurts, is_confirmed;
-    uint64_t subjects; /* with those whose readings it stands for */
+    uint64_t subjects; /* all members whose equal matches were merged into this one */
     const struct fact
-        *symptoms[READING_SYMPTOMS_MAX]; /* that it explains, the last in the chain first; or NULL */
-    const struct row *rival;             /* the next likeliest with a claim of its own; or NULL */
+        *symptoms[READING_SYMPTOMS_MAX]; /* the facts that this match explains, last effect first; or NULL */
+    const struct row *rival;             /* the next likeliest row with evidence of its own, or NULL */
 };
 
-/* The health is not yet lowered for findings. */
+/* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */
 struct model_verdict verdict_of(struct facts *facts);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);
@@ -31,7 +31,7 @@ uint64_t verdict_missing(const struct facts *facts);
 void wording_write(const struct facts *facts, const struct model_verdict *verdict,
                    const struct reading *reading, struct model_finding *finding);
 
-/* Returns the name of the first that was broken, or NULL. */
+/* Corrects a judgement that breaks an invariant. Returns the name of the first broken one, or NULL. */
 const char *invariants_enforce(const struct facts *facts, struct judgement *judgement);
 
 #endif

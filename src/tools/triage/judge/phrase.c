@@ -72,6 +72,7 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
     const struct fact *fact = is(name, "others") && phrase->lead != NULL ? phrase->lead : phrase->key;
     bool is_shared = __builtin_popcountll(phrase->subjects) > 1;
     uint8_t part = is(name, "n") ? '#' : is(name, "others") ? '@' : name.data[0];
+
     if (is(name, "who") || is(name, "names")) {
         buf_append_string(out, phrase->subject == FACTS_CLUSTER ? "a member"
                                : is_shared && is(name, "who")   ? "each of "
@@ -88,6 +89,7 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
         buf_append_string(out, phrase->client == NULL ? "" : phrase->client);
         return;
     }
+
     if (!is(name, "n") && !is(name, "others") && !is(name, "text")) {
         size_t skipped = part == '#' || part == '@';
         enum fact_kind kind = fact_kind_named(bytes_of(name.data + skipped, name.size - skipped));
@@ -95,6 +97,7 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
         fact = facts_get(phrase->facts, phrase->subject, kind);
     }
     if (fact == NULL) return;
+
     if (part == '#')
         buf_append_string(out, number_of(fact).text);
     else if (part == '@' && (fact->others & phrase->subjects) != 0 && is_shared)
@@ -105,7 +108,7 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
         buf_append_string(out, fact->text);
 }
 
-/* `at` is behind the opening brace. Returns the closing one. */
+/* Expands one placeholder. `at` follows its opening brace, and the closing brace is returned. */
 static const char *append_placeholder(struct writer *writer, const char *at)
 {
     struct buf *text = &writer->text;

@@ -16,19 +16,19 @@
 struct phrase {
     const struct facts *facts;
     size_t subject;
-    uint64_t subjects;       /* of a finding that several share; otherwise 0 */
+    uint64_t subjects;       /* the members that share the finding; otherwise 0 */
     const struct fact *key;  /* NULL: placeholders become names in capitals, for a manual */
-    const char *client;      /* or NULL */
-    const struct fact *lead; /* NULL: the key fact */
+    const char *client;      /* the value of {client}, or NULL */
+    const struct fact *lead; /* the source of {others}; NULL means `key` */
 };
 
-/* Replaces `out`, and cuts visibly what does not fit. */
+/* Expands a sentence into `out`. What does not fit is cut off with "...". */
 void phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence);
-/* The same for a command, into which only plain words may go. If there is another, or an empty one, `out` is empty. */
+/* Expands a command into `out`. If a placeholder is empty or not a plain word, `out` becomes empty. */
 void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words);
-/* The fact's own sentence. */
+/* Expands the fact's sentence from facts.def into `out`. */
 void phrase_write_fact(char *out, size_t size, const struct facts *facts, const struct fact *fact);
-/* Whether a shell takes it as one plain word, and no program as a flag. */
+/* Whether a shell takes the text as one plain word, and no program takes it as a flag. */
 bool phrase_is_word(const char *text);
 
 #endif

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EPISODE_KEPT  (3 * MINUTE) /* after a finding was last seen */
+#define EPISODE_KEPT  (3 * MINUTE) /* how long a finding is remembered after it was last seen */
 #define EPISODE_SHOWN MINUTE
 enum { EPISODES_MANY = 3 };
 
@@ -29,7 +29,7 @@ static void adopt(const struct model *model, struct model_finding *finding)
         if (is_same(finding, &model->findings[i])) finding->since = model->findings[i].since;
 }
 
-/* A new one replaces the one that has been quiet for longest. */
+/* Returns the record of a recurring finding. A new record replaces the one that has been quiet longest. */
 static struct model_episode *episode_of(struct model *model, const struct model_finding *finding)
 {
     struct model_episode *quietest = model->episodes;
@@ -65,7 +65,8 @@ static void count_episode(struct model *model, struct model_finding *finding)
     if (episode->times >= EPISODES_MANY) mark_intermittent(finding, episode, model->wall);
 }
 
-/* It goes behind the warnings. One fault may show in several ways, as a lossy link looks cut at times. */
+/* Shows an intermittent finding that is absent now, after the warnings. It is skipped if one of those has the same
+ * member and resource, since one fault can show in several ways: a lossy link looks cut at times. */
 static void recall(struct model *model, const struct model_episode *episode)
 {
     size_t at = 0;
@@ -77,7 +78,7 @@ static void recall(struct model *model, const struct model_episode *episode)
     memmove(finding + 1, finding, (model->finding_count++ - at) * sizeof(*finding));
     *finding = episode->finding;
     finding->severity = MODEL_WARNING;
-    /* These were meant for the time of the fault. */
+    /* Clear the fields that apply only while the fault is present. */
     finding->hurts = false;
     finding->command[0] = 0;
     finding->brief = finding->state = NULL;

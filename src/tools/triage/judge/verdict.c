@@ -43,7 +43,8 @@ static int count_meshed(const struct facts *facts, uint64_t among, bool trusts_u
     }
 }
 
-/* Voters that all reach each other can elect a leader among themselves, whichever others fail. */
+/* Returns how many more voters may fail, or -1 if unknown. Only voters that all reach each other count, since they
+ * can elect a leader whichever others fail. */
 static int count_spare(const struct facts *facts, int quorum)
 {
     uint64_t sound = HAVING(VOTER) & ~verdict_missing(facts);
@@ -54,8 +55,8 @@ static int count_spare(const struct facts *facts, int quorum)
     return certain > 0 ? certain : possible > 0 ? -1 : 0;
 }
 
-/* No member answers. It is certain that they do not serve only if most of them refuse connections, wait, or say in
- * their metrics that they know no leader. Otherwise the network may be the reason. */
+/* Whether a cluster in which no member answers is certainly down: most members refuse connections, wait, or have no
+ * leader according to their metrics. Otherwise our own network may be the reason. */
 static bool is_surely_down(const struct facts *facts, int quorum)
 {
     uint64_t waiting = HAVING(WAITING) | HAVING(HOST_WAITS), leaderless = HAVING(KNOWS_NO_LEADER),
@@ -70,8 +71,8 @@ static bool is_surely_down(const struct facts *facts, int quorum)
            (HOLDS(MEMBERS_KNOWN) && count(voters & ~(HAVING(REFUSES) | HAVING(WAITING))) < quorum);
 }
 
-/* Members notice that another has ended before a leader steps down. A write that has just been committed outweighs
- * any sign that writes are stuck. */
+/* Decides whether reads and writes work. Dead voters count even while there is a leader, since it steps down only
+ * later. A write that has just been committed outweighs any sign that writes are stuck. */
 static void judge_service(const struct facts *facts, int quorum, struct model_verdict *verdict)
 {
     uint64_t voters = HAVING(VOTER), alive = voters & ~(HAVING(DEAD) & HAVING(REFUSES)),
@@ -87,29 +88,33 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
     if (HOLDS(MEMBERS_KNOWN)) verdict->spare = count_spare(facts, quorum);
 }
 
-/* A member that waits, or that the others refuse, runs: starting it would not help. */
+/* Adds the facts about a lost quorum. A member that waits or is refused by its peers runs, so it needs no start. */
 static void conclude_quorum(struct facts *facts, int quorum)
 {
     uint64_t voters = HAVING(VOTER), silent = voters & ~HAVING(ANSWERS), refusing = 0;
     for (size_t i = 0; i < facts_member_count(facts); i++)
         for (enum fact_kind kind = F_PEERS_FOREIGN; kind <= F_PEERS_TLS; kind++)
             if (facts_own(facts, i, kind) != NULL) refusing |= facts_bit(i) | others_of(facts, i, kind);
+
     uint64_t missing = silent & ~(HAVING(WAITING) | HAVING(RUNS) | refusing);
     uint64_t to_start = missing & (HAVING(DOWN) | HAVING(UNSTARTED)) & ~HAVING(LAST_WORDS);
     uint64_t beyond = missing & ~to_start & ~(HAVING(REFUSES) | HAVING(HANGS));
     char text[64];
+
     if (HOLDS(LIST_REFUSED) || HOLDS(LOGIN_BLOCKED) || (HAVING(ANSWERS) == 0 && !HOLDS(MEMBERS_KNOWN)))
         return;
     if (missing == 0 || count(voters & ~missing) >= quorum) {
         if (!HOLDS(HAS_LEADER) && HAVING(ANSWERS) != 0) CONCLUDE(NO_LEADER);
         return;
     }
+
     snprintf(text, sizeof(text), "%d of %d voters %s, %d are needed", count(voters & ~missing), count(voters),
              missing == silent ? "answer" : "run", quorum);
     CONCLUDE(QUORUM_LOST, .text = text, .others = silent);
     CONCLUDE(TO_START, .others = to_start);
     CONCLUDE(TO_BRING_BACK, .others = missing & ~to_start);
     if (count(beyond) >= quorum) CONCLUDE(BEYOND_REACH, .others = beyond);
+
     const struct fact *url = facts_own(facts, (size_t)__builtin_ctzll(missing), F_PEER_URL);
     if ((missing & ~(HAVING(UNSTARTED) & ~HAVING(FOUNDER))) == 0 && url != NULL)
         CONCLUDE(NEVER_STARTED, .text = url->text);
@@ -120,27 +125,32 @@ struct model_verdict verdict_of(struct facts *facts)
     struct model_verdict verdict = {.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
     int voters = count(HAVING(VOTER)), quorum = voters / 2 + 1;
     char fewer[16];
+
     if (HAVING(ANSWERS) == 0 && is_surely_down(facts, quorum))
         verdict = (struct model_verdict){MODEL_CRITICAL, MODEL_NO, MODEL_NO,
                                          HOLDS(MEMBERS_KNOWN) || HOLDS(LOGIN_BLOCKED) ? 0 : -1, ""};
     else if (HAVING(ANSWERS) != 0 && voters > 0 &&
              (!HOLDS(LIST_REFUSED) || HAVING(CANNOT_READ) != 0 || HOLDS(ALARMED)))
         judge_service(facts, quorum, &verdict);
+
     /* Silence proves nothing about a voter that this program has not had the time to ask. */
     if (HOLDS(OWN_DELAY) &&
         (verdict_missing(facts) & HAVING(AWAIT_ANSWER) & ~(HAVING(ANSWERS) | HAVING(DEAD))) != 0)
         return (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
+
     if (verdict.writes == MODEL_NO) CONCLUDE(WRITES_BLOCKED);
     if (verdict.reads == MODEL_NO) {
         CONCLUDE(NO_QUORUM);
         /* Writes that commit prove a quorum, whatever has become of our reads. */
         if (verdict.writes != MODEL_YES) conclude_quorum(facts, quorum);
     }
+
     if (verdict.health == MODEL_HEALTHY &&
         (HOLDS(SPLIT) || HAVING(SPLIT) != 0 || HOLDS(TWINS) || HAVING(HOST_APART) != 0)) {
         verdict.health = MODEL_CRITICAL;
         verdict.spare = 0;
     }
+
     snprintf(fewer, sizeof(fewer), "%d", voters - 1);
     if (verdict.health == MODEL_HEALTHY && HOLDS(MEMBERS_KNOWN) && voters % 2 == 0 &&
         HAVING(LEARNER_READY) == 0)

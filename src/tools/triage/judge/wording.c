@@ -1,5 +1,5 @@
-/* wording: writes a reading out as a finding. A row advises for its fault alone; here the advice and the command are
- * fitted to what else is wrong, by their effects. */
+/* wording: writes the texts of a finding from its row of the catalogue. A row's advice assumes that nothing else is
+ * wrong, so the advice and the command are adapted here to the state of the cluster. */
 #include "base/duration.h"
 #include "tools/triage/judge/judge_internal.h"
 #include "tools/triage/judge/phrase.h"
@@ -26,7 +26,7 @@ static void show(struct model_finding *finding, const struct facts *facts, const
     add_evidence(finding, line);
 }
 
-/* The facts of this kind about the finding's subjects; for the cluster, those of any member. */
+/* Adds as evidence the facts of this kind about the finding's members, or about any member for the cluster. */
 static void show_all(struct model_finding *finding, const struct facts *facts, const struct reading *reading,
                      enum fact_kind kind)
 {
@@ -39,7 +39,7 @@ static void show_all(struct model_finding *finding, const struct facts *facts, c
         show(finding, facts, facts_own(facts, (size_t)__builtin_ctzll(left), kind));
 }
 
-/* The first two lines are all that a brief report shows: what decides, and what clients feel. */
+/* A brief report shows only two lines of evidence, so the deciding fact and the clients' symptom come first. */
 static void write_evidence(const struct facts *facts, const struct reading *reading,
                            const struct fact_client *client, struct model_finding *finding)
 {
@@ -90,6 +90,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
         row->effects | (strstr(row->advice, "{remedy") != NULL ? sign_entry(phrase->key->sign)->effects : 0);
     bool is_needed = phrase->subject == FACTS_CLUSTER ||
                      (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
+
     const char *condition = "", *advice = row->advice;
     if ((effects & LOSES_DATA) != 0 &&
         (__builtin_popcountll(HAVING(VOTER)) < 3 || verdict->reads != MODEL_YES || finding->is_guess ||
@@ -109,6 +110,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
         condition = "first fix what would keep a member from coming back after a restart; then ";
     else if ((effects & STOPS_MEMBER) != 0 && __builtin_popcountll(HAVING(VOTER)) == 2 && is_needed)
         condition = "plan for an outage, since two voters cannot spare one; then ";
+
     phrase_write(finding->advice, MODEL_TEXT, &(struct phrase){.facts = facts, .key = &missing}, condition);
     size_t used = strlen(finding->advice);
     phrase_write(finding->advice + used, sizeof(finding->advice) - used, phrase, advice);
@@ -126,8 +128,8 @@ static void append_endpoints(struct buf *out, const struct facts *facts, uint64_
     }
 }
 
-/* A client skips an endpoint that is down, but not one that takes the call and cannot serve it. Returns false if the
- * command can go nowhere. */
+/* Adds --endpoints where needed: a client skips an endpoint that is down, but not one that accepts the call and
+ * cannot serve it. Returns false if no endpoint can take the command. */
 static bool write_target(struct buf *out, const struct facts *facts, enum next_target target, size_t subject)
 {
     uint64_t sound = HAVING(ANSWERS) & HAVING(VOTER) & ~HAVING(KNOWS_NO_LEADER);
@@ -180,6 +182,7 @@ void wording_write(const struct facts *facts, const struct model_verdict *verdic
                                   reading->lead};
     Cetcdpb__Resource told = sign_entry(reading->key->sign)->resource;
     bool is_one = __builtin_popcountll(reading->subjects) == 1;
+
     *finding =
         (struct model_finding){.code = row->code,
                                .sign = reading->key->sign,
@@ -193,6 +196,7 @@ void wording_write(const struct facts *facts, const struct model_verdict *verdic
                                .brief = row->brief,
                                .state = row->state};
     snprintf(finding->id, sizeof(finding->id), "%.*s", catalogue_id_size(row->code), row->code);
+
     phrase_write(finding->text, sizeof(finding->text), &phrase, row->text);
     size_t used = strlen(finding->text);
     if (client != NULL && used + 32 < sizeof(finding->text))
@@ -201,9 +205,11 @@ void wording_write(const struct facts *facts, const struct model_verdict *verdic
     phrase_write(finding->cause, sizeof(finding->cause), &phrase, row->cause);
     phrase_write(finding->check, sizeof(finding->check), &phrase,
                  row->check != NULL ? row->check : "this finding disappears");
+
     write_evidence(facts, reading, client, finding);
     write_advice(&phrase, verdict, row, finding);
     write_command(&phrase, verdict, row->next, finding);
+
     if (reading->rival != NULL && finding->evidence_count >= 2) {
         char line[MODEL_TEXT];
         snprintf(line, sizeof(line), "the facts also fit %s, which is less likely", reading->rival->code);

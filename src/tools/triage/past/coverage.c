@@ -1,9 +1,9 @@
 /* coverage: when each member was seen, and in which state. */
 #include "tools/triage/past/history_internal.h"
 
-#define EDGE_UNSEEN MINUTE /* logs begin and end at different times, and a shorter difference is not told */
-#define GAP_UNSEEN                                                                                           \
-    (10 * MINUTE) /* between two files of a member; a busy etcd logs at least every five minutes */
+#define EDGE_UNSEEN MINUTE /* the shortest gap that is reported at the start or end of a log */
+/* The shortest gap reported between two files of a member. A busy etcd logs at least every five minutes. */
+#define GAP_UNSEEN (10 * MINUTE)
 
 static void add_gap(const struct history *history, struct timeline_gap gap, int64_t least, struct buf *gaps)
 {

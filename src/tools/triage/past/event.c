@@ -85,7 +85,7 @@ static uint64_t key_of(const char *text, unsigned salt)
     return key;
 }
 
-/* NULL: the message has no row. */
+/* Returns the row of messages.def that matches the text, or NULL. */
 static const struct message *find_message(struct classifier *classifier, const char *text)
 {
     uint64_t key = key_of(text, 0);
@@ -184,7 +184,7 @@ static double number_after(const char *text, const char *label)
 
 /* ---- Kinds that depend on the error ---- */
 
-/* EVENT_NONE: the call has not failed, or not in a way that matters. */
+/* Classifies a call's error. Returns EVENT_NONE if the call has not failed in a way that matters. */
 static enum event_kind kind_of_failure(struct classifier *classifier, const char *error, enum sign *sign)
 {
     if (has(error, "etcdserver: no space|database space exceeded")) return EVENT_QUOTA;
@@ -213,7 +213,7 @@ static void read_slow_call(struct classifier *classifier, const struct log_line 
              number_after(result, "response_count:") >= LARGE_READ_KEYS)
         event->kind = EVENT_LARGE_READ;
     else if (!event->is_mild && has(result, ".KV/") && strcmp(FIELD("", "response size"), "0") == 0)
-        event->kind = EVENT_FAILED_CALL; /* any response has a header */
+        event->kind = EVENT_FAILED_CALL; /* even an empty response has a header */
     event->is_mild &= event->kind != EVENT_QUOTA && event->kind != EVENT_CORRUPT;
 }
 
@@ -314,7 +314,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     case EVENT_PEER_REFUSES:
         event->sign = SIGN_PEER_FOREIGN;
         if (!has(line->message, "got "))
-            event->peer_id = peer_of(classifier, line); /* those are IDs of clusters */
+            event->peer_id = peer_of(classifier, line); /* "got" precedes cluster IDs */
         break;
     case EVENT_REJECTS:
     case EVENT_REJECTS_PEER:
@@ -347,7 +347,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     }
 }
 
-/* ---- Voices ---- */
+/* ---- Lines by their author ---- */
 
 /* A warning of any kind counts if its error shows that the host lacks something. */
 static void read_shortage(struct classifier *classifier, const char *error, struct event *event)
@@ -393,7 +393,7 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
     return message != NULL ? message->clue : CLUE_NONE;
 }
 
-/* What an API server or another client has logged about its calls. */
+/* Classifies what an API server or another client has logged about its calls. */
 static void read_client(struct classifier *classifier, const struct log_line *line, struct event *event)
 {
     if (!has(line->message, "etcdserver: |unary invoker failed")) return;

@@ -1,5 +1,6 @@
-/* event: what a line of a log says, as a type. messages.def gives each known message of etcd 3.2 to 3.7, and of this
- * server, its kind. No other part of the timeline reads the words of a line, except to learn who wrote it (writers.h). */
+/* event: classifies a log line as a typed event, such as a start, an election or a slow sync. messages.def maps the
+ * known messages of etcd 3.2 to 3.7, and of this server, to their kinds. No other part of the timeline reads the
+ * text of a line, except to learn who wrote it (writers.h). */
 #ifndef TOOLS_TRIAGE_PAST_EVENT_H
 #define TOOLS_TRIAGE_PAST_EVENT_H
 
@@ -8,13 +9,13 @@
 
 enum event_kind {
     EVENT_NONE,
-    /* Each of these is a moment. */
-    EVENT_STARTS, /* `value` is the seconds since the writer's last line before this start; 0: it has none */
+    /* The first kinds happen at a single instant. */
+    EVENT_STARTS, /* `value` is the seconds since the previous line, or 0 without one */
     EVENT_SERVES,
-    EVENT_STOPS,  /* on a signal */
-    EVENT_FAILS,  /* on an error that it has logged, or has told a peer */
-    EVENT_PANICS, /* on one that it has printed, perhaps without a time */
-    EVENT_EXITS,  /* as systemd or the kernel has seen it */
+    EVENT_STOPS,  /* an orderly stop on a signal */
+    EVENT_FAILS,  /* a fatal error, logged or sent to a peer */
+    EVENT_PANICS, /* a fatal error that was only printed, perhaps without a time */
+    EVENT_EXITS,  /* an exit that systemd or the kernel has logged */
     EVENT_LEADER, /* `value` is the term */
     EVENT_TRANSFER,
     EVENT_PEER_UP,
@@ -23,12 +24,12 @@ enum event_kind {
     EVENT_MEMBER_REMOVED,
     EVENT_QUOTA_ENDS,
     EVENT_CORRUPT_ENDS,
-    /* These repeat while a trouble lasts, so lines that follow each other closely are one event. */
+    /* The remaining kinds repeat while a problem lasts, so lines that follow closely merge into one event. */
     EVENT_NO_LEADER,
     EVENT_FIRST_REPEATING = EVENT_NO_LEADER,
     EVENT_CANNOT_JOIN,
-    EVENT_DIAL_FAILS,   /* no connection to the peer comes about */
-    EVENT_PROXY_FAILS,  /* the same, at a proxy */
+    EVENT_DIAL_FAILS,   /* connecting to the peer fails */
+    EVENT_PROXY_FAILS,  /* connecting to the proxy for a peer fails */
     EVENT_PEER_SILENT,  /* the peer does not answer in time */
     EVENT_PEER_REFUSES, /* TLS fails, or the peer is another one than expected */
     EVENT_REJECTS,      /* TLS fails with a caller; `peer` is the member on the caller's host, if any */
@@ -48,27 +49,27 @@ enum event_kind {
     EVENT_UNHEALTHY,
     EVENT_QUOTA,
     EVENT_CORRUPT,
-    EVENT_ERROR,       /* a known one, with which the member runs on */
-    EVENT_OTHER_ERROR, /* its message is not known. If it has a sign, it may be the member's last words */
+    EVENT_ERROR,       /* a known error that the member survives */
+    EVENT_OTHER_ERROR, /* an unknown message; with a sign, it may have been fatal */
     EVENT_KINDS
 };
 
 struct event {
     enum event_kind kind;
-    enum sign sign;     /* of its error */
+    enum sign sign;     /* the class of the line's error */
     bool is_mild;       /* a delay that is too short to make a call fail or a leader fall */
-    bool is_state;      /* it is logged once, and holds until the peer is up or the alarm is disarmed */
+    bool is_state;      /* logged once, but holds until the peer is up or the alarm is disarmed */
     bool is_loose;      /* its line has no known format, so it may be prose */
     bool names_writer;  /* its line has the ID of the member that wrote it */
     int64_t begin, end; /* nanoseconds since 1970. A line about a delay counts from the delay's beginning */
-    int64_t idle;       /* of that time: long pauses between its lines */
+    int64_t idle;       /* the long pauses between the event's lines, summed */
     double value;       /* the longest delay, in seconds */
-    uint64_t count;     /* of lines */
-    uint64_t peer_id;   /* 0: it is about no other member */
+    uint64_t count;     /* the number of lines merged into the event */
+    uint64_t peer_id;   /* the peer that the event is about, or 0 */
     uint64_t line;      /* the number of the line with the longest delay, or else of the first */
     char *quote;        /* its message and error */
     uint32_t writer;
-    uint8_t member, peer; /* subjects as in facts.h, once all is read; FACTS_CLUSTER: none, or not known */
+    uint8_t member, peer; /* member indexes, set by history_close; FACTS_CLUSTER if none or unknown */
 };
 
 /* What a line tells about the members' identities. */

@@ -11,13 +11,13 @@
 enum {
     EVENTS_MAX = 80000,
     EVENTS_OF_KIND_MAX = 20000,
-    EVENTS_EXACT = 1000, /* with each such number of a kind, the gap that joins its lines doubles */
+    EVENTS_EXACT = 1000, /* the gap for merging lines doubles with each 1000 events of a kind */
     NOTES_MAX = 100,
     LOOSE_LINES_MAX = 1000,
 };
 
 #define JOIN_GAP    (10 * SECOND) /* etcd repeats most complaints every five to seven seconds */
-#define THINNED_GAP (90 * SECOND) /* between the lines that a flight recorder keeps of a flood */
+#define THINNED_GAP (90 * SECOND) /* the gap between repeated lines that a flight recorder keeps */
 #define SAME_MOMENT (300 * MILLISECOND)
 #define ZONE_STEP   (15 * MINUTE)
 #define ZONES_APART (26 * HOUR)
@@ -108,7 +108,7 @@ static bool are_alike(const struct event *a, const struct event *b)
            (a->kind != EVENT_LEADER || a->value == b->value);
 }
 
-/* Whether the line only continues an earlier event. One lasts for thirty gaps at most, which keeps searches short. */
+/* Whether the line continues an earlier event. An event spans at most thirty gaps, which keeps searches short. */
 static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
 {
     size_t doublings = ITEM_COUNT(struct event, history->events[event->kind]) / EVENTS_EXACT;
@@ -270,7 +270,7 @@ static int compare_events(const void *first, const void *second)
                                   : (a->line > b->line) - (a->line < b->line);
 }
 
-/* A member's log and its recorder have the same lines, and so have two copies of a log. Returns the earlier copy. */
+/* Returns an earlier duplicate of the event, or NULL. A log and a recorder, or two copies of a log, share lines. */
 static struct event *find_copy(struct event *kept, size_t count, const struct event *event)
 {
     for (size_t i = count;
@@ -300,7 +300,7 @@ static void close_kind(struct history *history, enum event_kind kind)
     if (count > 1) qsort(events, count, sizeof(*events), compare_events);
 
     for (size_t i = 0; i < count; i++) {
-        /* Like its lines, the panic of another program is none of the members'. */
+        /* Drop the events of other programs, including their panics. */
         const struct writer *writer = &history->writers.all[events[i].writer];
         if (writer->is_left_out || (events[i].is_loose && history->has_member_lines) ||
             (kind == EVENT_PANICS && writer->member == FACTS_CLUSTER && !writer->is_mixed)) {
@@ -387,7 +387,7 @@ void history_close(struct history *history)
                          history->reading.problems - NOTES_MAX);
 }
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
 static int compare_spans(const void *first, const void *second)
 {

@@ -19,7 +19,7 @@ struct span {
     int64_t begin, end;
 };
 
-/* Only what touches `wanted` will be told. 0 and INT64_MAX leave it open. */
+/* The timeline will include only what overlaps `wanted`. 0 and INT64_MAX leave its ends open. */
 struct history *history_new(struct span wanted) __attribute__((returns_nonnull, warn_unused_result));
 /* NULL is allowed. */
 void history_free(struct history *history);
@@ -28,13 +28,13 @@ void history_free(struct history *history);
 
 void history_add_line(struct history *history, const struct log_line *line);
 void history_add_summary(struct history *history, const struct log_summary *summary);
-/* Says that the next lines are this member's, whether they name it or not. NULL ends that. `id` may be 0. */
+/* Attributes the next lines to this member, even if they do not name it. `id` may be 0. A NULL name ends that. */
 void history_expect(struct history *history, uint64_t id, const char *name);
 /* Adds a member, and a span in which it is known to have run, or all zeros. */
 void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran);
 /* Says that the sources were collected at this time, so a trouble whose lines end earlier was over. */
 void history_add_end(struct history *history, int64_t time);
-/* Says why something was not seen, or what was assumed. */
+/* Adds a note for the report on what could not be seen, or what was assumed. */
 void history_add_note(struct history *history, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Takes a judged model that stands for the `step` nanoseconds before its refresh. Call it with rising times, after the

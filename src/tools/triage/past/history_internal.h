@@ -1,4 +1,5 @@
-/* Shared by the steps that history.h lists. */
+/* The state that the steps of history.h share: the events read from logs, the downtimes and timed facts concluded
+ * from them, and queries over both by time. */
 #ifndef TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
 #define TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
 
@@ -17,13 +18,13 @@ enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
     for (__typeof__(type) *(item) = ITEMS(type, buf);                                                        \
          (item) != NULL && (item) < ITEMS(type, buf) + ITEM_COUNT(type, buf); (item)++)
 
-/* A fact with a time. Its subjects are those of writers.members. */
+/* A fact with a time span. Its subjects are indexes into writers.members. */
 struct timed_fact {
     struct span span;
     struct fact fact;
     enum fact_kind context;    /* another fact of its subject, which chooses among the rows; or F_NONE */
-    const struct event *event; /* that shows it; NULL: it is from a recorder */
-    /* From a recorder: how it was judged and worded then. */
+    const struct event *event; /* the event that shows the fact; NULL for a fact from a recorder */
+    /* For a fact from a recorder: the row and the texts of its finding at that time. */
     const struct row *row;
     const char *title, *cause, *advice, *evidence;
 };
@@ -40,7 +41,7 @@ struct absence {
         ABSENCE_VANISHED,
         ABSENCE_UNSEEN
     } kind;
-    int64_t silence; /* if it ended without a word: from its last line to its start */
+    int64_t silence; /* after an unlogged end: the time from the last line to the next start */
     bool has_ended;
     bool is_shared; /* another member was stopped at the same time */
     const struct event *event;
@@ -49,7 +50,7 @@ struct absence {
 struct history {
     struct arena *arena;
     struct span wanted, seen;
-    int64_t collected; /* 0: not known */
+    int64_t collected; /* when the sources were collected; 0 if unknown */
     struct classifier *classifier;
     struct writers writers;
     uint64_t expected_id;
@@ -61,7 +62,7 @@ struct history {
     int64_t longest[EVENT_KINDS];
     size_t event_count, events_dropped;
     uint32_t
-        open[HISTORY_OPEN_EVENTS]; /* by a hash: the index of the event that the next such line may extend */
+        open[HISTORY_OPEN_EVENTS]; /* a hash table of the indexes of events that a similar line may extend */
     size_t loose_lines;
     bool has_member_lines, lacks_year, is_closed;
 
@@ -85,7 +86,7 @@ static inline int64_t span_length(struct span span)
     return span.end - span.begin;
 }
 
-/* Negative if they are apart. */
+/* Returns the length of the overlap, which is negative if the spans are apart. */
 static inline int64_t span_overlap(struct span a, struct span b)
 {
     return time_min(a.end, b.end) - time_max(a.begin, b.begin);
@@ -101,7 +102,7 @@ static inline struct span span_of(const struct event *event)
     return (struct span){event->begin, event->end};
 }
 
-/* Ends step 1. Further calls do nothing. */
+/* Ends the input: assigns the events to members and sorts them. Further calls do nothing. */
 void history_close(struct history *history);
 /* Sorts an array whose items begin with a struct span. */
 void history_sort(struct buf *items, size_t item_size);
@@ -111,9 +112,9 @@ const struct event *history_first(const struct history *history, enum event_kind
                                   size_t peer, int64_t begin, int64_t end);
 const struct event *history_last(const struct history *history, enum event_kind kind, size_t member,
                                  size_t peer, int64_t begin, int64_t end);
-/* For how long an event about a peer holds. */
+/* Returns how long a failure to reach a peer lasted; one that is logged only once lasts until the peer is up. */
 struct span history_outage(const struct history *history, const struct event *event);
-/* See past_member.is_complete. */
+/* Whether the member's starts and stops are visible, so that a quiet log means that it ran. */
 bool history_is_complete(const struct history *history, size_t member);
 /* The first time in the span at which the member logs something while it runs; INT64_MAX: there is none. */
 int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span);
@@ -123,7 +124,7 @@ bool history_covers(const struct history *history, size_t member, struct span sp
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
                                     struct span span) __attribute__((returns_nonnull));
 
-/* Step 2, in this order. */
+/* These conclude facts from the events. Call them in this order. */
 void runs_conclude(struct history *history);
 void leaders_conclude(struct history *history);
 void links_conclude(struct history *history);
@@ -135,9 +136,9 @@ void coverage_describe(struct history *history, struct timeline *timeline);
 /* For how much of the span the member was absent, if each absence is taken to be longer by `margin` at both ends.
  * Negative if none touches it. */
 int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin);
-/* Before 3.6, etcd does not log at which port it has rejected a connection. */
+/* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool links_is_of_peer(const struct history *history, const struct event *rejection);
-/* The last member that was elected by then; FACTS_CLUSTER: not known. */
+/* Returns the last leader elected by this time, or FACTS_CLUSTER if none is known. */
 size_t leaders_at(const struct history *history, int64_t time);
 
 #endif

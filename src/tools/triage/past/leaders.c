@@ -1,9 +1,9 @@
-/* leaders: the changes of leader, and the times in which a member had none. */
+/* leaders: finds the changes of leader in the logs, and the times in which a member had none. */
 #include "tools/triage/past/history_internal.h"
 
 #define TRANSFER_TAKES (2 * SECOND)
-#define CAMPAIGN_PAUSE (15 * SECOND) /* at most, between two lines of a member without a leader */
-#define START_TAKES    MINUTE        /* for all members of a cluster that is started by hand */
+#define CAMPAIGN_PAUSE (15 * SECOND) /* the longest gap between the lines of a member without a leader */
+#define START_TAKES    MINUTE        /* how long it may take to start all members by hand */
 
 size_t leaders_at(const struct history *history, int64_t time)
 {

@@ -1,9 +1,9 @@
-/* links: faults between members that both ran. Each side complains about the other, so the complaints of one time are
- * taken together, and the member that most of them have in common gets the blame. */
+/* links: finds faults in the logs between members that were both running. Each side logs errors about the other, so
+ * these complaints are grouped by time, and the member that most of them involve gets the blame. */
 #include "tools/triage/past/history_internal.h"
 
 #define ECHO       (8 * SECOND) /* for so long after a member is back, the others may still log their old errors */
-#define SAME_FAULT (35 * SECOND) /* at most, between two complaints */
+#define SAME_FAULT (35 * SECOND) /* the longest gap between two complaints about one fault */
 #define LASTING    (3 * SECOND)
 
 struct complaint {
@@ -92,13 +92,13 @@ static void hear_campaign(const struct history *history, const struct event *eve
 struct group {
     struct span span;
     uint64_t accusers[FACTS_SUBJECTS], partners[FACTS_SUBJECTS];
-    uint64_t writers;          /* of any of them */
-    uint64_t awake;            /* those that kept complaining, and so did not stand still */
-    bool has_dial;             /* not even the kernel of the other host has answered */
-    const struct event *event; /* the most telling; NULL: the group is empty */
+    uint64_t writers;          /* the members that logged any of the complaints */
+    uint64_t awake;            /* the members that kept logging, and so were not stalled */
+    bool has_dial;             /* a connection attempt failed, so not even the peer's kernel answered */
+    const struct event *event; /* the most informative event; NULL if the group is empty */
 };
 
-/* An alert or a timeout only says that something is wrong, and the other side knows what. */
+/* Rates how informative an event is. An alert or a timeout says little, and the other side logs the reason. */
 static int weight_of(const struct event *event)
 {
     return event->sign == SIGN_NONE                                              ? 0
@@ -129,7 +129,7 @@ static int blame_of(const struct group *group, size_t member)
            2 * __builtin_popcountll(group->accusers[member]) + ((group->writers & facts_bit(member)) != 0);
 }
 
-/* Of the two ends of one link, that one is cut off which has lost its leader. */
+/* Chooses which end of a single broken link was cut off: the one that lost its leader. */
 static size_t cut_off_end(const struct history *history, struct span span, size_t blamed, size_t other)
 {
     bool is_other =
@@ -169,7 +169,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     *group = (struct group){0};
 }
 
-/* For a second or two, a model cannot tell a member that restarts from one that is cut off. */
+/* Drops recorded network faults that a downtime explains. For a second or two, a restart looks like a cut link. */
 static void drop_recorded_absences(struct history *history)
 {
     size_t kept = 0;

@@ -1,5 +1,5 @@
-/* recorded: facts from the models that a flight recorder plays back. A finding that stands in one model after the
- * other becomes one fact with a span, and so does what clients felt. */
+/* recorded: turns the replayed diagnoses of flight recorders into timed facts. A finding or client symptom that
+ * appears in consecutive models becomes one fact with a span. */
 #include "tools/triage/past/history_internal.h"
 
 #include "tools/triage/collect/model.h"
@@ -9,7 +9,7 @@
 
 enum { RECORDED_MAX = 20000 };
 
-/* The members' events tell these to the millisecond, while a model remembers them for minutes. */
+/* These layers are taken from logged events, which are exact, and not from models, which keep them for minutes. */
 #define TOLD_BY_EVENTS                                                                                       \
     (LAYER(RUNS) | LAYER(JOINING) | LAYER(QUORUM) | LAYER(DOWN) | LAYER(ELECTIONS) | LAYER(PAST) |           \
      LAYER(PROBE))
@@ -33,7 +33,7 @@ static const char *keep(const struct step *step, const char *text)
     return arena_string(step->history->arena, bytes_from_string(text));
 }
 
-/* `finding` is NULL for a symptom. */
+/* Copies the texts and numbers of a fact and its finding into `timed`. `finding` is NULL for a symptom. */
 static void describe(const struct step *step, const struct fact *fact, const struct model_finding *finding,
                      struct timed_fact *timed)
 {

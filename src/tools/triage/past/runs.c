@@ -1,5 +1,5 @@
-/* runs: when each member was down, and how its run had ended. Its own log tells the reason. A process that is killed
- * logs nothing, so then the time comes from the other members, whose connections to it close at once. */
+/* runs: works out when each member was down, and how its run had ended. Its own log tells the reason. A process that
+ * is killed logs nothing, so then the time comes from the other members, whose connections to it close at once. */
 #include "tools/triage/past/history_internal.h"
 
 #include "base/search.h"
@@ -8,17 +8,17 @@
 
 #define START_BURST  (3 * SECOND)  /* a start logs several lines that look like its first */
 #define START_USUAL  MINUTE        /* a member that takes longer to serve is waiting for something */
-#define RESTART_GAP  (15 * MINUTE) /* at most, between two members of a rolling restart, and for each */
-#define PROBE_PERIOD (35 * SECOND) /* at most, between two complaints about a member that is down */
+#define RESTART_GAP  (15 * MINUTE) /* in a rolling restart: the longest downtime, and the longest pause */
+#define PROBE_PERIOD (35 * SECOND) /* the longest gap between complaints about a member that is down */
 
 /* ---- From the member's own log ---- */
 
 struct run {
     struct history *history;
     size_t member;
-    const struct event *start; /* NULL: the log begins in the middle of it */
-    const struct event *end;   /* the most telling line about its end; NULL: there is none yet */
-    int64_t alive, ended;      /* its last event; the first line about its end */
+    const struct event *start; /* NULL if the log begins in the middle of the run */
+    const struct event *end;   /* the most informative line about the run's end, or NULL */
+    int64_t alive, ended;      /* the times of the last event, and of the first line about the end */
     bool has_served;
 };
 
@@ -41,7 +41,7 @@ static const struct event *first_missed(const struct run *run, int64_t begin, in
     return NULL;
 }
 
-/* 0 if nothing shows that the member had run before this start. */
+/* Returns when the member was last seen running before this start, or 0 if it never was. */
 static int64_t last_alive(const struct run *run, const struct event *start)
 {
     const struct writers *writers = &run->history->writers;
@@ -62,7 +62,7 @@ static bool has_sample_at(const struct run *run, int64_t time)
     return false;
 }
 
-/* When the member serves again after this start, unless something keeps it from that. */
+/* Returns when the member served again after this start, or the time of the start if something held it up. */
 static int64_t time_back(const struct history *history, const struct event *start)
 {
     const struct event *serves =
@@ -104,7 +104,7 @@ static bool is_removed_at(const struct history *history, uint64_t id, int64_t ti
     return removal != NULL && removal->peer_id == id;
 }
 
-/* `next` is the start that follows; NULL at the end of the log. */
+/* Records the downtime after a run. `next` is the following start, or NULL at the end of the log. */
 static void end_run(const struct run *run, const struct event *next)
 {
     struct history *history = run->history;
@@ -120,7 +120,7 @@ static void end_run(const struct run *run, const struct event *next)
         last_line > run->ended + START_BURST && (next == NULL || last_line < next->end - START_BURST))
         end = NULL;
 
-    /* An exit status or a panic may leave the reason to the line before it. So may a start that gets no further. */
+    /* After an exit status, a panic or a start that got no further, the reason may be in the preceding line. */
     bool is_vague = end != NULL &&
                     (end->sign == SIGN_EXIT_FAILURE || end->sign == SIGN_FAILED || end->sign == SIGN_CRASHED);
     bool is_stillborn = end == NULL && next != NULL && run->start != NULL && !run->has_served;
@@ -167,7 +167,7 @@ static void end_run(const struct run *run, const struct event *next)
     add_absence(history, absence);
 }
 
-/* Of several lines about one end, the one that says the most. */
+/* Rates how much a line says about the end of a run, to choose among several. */
 static int weight_of(const struct event *end)
 {
     if (end == NULL) return 0;
@@ -247,7 +247,7 @@ int64_t runs_absent(const struct history *history, size_t member, struct span sp
     return sum;
 }
 
-/* A connection that closes, or a port that refuses, at a time of which the peer's own log is missing. */
+/* Infers a peer's downtime from a closed or refused connection, at a time for which its own log is missing. */
 static void note_missing(const struct history *history, const struct event *event, struct buf *found)
 {
     struct span span = span_of(event);
@@ -303,7 +303,7 @@ static void find_unseen(struct history *history)
 
 /* ---- Facts ---- */
 
-/* A member that failed its health check was probably restarted for that. */
+/* Whether a downtime looks planned. One that follows a failed health check was probably caused by that. */
 static bool may_be_planned(const struct history *history, const struct absence *absence)
 {
     int64_t stopped = absence->span.begin;

@@ -9,24 +9,23 @@
 #include <string.h>
 
 #define NOTICED_LATE (10 * SECOND) /* a cause may show this long after its effect */
-#define AFTERMATH    (6 * SECOND)  /* and an effect may begin this long after its cause has ended */
+#define AFTERMATH    (6 * SECOND)  /* an effect may begin this long after its cause has ended */
 #define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
 #define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
 #define ROLLS_ON     (15 * MINUTE)
 
 enum { CANDIDATES_MAX = 256 };
 
-/* A fact in the forest of causes. */
+/* A fact, linked to the fact that explains it. The roots of these trees are the causes of episodes. */
 struct node {
     const struct timed_fact *timed;
     const struct row *row;
-    struct node *cause; /* NULL: nothing explains it */
-    struct node *first; /* of the causes of its episode */
-    struct node *next,
-        *last;         /* the episode's nodes in order: the one after this, and in `first` the last so far */
-    struct node *head; /* in `first`: the earliest node */
-    struct span causes_span; /* in `first` */
-    uint64_t subjects;       /* in `first` */
+    struct node *cause;       /* NULL for a root cause */
+    struct node *first;       /* the episode's first root cause */
+    struct node *next, *last; /* the episode's next node; in `first`, also the last node so far */
+    struct node *head;        /* in `first`: the earliest node */
+    struct span causes_span;  /* in `first`: the span of all root causes */
+    uint64_t subjects;        /* in `first`: the members of all root causes */
 };
 
 struct builder {
@@ -62,7 +61,7 @@ static bool is_of_link(const struct node *node)
     return (fact_type(fact_of(node)->kind)->traits & IN_TRANSIT) != 0;
 }
 
-/* The facts that a row needs for this one, and for its words. Valid until the next call. */
+/* Builds the facts needed to match and word one timed fact. They are valid until the next call. */
 static struct phrase phrase_of(struct builder *builder, const struct timed_fact *timed, uint64_t subjects)
 {
     arena_reset(builder->scratch);
@@ -107,7 +106,7 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     if ((is_mild(cause) && !is_mild(effect)) || (cause->row->explains >> layer_of(effect) & 1) == 0 ||
         !fits_in_time(cause, effect))
         return false;
-    /* A suspicion does not take the place of a fact. */
+    /* A guess must not explain away a proven fault. */
     if (is_guess(cause) && !is_guess(effect) && layer_of(effect) < LAYER_ELECTIONS) return false;
 
     const struct judge_roles roles = {.leaders =
@@ -120,7 +119,7 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
 
-/* Whether `a` is the better explanation. */
+/* Whether `a` explains the effect better than `b`, which may be NULL. */
 static bool is_closer(const struct node *a, const struct node *b, const struct node *effect)
 {
     size_t subject = fact_of(effect)->subject;
@@ -211,10 +210,10 @@ static void find_episodes(struct builder *builder)
 
 /* ---- An episode's numbers ---- */
 
-/* An episode before it has words. */
+/* An episode whose texts are not written yet. */
 struct draft {
     struct episode episode;
-    const struct node *first, *lead; /* the cause that speaks for it */
+    const struct node *first, *lead; /* `lead` is the cause that gives the episode its title */
     uint64_t lines;
     int64_t lasted; /* the sum of its causes' times */
 };
@@ -229,7 +228,8 @@ static int64_t length_of_union(const struct buf *spans)
     return sum;
 }
 
-/* A line of a log is worded for the past, and can be looked up. */
+/* Whether `a` makes the better title. Log lines beat recorded findings: they are worded for the past, and can be
+ * looked up. */
 static bool speaks_better(const struct node *a, const struct node *b)
 {
     if (is_guess(a) != is_guess(b)) return is_guess(b);
@@ -322,7 +322,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     return draft;
 }
 
-/* A cause says more than a symptom, and a proved one more than a guess. */
+/* Sorts the worst episode first. A cause ranks above a symptom, and a proven cause above a guess. */
 static int compare_drafts(const void *first, const void *second)
 {
     double keys[2][8];
@@ -346,9 +346,9 @@ static int compare_drafts(const void *first, const void *second)
     return 0;
 }
 
-/* ---- Its words ---- */
+/* ---- An episode's texts ---- */
 
-/* Causes and downtimes get a step for each member. What followed from them is told once for all. */
+/* Causes and downtimes get a step for each member. Each kind of effect gets one step for all members. */
 static bool is_same_step(const struct node *a, const struct node *b)
 {
     return fact_of(a)->kind == fact_of(b)->kind &&

@@ -1,7 +1,9 @@
-/* timeline: a history told as episodes. An episode is a fact that nothing else explains, with all that followed from it.
+/* timeline: groups the facts of a history (history.h) into episodes. An episode is a root cause, which is a fact
+ * that nothing else explains, with all its effects.
  *
- * The catalogue reads each fact and says what it can explain, as it does for the present. Here an effect must also fall
- * into the time of its cause. So a trouble that goes on for days does not swallow the incident in its middle. */
+ * The catalogue says which facts can explain which, as in a live diagnosis. Here an effect must also fit the time of
+ * its cause, so a problem that lasts for days does not absorb an unrelated incident in its middle.
+ */
 #ifndef TOOLS_TRIAGE_PAST_TIMELINE_H
 #define TOOLS_TRIAGE_PAST_TIMELINE_H
 
@@ -14,39 +16,38 @@ enum { TIMELINE_STEPS_MAX = 24, TIMELINE_EPISODES_MAX = 1000 };
 struct episode_step {
     struct span span;
     const char *text;
-    uint64_t count;           /* of lines, or of times */
-    const char *file, *quote; /* of the line that shows it; both "" for a recorder's numbers */
+    uint64_t count;           /* the number of lines or occurrences */
+    const char *file, *quote; /* the log line that shows the step; both "" for a recorder's samples */
     uint64_t line;            /* 0: not known */
     bool is_cause;
 };
 
-/* Its texts may hold what others have written, and are never NULL. */
+/* A root cause with its effects. The texts are never NULL, and may quote untrusted input. */
 struct episode {
     struct span span, cause_span; /* times are at most 0 if the log has none */
-    const char *code;             /* of its row in the catalogue */
+    const char *code;             /* the code of the cause's row in the catalogue */
     const char *title, *cause, *advice;
     enum model_severity severity; /* MODEL_ALERT: calls failed. Above MODEL_NOTE, it is an incident */
     Cetcdpb__Resource resource;
-    uint64_t members; /* at fault; bit i is the timeline's member i */
-    uint64_t
-        others; /* the other ends, if it is about links. If that is one member, the fault may be at either end */
+    uint64_t members; /* the members at fault; bit i is timeline.members[i] */
+    uint64_t others;  /* for link faults, the other ends; if there is only one, either end may be at fault */
     bool is_guess;
     bool is_symptom; /* nothing points to a cause */
-    bool goes_on;    /* to the end of what was seen */
-    /* What clients felt. */
+    bool goes_on;    /* the episode lasts until the sources end */
+    /* The impact on clients. */
     uint64_t failing, absent; /* the members at which calls failed, and those that were down */
     bool has_failures;
     int64_t failed_for;
     double longest_wait; /* seconds; 0: no slow call is known */
     bool has_waits, has_election;
-    const struct episode_step *steps; /* in order */
+    const struct episode_step *steps; /* sorted by time */
     size_t step_count;
 };
 
 struct timeline_member {
     const char *name;
     uint64_t id;      /* 0: not known */
-    struct span seen; /* all zeros: there is no time of its own */
+    struct span seen; /* the span of the member's own lines; all zeros if none has a time */
     bool has_lines;
 };
 
@@ -63,13 +64,12 @@ struct timeline_reading {
 
 struct timeline {
     const struct history *history;
-    struct span
-        span; /* what was wanted, as far as anything was seen; it ends before it begins if nothing was */
+    struct span span; /* the wanted span, clipped to `seen`; it ends before it begins if they are apart */
     struct span seen;
-    bool has_seen; /* anything of the wanted span; otherwise no episode does not mean no incident */
+    bool has_seen; /* the sources cover some of the wanted span; if not, an empty timeline proves nothing */
     const struct episode *episodes;       /* the worst first */
     size_t episode_count, incident_count; /* the second also counts those beyond TIMELINE_EPISODES_MAX */
-    int64_t failed_for;                   /* in all */
+    int64_t failed_for;                   /* the total time during which calls failed */
     struct timeline_member members[MODEL_MEMBERS_MAX];
     size_t member_count;
     const struct timeline_gap *gaps;
@@ -79,7 +79,7 @@ struct timeline {
     struct timeline_reading reading;
 };
 
-/* Call it once. The result lives as long as the history. */
+/* Builds the timeline. Call it once. The result lives as long as the history. */
 const struct timeline *timeline_of(struct history *history) __attribute__((returns_nonnull));
 
 /* What a member did, in rising order of importance. */

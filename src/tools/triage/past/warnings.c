@@ -1,11 +1,11 @@
-/* warnings: the events that are a fact by themselves, without the other members' logs. */
+/* warnings: concludes facts from events that need no comparison with the other members' logs. */
 #include "tools/triage/past/history_internal.h"
 
 enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
 
 #define PASSING (10 * SECOND)
 
-/* Whether the member is also seen without it. A few lines from a ticket never show that. */
+/* Whether the log also shows the member without this problem. A few lines pasted into a ticket never do. */
 static bool has_passed(const struct history *history, const struct event *event)
 {
     struct span seen = history->seen;
@@ -18,7 +18,7 @@ static bool has_passed(const struct history *history, const struct event *event)
                          event->end + PASSING) != NULL;
 }
 
-/* An alarm lasts until it is disarmed. If that is not logged, it lasts while refused writes are. */
+/* An alarm lasts until it is disarmed or, if that is not logged, for as long as refused writes are logged. */
 static void conclude_alarms(struct history *history, enum event_kind raised, enum event_kind ends,
                             enum fact_kind kind)
 {
@@ -56,7 +56,7 @@ static void conclude_rejection(struct history *history, const struct event *even
                (event->count < REPEATED && timed->context != F_DATES_WRONG && has_passed(history, event)));
 }
 
-/* A member that has joined, or has just started, logs the changes of the past once more. */
+/* Ignores the old membership changes that a member logs again when it starts or joins. */
 static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
 {
     const struct event *start = history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end);
@@ -69,7 +69,7 @@ static void conclude_membership(struct history *history, const struct event *eve
     history_conclude(history, kind, event, span_of(event))->fact.subject = member;
 }
 
-/* Errors are the rule while a member stops. One with a sign matters if the log ends on it, or if it keeps coming. */
+/* Errors are normal while a member stops. Otherwise a known error matters if it ends the log or keeps recurring. */
 static void conclude_error(struct history *history, const struct event *event)
 {
     struct span span = span_of(event);
@@ -116,6 +116,7 @@ void warnings_conclude(struct history *history)
         [EVENT_FAILED_CALL] = F_CALLS_FAILED, [EVENT_REFUSED_CALL] = F_REFUSED_CALLS,
         [EVENT_UNHEALTHY] = F_WAS_UNHEALTHY,
     };
+
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++)
         EACH_ITEM (const struct event, event, history->events[kind]) {
             if (plain[kind] != F_NONE)
@@ -131,6 +132,7 @@ void warnings_conclude(struct history *history)
                 conclude_membership(history, event,
                                     kind == EVENT_MEMBER_ADDED ? F_MEMBER_CAME : F_MEMBER_WENT);
         }
+
     conclude_alarms(history, EVENT_QUOTA, EVENT_QUOTA_ENDS, F_QUOTA_RAN_OUT);
     conclude_alarms(history, EVENT_CORRUPT, EVENT_CORRUPT_ENDS, F_DATA_DIFFERED);
 }

@@ -39,7 +39,7 @@ static bool is_from(const struct writer *writer, const struct log_line *line)
     return strcmp(writer->origin, line->origin) == 0 && strcmp(writer->file, line->file) == 0;
 }
 
-/* Files are read one after the other, so the writers of this one are the last. An `id` of 0 stands for any. */
+/* Finds or adds the line's writer; an `id` of 0 matches any. Files are read in turn, so only the last can match. */
 static struct writer *find_writer(struct writers *writers, const struct log_line *line, uint64_t id)
 {
     for (size_t i = writers->count; i-- > 0 && strcmp(writers->all[i].file, line->file) == 0;)
@@ -47,7 +47,7 @@ static struct writer *find_writer(struct writers *writers, const struct log_line
     return begin_writer(writers, line);
 }
 
-/* NULL if there is no room. */
+/* Finds or adds the peer URL at the start of `text`. Returns NULL if it is invalid or the table is full. */
 static struct peer_url *find_url(struct writers *writers, const char *text)
 {
     struct bytes url = bytes_of(text, strcspn(text, "\", ]"));
@@ -152,7 +152,7 @@ static void note_time(struct writer *writer, const struct log_line *line)
     if (line->wall > writer->last) writer->last = line->wall;
 }
 
-/* Any program has errors, but only etcd has the other events. */
+/* Whether the line proves that etcd wrote it. Errors do not, since any program has them. */
 static bool shows_etcd(struct writers *writers, const struct log_line *line, enum event_clue clue,
                        const struct event *event)
 {
@@ -175,7 +175,7 @@ struct writer *writers_read(struct writers *writers, const struct log_line *line
     if (writers->count == 0 || !is_from(writer, line)) writer = find_writer(writers, line, 0);
     if (writer == NULL || line->voice != LOG_VOICE_MEMBER) return writer;
 
-    /* Where time goes back, another log was appended. One that runs backwards as a whole has never paused. */
+    /* If time goes back, another log was appended. A log in reverse order is exempt: it has no before_pause. */
     if (line->wall != 0 && line->wall < writer->last - DISORDER && writer->before_pause != 0)
         writer = begin_writer(writers, line);
     if (writer != NULL && clue == CLUE_SETTINGS) writer = learn_settings(writers, writer, line);
@@ -190,7 +190,7 @@ struct writer *writers_read(struct writers *writers, const struct log_line *line
     return writer;
 }
 
-/* Of "https://host:2380" or "host:2380". */
+/* Returns the host in "https://host:2380" or "host:2380". */
 static struct bytes host_of(struct bytes address)
 {
     const uint8_t *end = address.size == 0 ? NULL : memrchr(address.data, ':', address.size);
@@ -214,7 +214,7 @@ uint64_t writers_caller(struct writers *writers, const struct log_line *line)
     return found;
 }
 
-/* ---- Afterwards ---- */
+/* ---- Matching writers with members ---- */
 
 static size_t add_member(struct writers *writers, uint64_t id, const char *name)
 {
@@ -224,7 +224,7 @@ static size_t add_member(struct writers *writers, uint64_t id, const char *name)
     return writers->member_count++;
 }
 
-/* "" if nobody has told it. */
+/* Returns the name of the member with this ID, or "" if no line has given it. */
 static const char *name_of(const struct writers *writers, uint64_t id)
 {
     for (size_t i = writers->count; i-- > 0;)
@@ -280,7 +280,7 @@ static struct bytes stem_of(const char *path)
     return bytes_of(path, (size_t)(name - path) + (strspn(name, "0123456789") >= size ? 0 : size));
 }
 
-/* A member writes one log at a time. But its clock may step back, so a small overlap does not count. */
+/* Whether two logs overlap in time, and so are from different members. A small overlap may be a clock step. */
 static bool are_simultaneous(const struct writer *a, const struct writer *b)
 {
     const struct writer *earlier = a->first <= b->first ? a : b, *later = earlier == a ? b : a;
@@ -288,7 +288,7 @@ static bool are_simultaneous(const struct writer *a, const struct writer *b)
     return overlap > DISORDER && 10 * overlap > earlier->last - earlier->first;
 }
 
-/* How sure it is that both are one member's, from 0 for not at all. */
+/* The evidence that two writers are the same member, from none to the strongest. */
 enum kinship { KIN_NONE, KIN_PATH, KIN_FILE, KIN_HOST, KIN_NAME, KIN_ID };
 
 static enum kinship kinship_of(const struct writer *writer, const struct writer *known)
@@ -349,13 +349,13 @@ static void match(struct writers *writers, struct writer *writer)
         writer->member = 0;
 }
 
-/* Those that tell the most about themselves are matched first. */
+/* Returns the pass in which a writer is matched. The best identified writers go first. */
 static int turn_of(const struct writer *writer)
 {
     return writer->id != 0 ? 0 : writer->name[0] != 0 ? 1 : writer->is_etcd ? 2 : 3;
 }
 
-/* Where members alternate, a name may stand next to another member's ID. */
+/* Marks all writers of a file that mixes members, and drops their names, which may belong to another member's ID. */
 static void spread_mixing(struct writers *writers)
 {
     struct writer *end = writers->all + writers->count;

@@ -12,35 +12,35 @@
 
 enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
 
-/* No text is NULL. */
+/* A stretch of one file that comes from one member. No string is NULL. */
 struct writer {
     const char *file, *origin;
     uint64_t id;          /* 0: not known */
     const char *name;     /* "": not known */
-    int64_t first, last;  /* of the member's own lines; 0: there are only those of other programs */
-    int64_t before_pause; /* the last line that was followed by a pause; 0: none was */
-    int64_t shift;        /* corrects its time zone */
-    bool has_lines;       /* of the member, perhaps without times */
+    int64_t first, last;  /* the times of the member's own lines; 0 if all are from other programs */
+    int64_t before_pause; /* the time of the last line before a pause, or 0 */
+    int64_t shift;        /* added to the times to correct the time zone */
+    bool has_lines;       /* there are lines of the member itself, perhaps without times */
     bool lacks_zone;
-    bool is_etcd;         /* as some line shows. Other programs log in the same format */
-    bool is_left_out;     /* it is taken for such a program */
-    bool has_information; /* lines below the level of a warning, such as those of a start */
+    bool is_etcd;         /* some line proves that etcd wrote it; other programs use the same format */
+    bool is_left_out;     /* the writer is taken to be another program */
+    bool has_information; /* the log includes the info level, at which starts are logged */
     bool
         is_mixed; /* its lines alternate with those of other members, so only those with an ID are surely its own */
     bool is_continuous; /* the member is known to have run from `first` to `last` */
-    bool is_starting;   /* it has begun a run, and has not told its ID in it yet */
+    bool is_starting;   /* a run has begun, but has not logged its ID yet */
     size_t member;
 };
 
 struct past_member {
     uint64_t id;         /* 0: not known */
-    const char *name;    /* or else its host, its file or its ID */
-    int64_t first, last; /* of all its writers */
+    const char *name;    /* if the name is unknown: the host, the file or the ID */
+    int64_t first, last; /* the times of the member's first and last line in any file */
     bool has_lines;
     bool is_complete; /* its starts and stops can be seen, so that a quiet log means that it ran */
 };
 
-/* Zero-initialised with an arena, it is empty. */
+/* All writers and their members. To begin, zero it and set `arena`. */
 struct writers {
     struct arena *arena;
     struct writer all[WRITERS_MAX];
@@ -62,12 +62,13 @@ struct writer *writers_read(struct writers *writers, const struct log_line *line
                             struct event *event);
 /* Adds a writer whose member is known. */
 void writers_add(struct writers *writers, struct writer writer);
-/* The ID of the only member that has the address from which the line says that a connection came; otherwise 0. */
+/* Returns the ID of the member from whose address the line's connection came; 0 unless exactly one matches. */
 uint64_t writers_caller(struct writers *writers, const struct log_line *line);
 
 /* Gives each writer its member. Call it once, after the last line. */
 void writers_match(struct writers *writers);
-/* After that, returns the member with this ID, and adds it if it is new. FACTS_CLUSTER for 0, and beyond the limit. */
+/* After writers_match, returns the member with this ID, and adds it if it is new. FACTS_CLUSTER for 0, and beyond
+ * the limit. */
 size_t writers_member(struct writers *writers, uint64_t id);
 
 #endif

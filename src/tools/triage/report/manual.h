@@ -1,4 +1,4 @@
-/* manual: the catalogue for people to read. */
+/* manual: prints the catalogue of findings (judge/catalogue.h) as documentation, for `diagnose --explain`. */
 #ifndef TOOLS_TRIAGE_REPORT_MANUAL_H
 #define TOOLS_TRIAGE_REPORT_MANUAL_H
 

@@ -15,7 +15,7 @@
 
 enum { REPORT_EVENTS = 30 };
 
-/* Names and errors come from others. */
+/* Appends untrusted text, such as a name or an error, with its control characters made visible. */
 static void say_text(struct buf *out, const char *text)
 {
     visible_line(out, bytes_from_string(text));
@@ -52,7 +52,7 @@ static void unset_variables(struct buf *out, const char *line)
     }
 }
 
-/* Of two users the last one counts, and the first would only puzzle the reader. A quoted name stays. */
+/* Removes the first of two --user options, which has no effect and would only confuse. A quoted name stays. */
 static void drop_first_user(struct buf *line)
 {
     char *first = strstr((char *)(uintptr_t)buf_string(line), " --user=");
@@ -103,6 +103,7 @@ const char *report_limit(const struct model *model, size_t index)
         has_original |= model_member_is_original(member);
         has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
     }
+
     const char *const limits[] = {
         model->own_delay > 0 ? "short waits at the members, since this program was itself kept from running"
                              : NULL,
@@ -115,6 +116,7 @@ const char *report_limit(const struct model *model, size_t index)
         text_of_any(model, F_HOST_LOG_CUT),
         model->past_limit,
     };
+
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
         if (limits[i] != NULL && index-- == 0) return limits[i];
     return NULL;
@@ -198,7 +200,7 @@ static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
     return count;
 }
 
-/* All that members have logged lately, whether a finding has it or not. */
+/* Lists all that members have logged lately, whether a finding has it or not. */
 static void say_logged(const struct model *model, struct buf *out)
 {
     const char *heading = "\nlogged in the last ten minutes\n";
@@ -227,6 +229,7 @@ static void say_member(const struct model *model, const struct model_member *mem
     say_text(out, member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?");
     buf_append_string(out, "  ");
     say_text(out, member->endpoint[0] == 0 ? "no client URL" : member->endpoint);
+
     if (member->is_foreign)
         buf_printf(out, "  member of cluster %" PRIx64, member->cluster_id);
     else if (!member->is_up)
@@ -236,14 +239,16 @@ static void say_member(const struct model *model, const struct model_member *mem
                    model_member_state(model, member), member->version, member->term, member->index,
                    units_count(member->lag).text, units_seconds(member->fsync_typical).text,
                    units_bytes((double)member->db_size).text, units_percent(member->quota_used).text);
+
     if (member->is_up && member->experience.reads > 0)
         buf_printf(out, "  read %s",
                    member->experience.cannot_read ? "fails"
                                                   : units_seconds(member->experience.read_typical).text);
-    /* One or two may be our own logins. */
+    /* One or two failed calls may be our own logins. */
     if (member->is_up && member->experience.failed_share * member->experience.calls > 2.5)
         buf_printf(out, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
                    grpc_code_name(member->experience.failed_code));
+
     for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, member, model->members[i]).state;
         /* Of a member that is silent to all, "cut" would wrongly point to the network. */
@@ -288,17 +293,21 @@ static void say_all(const struct model *model, const struct report_program *prog
 {
     say_verdict(model, out);
     say_occasion(model, out);
+
     buf_printf(out, "\nfindings (%zu)\n", model->finding_count);
     for (size_t i = 0; i < model->finding_count; i++) {
         if (i > 0) buf_append_byte(out, '\n');
         say_finding(&model->findings[i], program, out);
     }
+
     buf_append_string(out, "\nmembers\n");
     for (size_t i = 0; i < model->member_count; i++) say_member(model, model->members[i], out);
     say_certificates(model, out);
     say_logged(model, out);
+
     for (size_t i = 0; report_limit(model, i) != NULL; i++)
         buf_printf(out, "%s%s\n", i == 0 ? "\nnot known\n" : "", report_limit(model, i));
+
     if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");
     for (size_t i = 0; i < model->event_count && i < REPORT_EVENTS; i++) {
         const struct model_event *event = model_event_at(model, i);
@@ -309,7 +318,7 @@ static void say_all(const struct model *model, const struct report_program *prog
     }
 }
 
-/* Whatever else a member has told, such as its version, is in there, too. */
+/* The whole report is escaped, since even fields such as a member's version are untrusted. */
 void report_text(const struct model *model, const struct report_program *program, struct buf *out)
 {
     struct buf text = {0};
@@ -318,7 +327,7 @@ void report_text(const struct model *model, const struct report_program *program
     buf_deinit(&text);
 }
 
-/* The others by their ids, so that nothing is hidden, and what searches the report for one still finds it. */
+/* Lists the remaining findings by id, so that none is hidden from a reader or from grep. */
 static void say_rest(const struct model *model, struct buf *out)
 {
     buf_append_string(out, model->finding_count > 1 ? "\nalso " : "\n");
@@ -336,6 +345,7 @@ void report_brief(const struct model *model, const struct report_program *progra
     const struct model_finding *finding = &model->findings[0];
     struct buf text = {0};
     say_verdict(model, &text);
+
     if (model->finding_count > 0) {
         buf_printf(&text, "\n%s  ", finding_severity_name(finding->severity));
         say_text(&text, finding->text);
@@ -353,10 +363,12 @@ void report_brief(const struct model *model, const struct report_program *progra
         buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
                    model->voters_up, model->voters);
     }
+
     const char *unasked = text_of_any(model, F_HOST_UNVERIFIED);
     if (unasked != NULL) buf_printf(&text, "%s\n", unasked);
     report_own_delay(model, &text);
     if (model->own_delay > 0) buf_append_byte(&text, '\n');
+
     visible_text(out, buf_bytes(&text));
     buf_deinit(&text);
 }

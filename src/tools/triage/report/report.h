@@ -1,4 +1,4 @@
-/* report: the model as a whole, as text for people and tickets, or as JSON for scripts. */
+/* report: prints a diagnosed model (its verdict, findings and members) as text for people or as JSON for scripts. */
 #ifndef TOOLS_TRIAGE_REPORT_REPORT_H
 #define TOOLS_TRIAGE_REPORT_REPORT_H
 
@@ -10,7 +10,7 @@ enum { REPORT_BRIEF_FACTS = 2 };
 struct report_program {
     const char *name;      /* including its options: "etcdctl --user=root" */
     const char *endpoints; /* added to commands that name no endpoints themselves; NULL: none */
-    const char *option;    /* stands for all of these options in such a command: "--local"; NULL: none does */
+    const char *option;    /* a shorthand for all these options, such as "--local"; or NULL */
 };
 
 /* Appends the finding's command as a line for a shell. etcdctl refuses a flag whose variable is set, so the line
@@ -31,7 +31,7 @@ void report_brief(const struct model *model, const struct report_program *progra
 void report_text(const struct model *model, const struct report_program *program, struct buf *out);
 /* Appends one object; unknown values are null. */
 void report_json(const struct model *model, struct buf *out);
-/* The same in two steps, so that a caller can add to the object. The second releases it. */
+/* report_json in two steps, so that a caller can add to the object. report_json_write releases it. */
 struct json_t *report_json_object(const struct model *model)
     __attribute__((returns_nonnull, warn_unused_result));
 void report_json_write(struct json_t *root, struct buf *out);

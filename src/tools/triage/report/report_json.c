@@ -88,7 +88,7 @@ static json_t *links_json(const struct model *model, const struct model_member *
     return links;
 }
 
-/* Null if the member tells none. */
+/* Returns the member's recent warnings, or JSON null if it has sent no report. */
 static json_t *conditions_json(const Cetcdpb__Report *report)
 {
     json_t *conditions = report == NULL ? json_null() : json_array();
@@ -116,6 +116,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
                        : member->is_learner                                 ? "learner"
                        : member->leader != 0 && member->id == model->leader ? "leader"
                                                                             : "follower";
+
     json_object_set_new(out, "name", string(member->name));
     json_object_set_new(out, "id", hex(member->has_id, member->id));
     json_object_set_new(out, "endpoint", string(member->endpoint));
@@ -125,6 +126,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "answered_seconds_ago", age(model, &member->status));
     json_object_set_new(out, "role", role == NULL ? json_null() : json_string(role));
     json_object_set_new(out, "state", string(model_member_state(model, member)));
+
     json_object_set_new(out, "version", fresh ? string(member->version) : json_null());
     json_object_set_new(out, "raft_term", integer(fresh, (int64_t)member->term));
     json_object_set_new(out, "raft_index", integer(fresh, (int64_t)member->index));
@@ -134,6 +136,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "db_size", integer(fresh, member->db_size));
     json_object_set_new(out, "db_size_in_use", integer(fresh, member->db_in_use));
     json_object_set_new(out, "quota_used", number(member->quota_used));
+
     json_object_set_new(out, "round_trip_seconds", number(fresh ? (double)member->round_trip / 1e9 : NAN));
     json_object_set_new(out, "wal_fsync_p99_seconds", number(member->fsync));
     json_object_set_new(out, "backend_commit_p99_seconds", number(member->commit));
@@ -141,6 +144,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "ranges_per_second", number(member->range_rate));
     json_object_set_new(out, "txns_per_second", number(member->txn_rate));
     json_object_set_new(out, "uptime_seconds", number(model_uptime(model, member)));
+
     json_object_set_new(out, "clients", experience_json(&member->experience));
     json_object_set_new(out, "links", links_json(model, member));
     json_object_set_new(out, "conditions", conditions_json(member->last_report));
@@ -159,6 +163,7 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     json_t *out = json_object(), *evidence = json_array();
     for (size_t i = 0; i < finding->evidence_count; i++)
         json_array_append_new(evidence, text_json(finding->evidence[i]));
+
     json_object_set_new(out, "id", json_string(finding->id));
     json_object_set_new(out, "code", json_string(finding->code));
     json_object_set_new(out, "sign", text_json(sign_entry(finding->sign)->name));
@@ -225,6 +230,7 @@ json_t *report_json_object(const struct model *model)
         json_array_append_new(findings, finding_json(model, &model->findings[i]));
     for (size_t i = 0; i < model->alarm_count; i++)
         json_array_append_new(alarms, alarm_json(&model->alarms[i]));
+
     json_object_set_new(root, "health", json_string(model_health_name(model->verdict.health)));
     json_object_set_new(root, "can_write", answer_json(model->verdict.writes));
     json_object_set_new(root, "can_read", answer_json(model->verdict.reads));
@@ -234,12 +240,14 @@ json_t *report_json_object(const struct model *model)
     json_object_set_new(root, "raft_term", integer(model->term > 0, (int64_t)model->term));
     json_object_set_new(root, "leader", hex(model->leader != 0, model->leader));
     json_object_set_new(root, "members_up", json_integer((json_int_t)model->members_up));
+
     json_object_set_new(root, "puts_per_second", number(model->put_rate));
     json_object_set_new(root, "ranges_per_second", number(model->range_rate));
     json_object_set_new(root, "txns_per_second", number(model->txn_rate));
     json_object_set_new(root, "watchers", number(model->watchers));
     json_object_set_new(root, "leases", number(model->leases));
     json_object_set_new(root, "keys", number(model->keys));
+
     json_object_set_new(root, "members", members);
     json_object_set_new(root, "alarms", alarms);
     json_object_set_new(root, "certificates", certificates_json(model));
@@ -248,6 +256,7 @@ json_t *report_json_object(const struct model *model)
     json_object_set_new(root, "watched_seconds", number((double)(model->now - model->watched_since) / 1e9));
     json_object_set_new(root, "own_delay_seconds", number((double)model->own_delay / 1e9));
     json_object_set_new(root, "broken_invariant", text_json(model->broken == NULL ? "" : model->broken));
+
     json_t *limits = json_array();
     for (size_t i = 0; report_limit(model, i) != NULL; i++)
         json_array_append_new(limits, json_string(report_limit(model, i)));

@@ -17,7 +17,7 @@ static json_t *text_of(const char *text)
     return value;
 }
 
-/* Releases the buffer. */
+/* Turns the buffer into a JSON string, and empties it. */
 static json_t *take(struct buf *text)
 {
     json_t *value = text_of(buf_string(text));

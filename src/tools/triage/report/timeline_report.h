@@ -7,31 +7,32 @@
 
 struct json_t;
 
-/* The worst episodes with their steps, the others in a line each, and what was not seen. `is_verbose` gives all of them
- * in full. */
+/* Appends the worst episodes with their steps, the others in a line each, and what was not seen. `is_verbose` gives
+ * all of them in full. */
 void timeline_report_text(const struct timeline *timeline, bool is_verbose, struct buf *out);
-/* "at 03:11:08: ..." for the worst episode that is over or, with `tells_current`, goes on; nothing if there is none. */
+/* Appends "at 03:11:08: ..." for the worst episode that is over or, with `tells_current`, goes on; nothing if there
+ * is none. */
 void timeline_report_line(const struct timeline *timeline, bool tells_current, struct buf *out);
 /* Returns a new object, whose episodes have the worst first. */
 struct json_t *timeline_report_json(const struct timeline *timeline)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* "2 incidents from ... to ...; calls failed for 2m10s in all" */
+/* Appends "2 incidents from ... to ...; calls failed for 2m10s in all" */
 void timeline_say_summary(const struct timeline *timeline, struct buf *out);
-/* "03:11:08 to 03:15:12", with the date unless it is that of the timeline's end. */
+/* Appends "03:11:08 to 03:15:12", with the date unless it is that of the timeline's end. */
 void timeline_say_span(const struct timeline *timeline, struct span span, struct buf *out);
-/* What clients felt. */
+/* Appends the episode's impact on clients. */
 void timeline_say_harm(const struct timeline *timeline, const struct episode *episode, struct buf *out);
-/* The step's sentence with its number of times and its place, such as "(m1/0.log:1412)". */
+/* Appends the step's sentence with its count and its source, such as "(m1/0.log:1412)". */
 void timeline_say_step(const struct episode_step *step, struct buf *out);
 /* What was not seen or had to be assumed, one sentence for each index. Returns false past the end. */
 bool timeline_say_limit(const struct timeline *timeline, size_t index, struct buf *out);
-/* How many lines were read, and how many were not understood. */
+/* Appends how many lines were read, and how many were not understood. */
 void timeline_say_reading(const struct timeline *timeline, struct buf *out);
 
-/* The episode with some time before and after, for the members' lanes. */
+/* Returns the episode's span with a margin on both sides, for the chart of the members' states. */
 struct span timeline_surroundings(const struct episode *episode);
-/* By enum timeline_state. */
+/* The chart's characters, indexed by enum timeline_state. */
 #define TIMELINE_GLYPHS " -*?#x"
 #define TIMELINE_LEGEND "* leads  - runs  ? no leader  # fault  x down"
 

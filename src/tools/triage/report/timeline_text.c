@@ -152,7 +152,7 @@ struct span timeline_surroundings(const struct episode *episode)
     return (struct span){episode->span.begin - margin, episode->span.end + margin};
 }
 
-/* ---- The whole ---- */
+/* ---- The full report ---- */
 
 struct page {
     const struct timeline *timeline;
