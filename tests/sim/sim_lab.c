@@ -103,7 +103,10 @@ int main(int count, char **arguments)
     show.observer = (struct plan_observer){on_event, after_event, on_text, &show};
     show.plan = (struct plan){.seed = strtoull(arguments[1], NULL, 10), .observer = &show.observer};
     if (has_end) show.plan.until = strtoll(arguments[2], NULL, 10) * SECOND;
-    const struct stage_guest guest = {.seed = show.plan.seed, .begin = begin, .step = step, .context = &show};
+    const struct stage_external_run external = {.seed = show.plan.seed,
+                                                .begin = begin,
+                                                .step = step,
+                                                .context = &show};
     int taken = has_end ? 3 : 2;
-    return lab_open(&guest, count - taken, arguments + taken);
+    return lab_open(&external, count - taken, arguments + taken);
 }

@@ -281,9 +281,9 @@ static void conditions_have_alternatives_and_counts(void **state)
     assert_string_equal(buf_string(&text), "no property is broken, and no rule is off (majority), and "
                                            "exactly 1 member has a value of x in its log");
     buf_clear(&text);
-    lab_speak(LAB_CHINESE);
+    lab_set_language(LAB_CHINESE);
     condition_say("up leader and not entry S2 2 and cut S1 S3", session_frame(session), &text);
-    lab_speak(LAB_ENGLISH);
+    lab_set_language(LAB_ENGLISH);
     assert_string_equal(buf_string(&text), "领导者正在运行，且 S2 没有条目 2，且 S1 与 S3 断开");
     buf_deinit(&text);
     session_free(session);
@@ -304,9 +304,9 @@ static void the_catalogues_have_the_same_texts(void **state)
 {
     (void)state;
     for (enum lab_text text = 1; text < LAB_TEXTS; text++) {
-        lab_speak(LAB_CHINESE);
+        lab_set_language(LAB_CHINESE);
         const char *chinese = lab_text(text);
-        lab_speak(LAB_ENGLISH);
+        lab_set_language(LAB_ENGLISH);
         if (chinese == NULL) {
             fail_msg("no Chinese for \"%s\"", lab_text(text));
             return;
@@ -331,9 +331,9 @@ static void every_explanation_fits_its_two_lines(void **state)
         message.outcome.raises_term = verdict == LAB_VOTES || verdict == LAB_HAS_NEWER_LOG ||
                                       (verdict >= LAB_LACKS_PREVIOUS && verdict <= LAB_NOTHING_NEW);
         message.outcome.was = RAFT_LEADER;
-        lab_speak(i % LAB_LANGUAGES);
+        lab_set_language(i % LAB_LANGUAGES);
         lab_explain(&message, &text);
-        lab_speak(LAB_ENGLISH);
+        lab_set_language(LAB_ENGLISH);
         if (paragraph_rows(&canvas, buf_string(&text)) > 2 || strchr(buf_string(&text), '{') != NULL)
             fail_msg("%s", buf_string(&text));
         buf_deinit(&text);
@@ -389,7 +389,7 @@ static void any_size_can_be_drawn(void **state)
     (void)state;
     struct session *session = BEGIN("members 7", "until leader", "put x=1", "cut S1", "run 500ms");
     struct controller *controller = controller_new(session, glyphs_get(false));
-    lab_speak(LAB_CHINESE);
+    lab_set_language(LAB_CHINESE);
     struct canvas canvas = {.cells = NULL};
     for (int lesson = 0; lesson < 3; lesson++) {
         for (int width = 1; width < 140; width += 7)
@@ -402,7 +402,7 @@ static void any_size_can_be_drawn(void **state)
                                                    : "lesson " SOURCE_FOLDER
                                                      "/tui/lab/lessons/01-election.lesson"));
     }
-    lab_speak(LAB_ENGLISH);
+    lab_set_language(LAB_ENGLISH);
     canvas_deinit(&canvas);
     controller_free(controller);
     session_free(session);
@@ -716,7 +716,7 @@ static void a_second_leader_of_a_term_is_refused_with_that_reason(void **state)
     (void)state;
     struct session *session = BEGIN("timers off", "extensions off", "rule one-vote off", "timeout S1",
                                     "timeout S2", "until broken", "run 500ms", "until sending S2 S3");
-    session_foresee(session);
+    session_look_ahead(session);
     const struct lab_frame *frame = session_frame(session);
     size_t refused = 0;
     for (size_t i = 0; i < lab_messages_shown(frame); i++)

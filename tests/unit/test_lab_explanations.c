@@ -398,7 +398,7 @@ static void look(struct run *run)
     struct lab_frame *frame = &run->before;
     for (size_t i = 0; i < lab_messages_shown(frame); i++) {
         if (frame->messages[i].outcome.verdict == LAB_UNKNOWN) {
-            player_foresee(run->player);
+            player_look_ahead(run->player);
             stage_observe(player_stage(run->player), frame);
         }
         struct lab_message *told = &run->told[frame->messages[i].number % TOLD_MAX];
@@ -456,7 +456,7 @@ static void assert_explained(struct session *session, enum raft_message_type typ
 {
     const struct lab_frame *frame = session_frame(session);
     struct buf text = {0};
-    session_foresee(session);
+    session_look_ahead(session);
     for (size_t i = 0; i < lab_messages_shown(frame) && text.size == 0; i++)
         if (frame->messages[i].type == type && frame->messages[i].to == to)
             lab_explain(&frame->messages[i], &text);

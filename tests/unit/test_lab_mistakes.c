@@ -296,7 +296,7 @@ static void write_story(struct session *session, const char *lesson, struct buf 
     struct controller *controller = controller_new(session, glyphs_get(false));
     write_file(path, lesson != NULL ? lesson : "");
     if (lesson != NULL) must(controller_open_lesson(controller, path));
-    must(lab_export(session, controller, &(const struct export_files){.paths[EXPORT_STORY] = path}));
+    must(lab_export(session, controller, &(const struct export_files){.paths[EXPORT_TRANSCRIPT] = path}));
     buf_clear(story);
     must(plain_text_read(path, story));
     unlink(path);
@@ -803,7 +803,7 @@ static void grading_agrees_with_the_screen(void **state)
     must(controller_open_lesson(controller, exam));
     must(controller_do(controller, "crash S1"));
     must(controller_do(controller, "until leader"));
-    assert_int_equal(controller_lesson(controller), CONTROLLER_ASTRAY);
+    assert_int_equal(controller_lesson(controller), CONTROLLER_OFF_TRACK);
     save(controller, &run);
     assert_graded(buf_string(&run), exam, "the task became unsolvable, because a member is down");
     assert_graded(buf_string(&run), changed, "with different rules");
@@ -935,7 +935,7 @@ static void homework_is_solved_where_a_jump_in_time_has_passed_its_goal(void **s
         unlink(path);
         must(controller_do(controller, "run 5s"));
         assert_int_equal(controller_lesson(controller),
-                         cases[i].is_solved ? CONTROLLER_WAITS_FOR_ENTER : CONTROLLER_ASTRAY);
+                         cases[i].is_solved ? CONTROLLER_WAITS_FOR_ENTER : CONTROLLER_OFF_TRACK);
         assert_int_equal(holds(session, "seconds >= 4"), !cases[i].is_solved);
         controller_free(controller);
         session_free(session);
@@ -968,7 +968,7 @@ static void the_pager_cuts_no_line_of_the_help(void **state)
     const struct canvas canvas = {.glyphs = glyphs_get(false)};
     struct buf help = {0};
     for (unsigned i = LAB_LANGUAGES; i-- > 0;) {
-        lab_speak(i);
+        lab_set_language(i);
         lab_command_help(false, &help);
     }
     for (const char *at = buf_string(&help); *at != 0; at += strcspn(at, "\n") + 1)

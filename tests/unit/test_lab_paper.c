@@ -2,7 +2,7 @@
 #include "tests/unit/expect.h"
 #include "tests/unit/figure2_checker.h"
 #include "tui/lab/frame/analysis.h"
-#include "tui/lab/frame/logs.h"
+#include "tui/lab/frame/log_compare.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/paper/server.h"
 #include "tui/lab/session/player.h"

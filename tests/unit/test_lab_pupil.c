@@ -88,7 +88,7 @@ static void check_premises(struct pupil *pupil, const struct lab_phrase *phrase,
 /* If nothing more is said to happen, another session lets two minutes pass from the same moment. */
 static void check_standstill(const struct pupil *pupil)
 {
-    const char *said = controller_mistake(pupil->controller);
+    const char *said = controller_error(pupil->controller);
     if (said == NULL || strcmp(said, lab_text(SAY_NOTHING_MORE)) != 0) return;
     const struct lab_frame *now = session_frame(pupil->session);
     struct session *oracle = BEGIN("seed 1");
@@ -110,7 +110,7 @@ static void check_standstill(const struct pupil *pupil)
 /* An explanation names only terms that are on the screen, unless it says that it speaks of later. */
 static void check_terms(const struct pupil *pupil)
 {
-    session_foresee(pupil->session);
+    session_look_ahead(pupil->session);
     const struct lab_frame *frame = session_frame(pupil->session);
     for (size_t i = 0; i < lab_messages_shown(frame); i++) {
         const struct lab_message *message = &frame->messages[i];
@@ -170,7 +170,7 @@ static void do_mischief(struct pupil *pupil, struct rng *rng)
 
 static void check_on_lesson(struct pupil *pupil)
 {
-    if (controller_lesson(pupil->controller) != CONTROLLER_ASTRAY) return;
+    if (controller_lesson(pupil->controller) != CONTROLLER_OFF_TRACK) return;
     sees(pupil, "");
     fail_msg("%s, page %zu, seed %llu: %s", pupil->lesson, controller_page(pupil->controller),
              (unsigned long long)pupil->seed, buf_string(&pupil->text));
@@ -181,7 +181,7 @@ static void obey(struct pupil *pupil)
 {
     enum controller_lesson state = controller_lesson(pupil->controller);
     size_t page = controller_page(pupil->controller);
-    pupil->detours += state == CONTROLLER_ASTRAY;
+    pupil->detours += state == CONTROLLER_OFF_TRACK;
     press(pupil, controller_offers_choices(pupil->controller) ? '1'
                  : state == CONTROLLER_WAITS_FOR_TASK         ? 'w'
                                                               : INPUT_ENTER);

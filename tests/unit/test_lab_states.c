@@ -528,7 +528,7 @@ static void compare_with_brute_force(struct session *session, const struct world
         fail_msg("%s: %d safe, %zu flaws", buf_string(&line), (int)safe.last,
                  session_frame(session)->flaw_count);
     for (size_t i = 0; i < servers; i++)
-        assert_int_equal(lab_chance_of(session_frame(session), i).can_win, wins(world, servers, i));
+        assert_int_equal(lab_electability_of(session_frame(session), i).can_win, wins(world, servers, i));
     buf_deinit(&line);
 }
 

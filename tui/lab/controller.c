@@ -44,8 +44,8 @@ void controller_free(struct controller *controller)
     prompt_deinit(&controller->prompt);
     prompt_history_deinit(&controller->history);
     if (controller->pager != NULL) view_free(controller->pager);
-    buf_deinit(&controller->cover_text);
-    for (size_t i = 0; i < LESSON_PAGES_MAX; i++) buf_deinit(&controller->arrivals[i]);
+    buf_deinit(&controller->overlay_text);
+    for (size_t i = 0; i < LESSON_PAGES_MAX; i++) buf_deinit(&controller->page_runs[i]);
     free(controller->actions);
     free(controller);
 }
@@ -64,22 +64,22 @@ void controller_be_strict(struct controller *controller)
 
 void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values)
 {
-    struct buf said = {0};
-    lab_say_list(&said, text, values);
-    snprintf(controller->said, sizeof(controller->said), "%s", buf_string(&said));
-    controller->said_is_bad = false;
-    buf_deinit(&said);
+    struct buf status = {0};
+    lab_say_list(&status, text, values);
+    snprintf(controller->status, sizeof(controller->status), "%s", buf_string(&status));
+    controller->status_is_error = false;
+    buf_deinit(&status);
 }
 
 void controller_warn(struct controller *controller, const char *text)
 {
-    snprintf(controller->said, sizeof(controller->said), "%s", text);
-    controller->said_is_bad = true;
+    snprintf(controller->status, sizeof(controller->status), "%s", text);
+    controller->status_is_error = true;
 }
 
-const char *controller_mistake(const struct controller *controller)
+const char *controller_error(const struct controller *controller)
 {
-    return controller->said[0] != 0 && controller->said_is_bad ? controller->said : NULL;
+    return controller->status[0] != 0 && controller->status_is_error ? controller->status : NULL;
 }
 
 static struct lab_picture choice_of_messages(const struct controller *controller)
@@ -132,9 +132,9 @@ static struct error *run_speed(struct controller *controller, const struct lab_w
         controller->speed = speed;
         return NULL;
     }
-    char said[64];
-    snprintf(said, sizeof(said), "%g", controller->speed);
-    controller_tell(controller, SAY_SPEED, said);
+    char status[64];
+    snprintf(status, sizeof(status), "%g", controller->speed);
+    controller_tell(controller, SAY_SPEED, status);
     return NULL;
 }
 
@@ -189,12 +189,13 @@ static struct error *run_heartbeats(struct controller *controller, const struct 
     return NULL;
 }
 
-static void open_text(struct controller *controller, enum cover cover, enum lab_text title, struct buf *text)
+static void open_text(struct controller *controller, enum overlay overlay, enum lab_text title,
+                      struct buf *text)
 {
-    controller->cover = cover;
-    controller->cover_title = title;
-    buf_deinit(&controller->cover_text);
-    controller->cover_text = *text;
+    controller->overlay = overlay;
+    controller->overlay_title = title;
+    buf_deinit(&controller->overlay_text);
+    controller->overlay_text = *text;
 }
 
 static struct error *run_variables(struct controller *controller, const struct lab_words *words)
@@ -227,7 +228,7 @@ static struct error *run_summary(struct controller *controller, const struct lab
         paragraph_append(&text, 4, lab_step_text(i));
     }
 
-    open_text(controller, COVER_SUMMARY, SAY_WEB_SUMMARY, &text);
+    open_text(controller, OVERLAY_SUMMARY, SAY_WEB_SUMMARY, &text);
     return NULL;
 }
 
@@ -269,7 +270,7 @@ static struct error *run_questions(struct controller *controller, const struct l
         buf_deinit(&answer);
     }
 
-    open_text(controller, COVER_QUESTIONS, SAY_WEB_QUESTIONS, &text);
+    open_text(controller, OVERLAY_QUESTIONS, SAY_WEB_QUESTIONS, &text);
     return NULL;
 }
 
@@ -306,7 +307,7 @@ static struct error *run_lesson(struct controller *controller, const struct lab_
         struct buf text = {0};
         lab_say(&text, SAY_LESSONS_HOW);
         lesson_list(&text);
-        open_text(controller, COVER_LESSONS, SAY_KEY_LESSON, &text);
+        open_text(controller, OVERLAY_LESSONS, SAY_KEY_LESSON, &text);
         return NULL;
     }
     char name[PATH_MAX];
@@ -335,7 +336,7 @@ static struct error *run_hint(struct controller *controller, const struct lab_wo
 static struct error *run_again(struct controller *controller, const struct lab_words *words)
 {
     (void)words;
-    return controller_lead_back(controller);
+    return controller_reset_page(controller);
 }
 
 static struct error *run_page(struct controller *controller, const struct lab_words *words)
@@ -358,7 +359,7 @@ static struct error *run_rules(struct controller *controller, const struct lab_w
     lab_say(&text, SAY_PROPERTIES_ARE);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         lab_say(&text, SAY_PROPERTY_IS, lab_property_title(i), lab_property_text(i));
-    open_text(controller, COVER_RULES, SAY_KEY_RULES, &text);
+    open_text(controller, OVERLAY_RULES, SAY_KEY_RULES, &text);
     return NULL;
 }
 
@@ -409,7 +410,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
 {
     char path[PATH_MAX];
     expand_name(words->rest, path);
-    if (session_journal(controller->session)->options.guest != NULL)
+    if (session_journal(controller->session)->options.external != NULL)
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
     TRY(check_replacement(controller, path, words->rest));
     /* After a step through the past, the actions of this very event are still due. They are saved, too. */
@@ -429,7 +430,7 @@ static struct error *run_help(struct controller *controller, const struct lab_wo
     struct buf text = {0};
     (void)words;
     lab_command_help(controller->glyphs->ascii, &text);
-    open_text(controller, COVER_HELP, SAY_HELP_TITLE, &text);
+    open_text(controller, OVERLAY_HELP, SAY_HELP_TITLE, &text);
     return NULL;
 }
 
@@ -504,10 +505,10 @@ struct error *controller_run(struct controller *controller, const char *line)
 }
 
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
-                                uint32_t complaint, const struct lab_frame *after)
+                                uint32_t deviation_checksum, const struct lab_frame *after)
 {
     const struct journal *journal = session_journal(controller->session);
-    struct pupil_action action = {.number = number, .complaint = complaint};
+    struct student_action action = {.number = number, .deviation_checksum = deviation_checksum};
     snprintf(action.line, sizeof(action.line), "%s", line);
     if (action.number != 0) action.entry = journal->actions[action.number - 1];
     if (action.number != 0 && controller->lesson != NULL && controller->lesson->is_homework)
@@ -515,7 +516,7 @@ void controller_remember_action(struct controller *controller, const char *line,
     ARRAY_ADD(controller->actions, controller->action_count, action);
 }
 
-bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action)
+bool controller_is_in_effect(const struct controller *controller, const struct student_action *action)
 {
     const struct journal *journal = session_journal(controller->session);
     if (action->number == 0) return true;
@@ -606,7 +607,7 @@ static struct error *do_line(struct controller *controller, char *line)
     TRY(check_line(controller, command, line));
     if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
-    uint32_t complaint = controller_complaint(controller);
+    uint32_t deviation_checksum = controller_deviation_checksum(controller);
     enum controller_lesson state = controller_lesson(controller);
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
@@ -614,7 +615,7 @@ static struct error *do_line(struct controller *controller, char *line)
         return controller_change_edition(controller);
     if (error == NULL && is_one_of(command, LAB_LIST("figure", "logs"))) controller->shows_variables = true;
 
-    controller->is_own_way = false;
+    controller->follows_solutions = false;
     if (error == NULL && command->kind != LAB_TIME) controller_note_action(controller);
     /* A branch that an action begins has the same past, and so the same solution. */
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
@@ -628,7 +629,8 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0 &&
         !is_unfinished) {
         size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
-        controller_remember_action(controller, line, number, complaint, session_frame(controller->session));
+        controller_remember_action(controller, line, number, deviation_checksum,
+                                   session_frame(controller->session));
         controller->has_unsaved_work |= !controller->solved.is_set;
     }
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
@@ -638,7 +640,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
-    controller_look_at_lesson(controller, true);
+    controller_update_lesson(controller, true);
     /* The first moment of success counts, however time got past it. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (command->kind == LAB_TIME && !runs) controller_return_to_goal(controller, before);
@@ -670,13 +672,13 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = controller_run(controller, line);
     free(line);
-    if (controller->play_until == NULL) controller->is_own_way = false;
+    if (controller->play_until == NULL) controller->follows_solutions = false;
     if (error != NULL) {
         controller_warn(controller, error->text);
         controller->plays = false;
     }
     if (controller->plays && !session_frame(controller->session)->is_live) controller->clock = clock;
-    controller_look_at_lesson(controller, error != NULL);
+    controller_update_lesson(controller, error != NULL);
     controller_return_to_hidden_goal(controller, before);
     controller_keep_on_lesson(controller, state, before);
     error_free(error);

@@ -40,7 +40,7 @@ void controller_advance(struct controller *controller, int64_t nanoseconds);
 /* Shows an error as if the last key had caused it. */
 void controller_warn(struct controller *controller, const char *text);
 /* The error of the last key; NULL: none. */
-const char *controller_mistake(const struct controller *controller);
+const char *controller_error(const struct controller *controller);
 
 bool controller_plays(const struct controller *controller);
 /* The text of the current page, line by line; empty: there is no page. */
@@ -57,7 +57,7 @@ enum controller_lesson {
     CONTROLLER_WAITS_FOR_ENTER,
     CONTROLLER_WAITS_FOR_TASK,
     CONTROLLER_PLAYS_SCENE,
-    CONTROLLER_ASTRAY, /* the page's preconditions fail, or its task can no longer be done */
+    CONTROLLER_OFF_TRACK, /* the page's preconditions fail, or its task can no longer be done */
     CONTROLLER_LESSON_OVER,
 };
 enum controller_lesson controller_lesson(const struct controller *controller);
@@ -74,7 +74,7 @@ const char *controller_unmet(const struct controller *controller);
 /* Returns the lesson's line, or the part of it, that has put the lesson off track; NULL: none. */
 const char *controller_failed_line(const struct controller *controller);
 /* Explains to a lesson's author why the lesson's own commands have put it off track. */
-void controller_detour_text(const struct controller *controller, struct buf *out);
+void controller_deviation_text(const struct controller *controller, struct buf *out);
 /* Whether a text may be shown: the lesson's preconditions and `premises` hold, and the members that it names exist. */
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
                         const struct lesson_lines *premises);

@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-enum { ACTIONS_SHOWN = 3, SAID_ROWS_MAX = 4 };
+enum { ACTIONS_SHOWN = 3, STATUS_ROWS_MAX = 4 };
 
 /* The paragraphs of the panel, while they are written. */
 struct panel {
@@ -59,43 +59,43 @@ static void add_phrase(const struct panel *panel, enum style style, const char *
     say_phrase(panel, phrase, out);
 }
 
-static void say_wanted(const struct controller *controller, struct detour detour, struct buf *out)
+static void say_wanted(const struct controller *controller, struct deviation deviation, struct buf *out)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    if (detour.condition == NULL)
+    if (deviation.condition == NULL)
         buf_append_string(out, controller->failure);
-    else if (detour.reason == SAY_DETOUR_LOST || detour.reason == SAY_DETOUR_EARLIER_LIMIT ||
+    else if (deviation.reason == SAY_DETOUR_LOST || deviation.reason == SAY_DETOUR_EARLIER_LIMIT ||
              controller->dead_end.reason != SAY_NOTHING)
-        condition_say(detour.condition, frame, out);
+        condition_say(deviation.condition, frame, out);
     else
-        condition_say_missing(detour.condition, frame, out);
+        condition_say_missing(deviation.condition, frame, out);
 }
 
-void controller_detour_text(const struct controller *controller, struct buf *out)
+void controller_deviation_text(const struct controller *controller, struct buf *out)
 {
-    struct detour detour = controller_detour(controller);
+    struct deviation deviation = controller_deviation(controller);
     struct buf situation = {0};
     lab_situation(session_frame(controller->session), &situation);
-    if (detour.condition == NULL)
+    if (deviation.condition == NULL)
         buf_append_string(out, controller->failure);
     else
         lab_say(out,
-                detour.reason == SAY_DETOUR_LOST    ? SAY_LOST_HOLDS
-                : detour.reason == SAY_DETOUR_SCENE ? SAY_NEVER_HOLDS
-                : detour.reason == SAY_DETOUR_LIMIT ? SAY_LIMIT_FAILS
-                                                    : SAY_PREMISE_FAILS,
-                detour.condition);
+                deviation.reason == SAY_DETOUR_LOST    ? SAY_LOST_HOLDS
+                : deviation.reason == SAY_DETOUR_SCENE ? SAY_NEVER_HOLDS
+                : deviation.reason == SAY_DETOUR_LIMIT ? SAY_LIMIT_FAILS
+                                                       : SAY_PREMISE_FAILS,
+                deviation.condition);
     lab_say(out, SAY_IN_BRACKETS, buf_string(&situation));
     buf_deinit(&situation);
 }
 
-uint32_t controller_complaint(const struct controller *controller)
+uint32_t controller_deviation_checksum(const struct controller *controller)
 {
-    struct detour detour = controller_detour(controller);
+    struct deviation deviation = controller_deviation(controller);
     struct buf wanted = {0};
-    if (detour.reason == SAY_NOTHING) return 0;
-    say_wanted(controller, detour, &wanted);
-    uint32_t checksum = crc32c(detour.reason, wanted.data, wanted.size);
+    if (deviation.reason == SAY_NOTHING) return 0;
+    say_wanted(controller, deviation, &wanted);
+    uint32_t checksum = crc32c(deviation.reason, wanted.data, wanted.size);
     buf_deinit(&wanted);
     return checksum;
 }
@@ -109,14 +109,14 @@ static void list_actions(const struct panel *panel, struct buf *out)
         bool is_cause;
     } *listed = mem_zalloc(controller->action_count + 1, sizeof(*listed)); /* the newest first */
     size_t count = 0, causes = 0, shown = 0;
-    uint32_t after = controller_complaint(controller);
+    uint32_t after = controller_deviation_checksum(controller);
     for (size_t i = controller->action_count; i-- > 0;) {
-        const struct pupil_action *action = &controller->actions[i];
+        const struct student_action *action = &controller->actions[i];
         if (!controller_is_in_effect(controller, action)) continue;
         listed[count].line = action->line;
-        listed[count].is_cause = after != 0 && action->complaint != after && causes < ACTIONS_SHOWN;
+        listed[count].is_cause = after != 0 && action->deviation_checksum != after && causes < ACTIONS_SHOWN;
         causes += listed[count++].is_cause;
-        if (after != 0) after = action->complaint;
+        if (after != 0) after = action->deviation_checksum;
     }
     for (bool is_in_gap = false; count-- > 0;) {
         bool is_shown = listed[count].is_cause || count + shown < ACTIONS_SHOWN;
@@ -129,19 +129,19 @@ static void list_actions(const struct panel *panel, struct buf *out)
 }
 
 /* Explains why the lesson is off track: what the page needs, the actual state, and what the student has done. */
-static void describe_detour(const struct panel *panel, struct detour detour)
+static void describe_deviation(const struct panel *panel, struct deviation deviation)
 {
     const struct controller *controller = panel->controller;
     struct buf wanted = {0}, situation = {0}, actions = {0}, *out = add_paragraph(panel, STYLE_WARNING);
-    say_wanted(controller, detour, &wanted);
+    say_wanted(controller, deviation, &wanted);
     lab_situation(panel->frame, &situation);
     list_actions(panel, &actions);
-    lab_say(out, detour.reason, buf_string(&wanted));
+    lab_say(out, deviation.reason, buf_string(&wanted));
     out = add_paragraph(panel, STYLE_NORMAL);
     lab_say(out, SAY_DETOUR_NOW, buf_string(&situation));
     if (actions.size > 0) lab_say(out, SAY_DETOUR_ACTIONS, buf_string(&actions));
     out = add_paragraph(panel, STYLE_ACCENT);
-    lab_say(out, controller->is_own_way ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
+    lab_say(out, controller->follows_solutions ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
     /* Offer to step back, so that one wrong key does not cost all the work on a task. */
     bool is_in_task = controller->state == PAGE_TASK && controller->dead_end.reason == SAY_NOTHING;
     if (is_in_task && actions.size > 0 && panel->frame->event > controller->opened)
@@ -218,9 +218,9 @@ static void describe_page(const struct panel *panel)
 static void describe_lesson(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
-    struct detour detour = controller_detour(controller);
-    if (detour.reason != SAY_NOTHING)
-        describe_detour(panel, detour);
+    struct deviation deviation = controller_deviation(controller);
+    if (deviation.reason != SAY_NOTHING)
+        describe_deviation(panel, deviation);
     else if (controller->play_until != NULL && !controller->shows) /* the page's text is not true yet */
         lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WATCH);
     else if (controller->state == PAGE_ANSWERED)
@@ -319,7 +319,7 @@ static int draw_button(struct controller *controller, struct canvas *canvas, int
 
 enum lab_text controller_enter_label(const struct controller *controller)
 {
-    if (controller_lesson(controller) == CONTROLLER_ASTRAY && !controller->is_own_way)
+    if (controller_lesson(controller) == CONTROLLER_OFF_TRACK && !controller->follows_solutions)
         return SAY_KEY_LEAD_BACK;
     if (controller->play_until != NULL) return SAY_KEY_SKIP;
     bool asks = lesson_has_answer(controller_page_open(controller)) && controller->state == PAGE_READ;
@@ -364,19 +364,19 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
 }
 
 /* Draws the status message. A long error covers the rows above, because its end says what to do. */
-static void draw_said(const struct controller *controller, struct canvas *canvas)
+static void draw_status(const struct controller *controller, struct canvas *canvas)
 {
-    int rows = controller->said_is_bad ? paragraph_rows(canvas, controller->said) : 1;
-    if (rows > SAID_ROWS_MAX) rows = SAID_ROWS_MAX;
-    enum style style = controller->said_is_bad ? STYLE_BAD : STYLE_GOOD;
+    int rows = controller->status_is_error ? paragraph_rows(canvas, controller->status) : 1;
+    if (rows > STATUS_ROWS_MAX) rows = STATUS_ROWS_MAX;
+    enum style style = controller->status_is_error ? STYLE_BAD : STYLE_GOOD;
     if (rows <= 1 || rows >= canvas->height) {
         canvas_put(canvas, 1, canvas->height - 1, canvas->width - 2, style,
-                   bytes_from_string(controller->said));
+                   bytes_from_string(controller->status));
         return;
     }
     for (int y = canvas->height - rows; y < canvas->height; y++)
         canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
-    paragraph_draw(canvas, canvas->height - rows, rows, style, controller->said);
+    paragraph_draw(canvas, canvas->height - rows, rows, style, controller->status);
 }
 
 static void draw_bottom(struct controller *controller, struct canvas *canvas)
@@ -388,8 +388,8 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
                    bytes_from_string(lab_text(SAY_SEARCHING)));
     else if (controller->has_prompt)
         prompt_draw(&controller->prompt, canvas, y);
-    else if (controller->said[0] != 0)
-        draw_said(controller, canvas);
+    else if (controller->status[0] != 0)
+        draw_status(controller, canvas);
     else if (controller->places.is_text_cut && (canvas->width < 80 || canvas->height < 24))
         canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
                    bytes_from_string(lab_text(SAY_TOO_SMALL)));
@@ -412,7 +412,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
 {
     const struct history *history = session_history(controller->session);
     const struct paper_figure *figure = paper_figure_of(&history->journal);
-    session_foresee(controller->session);
+    session_look_ahead(controller->session);
     buf_clear(&controller->title);
     write_title(controller, &controller->title);
     *picture = (struct lab_picture){
@@ -437,14 +437,14 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
     _Static_assert((int)LAB_BRANCHES_MAX >= (int)JOURNAL_BRANCHES_MAX, "a picture has room for all branches");
     for (size_t i = 0; i < history->branch_count; i++)
         if (i != history->branch)
-            picture->partings[i] = journal_parting(&history->journal, &history->branches[i]);
+            picture->fork_points[i] = journal_fork_point(&history->journal, &history->branches[i]);
     describe(controller, picture);
 }
 
 void controller_draw(struct controller *controller, struct canvas *canvas, int width, int height)
 {
     canvas_resize(canvas, width, height, controller->glyphs);
-    if (controller->cover != COVER_NONE) {
+    if (controller->overlay != OVERLAY_NONE) {
         view_pager.layout(controller_pager(controller), NULL, canvas->width, canvas->height - 1);
         view_pager.draw(controller->pager, NULL, canvas);
         canvas_text(canvas, 1, canvas->height - 1, STYLE_KEY_LABEL, lab_text(SAY_ANY_KEY));

@@ -15,22 +15,29 @@ enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32 };
 enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_TASK, PAGE_DONE };
 
 /* Why the lesson is off track, so that its page cannot be shown. */
-struct detour {
+struct deviation {
     enum lab_text reason;  /* SAY_NOTHING: the lesson is on track */
     const char *condition; /* the condition that the reason is about; NULL: a command has failed */
 };
 
 /* One action of the student, remembered to explain how the lesson got off track. */
-struct pupil_action {
+struct student_action {
     char line[JOURNAL_LINE_MAX];
     size_t number;               /* the position in the journal, from 1; 0: not in the journal */
     struct journal_action entry; /* a copy of the journal's entry, to notice when it is replaced */
-    uint32_t complaint;          /* controller_deviation_checksum before the action */
+    uint32_t deviation_checksum; /* controller_deviation_checksum before the action */
     const char *broken_limit;    /* the homework's limit that was broken right after the action, or NULL */
 };
 
 /* A text that covers the whole screen. In the lists of lessons and rules, digits choose an item. */
-enum cover { COVER_NONE, COVER_HELP, COVER_LESSONS, COVER_RULES, COVER_SUMMARY, COVER_QUESTIONS };
+enum overlay {
+    OVERLAY_NONE,
+    OVERLAY_HELP,
+    OVERLAY_LESSONS,
+    OVERLAY_RULES,
+    OVERLAY_SUMMARY,
+    OVERLAY_QUESTIONS
+};
 
 struct button {
     int x, width;
@@ -75,13 +82,13 @@ struct controller {
         struct lab_frame frame;
     } anchor;
     bool has_acted;         /* the student has changed the cluster on this page */
-    bool is_spent;          /* the limits allow no further action, and the task will not be done by waiting */
-    struct detour dead_end; /* a deviation that lasts until the page is reset */
+    bool is_out_of_actions; /* the limits allow no further action, and the task will not be done by waiting */
+    struct deviation dead_end; /* a deviation that lasts until the page is reset */
     const char *failed_command;
-    char failure[MESSAGE_SIZE];            /* the error text of failed_command */
-    struct buf arrivals[LESSON_PAGES_MAX]; /* the run that has last led to each page, as text; empty: none */
-    bool is_own_way;                       /* since the lesson began, only the lesson has moved the cluster */
-    struct pupil_action *actions;          /* the student's actions on all branches, newest last */
+    char failure[MESSAGE_SIZE];             /* the error text of failed_command */
+    struct buf page_runs[LESSON_PAGES_MAX]; /* the run that has last led to each page, as text; empty: none */
+    bool follows_solutions;         /* since the lesson began, only the lesson has moved the cluster */
+    struct student_action *actions; /* the student's actions on all branches, newest last */
     size_t action_count;
     bool has_unsaved_run; /* the cluster was changed by hand since it was started or saved */
     bool has_unsaved_work;
@@ -93,12 +100,12 @@ struct controller {
     bool has_prompt;
     struct prompt prompt;
     struct prompt_history history;
-    enum cover cover;
-    enum lab_text cover_title;
-    struct buf cover_text;
+    enum overlay overlay;
+    enum lab_text overlay_title;
+    struct buf overlay_text;
     struct view *pager; /* shows overlay_text in a terminal; created on first use */
-    char said[MESSAGE_SIZE];
-    bool said_is_bad;
+    char status[MESSAGE_SIZE];
+    bool status_is_error;
     bool is_searching;
     char refused_path[PATH_MAX]; /* the file that `save` has just refused to overwrite */
 
@@ -120,9 +127,9 @@ struct error *controller_confirm(struct controller *controller, enum lab_text wa
 struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
 /* `after` is the state right after the action. The other arguments are those of struct student_action. */
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
-                                uint32_t complaint, const struct lab_frame *after);
+                                uint32_t deviation_checksum, const struct lab_frame *after);
 /* Whether the action lies in the past of the current branch, and so has not been undone. */
-bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action);
+bool controller_is_in_effect(const struct controller *controller, const struct student_action *action);
 /* The message that is explained; NULL: none is shown. */
 const struct lab_message *controller_explained(const struct controller *controller);
 
@@ -149,12 +156,12 @@ bool controller_allows(const struct controller *controller, const char *line);
 unsigned controller_actions_left(const struct controller *controller, unsigned most);
 /* A lesson without solutions cannot reach its later pages by itself. These save and load the student's run up to each
  * page, as comments below a saved run. */
-void controller_write_arrivals(const struct controller *controller, struct buf *out);
-void controller_read_arrivals(struct controller *controller, const char *text);
+void controller_write_page_runs(const struct controller *controller, struct buf *out);
+void controller_read_page_runs(struct controller *controller, const char *text);
 
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
  * command was not the mere passing of time in a scene. */
-void controller_look_at_lesson(struct controller *controller, bool may_derail);
+void controller_update_lesson(struct controller *controller, bool may_derail);
 /* Call this after time has jumped ahead from the event `from`. If the open task's goal held on the way, it rewinds to
  * that moment, which is the one that grading counts. */
 void controller_return_to_goal(struct controller *controller, uint64_t from);
@@ -166,15 +173,15 @@ void controller_note_action(struct controller *controller);
 /* Call this after time has moved from the event `from`, where the lesson was in the state `before`. Time alone must not
  * put a lecture off track, so this rewinds an open task, or sets an overrun scene up again. */
 void controller_keep_on_lesson(struct controller *controller, enum controller_lesson before, uint64_t from);
-struct detour controller_detour(const struct controller *controller);
+struct deviation controller_deviation(const struct controller *controller);
 /* Returns a checksum of the reason why the lesson is off track, to notice when it changes; 0: it is on track. */
-uint32_t controller_complaint(const struct controller *controller);
+uint32_t controller_deviation_checksum(const struct controller *controller);
 /* The member for {candidate} in a text; LAB_NOBODY: there is none. */
 int controller_candidate(const struct controller *controller);
 /* Handles Enter: skips the scene, shows the answer, turns the page, or resets a page that is off track. */
 struct error *controller_go_on(struct controller *controller) __attribute__((warn_unused_result));
 /* Resets the current page, by replaying the lesson's own solutions up to it. */
-struct error *controller_lead_back(struct controller *controller) __attribute__((warn_unused_result));
+struct error *controller_reset_page(struct controller *controller) __attribute__((warn_unused_result));
 /* Jumps to a page, counted from 1, by replaying the lesson's own solutions up to it. */
 struct error *controller_turn_to(struct controller *controller, uint64_t page)
     __attribute__((warn_unused_result));

@@ -62,13 +62,13 @@ static void handle_prompt(struct controller *controller, uint32_t key)
 static void handle_paste(struct controller *controller, const char *text)
 {
     struct bytes line;
-    controller->cover = COVER_NONE;
+    controller->overlay = OVERLAY_NONE;
     if (!prompt_pasted_line(text, &line)) {
         controller->has_prompt = false;
         controller_warn(controller, lab_text(SAY_PASTED_LINES));
         return;
     }
-    controller->said[0] = 0;
+    controller->status[0] = 0;
     if (!controller->has_prompt) open_prompt(controller, "");
     /* Drop a leading colon, which commands copied from the guide have. */
     size_t skipped = controller->prompt.text.size == 0 ? strspn((const char *)line.data, " \t:") : 0;
@@ -81,12 +81,12 @@ static void handle_paste(struct controller *controller, const char *text)
 /* A key that closes a list may choose from it. */
 static void choose_from_list(struct controller *controller, uint32_t key)
 {
-    enum cover cover = controller->cover;
-    controller->cover = COVER_NONE;
+    enum overlay overlay = controller->overlay;
+    controller->overlay = OVERLAY_NONE;
     struct buf line = {0};
-    if (cover == COVER_LESSONS && key >= '0' && key <= '9') buf_printf(&line, "lesson %c", (char)key);
-    if (cover == COVER_RULES && key == 'F') buf_append_string(&line, "find");
-    if (cover == COVER_RULES && key >= '1' && key < '1' + LAB_RULES) {
+    if (overlay == OVERLAY_LESSONS && key >= '0' && key <= '9') buf_printf(&line, "lesson %c", (char)key);
+    if (overlay == OVERLAY_RULES && key == 'F') buf_append_string(&line, "find");
+    if (overlay == OVERLAY_RULES && key >= '1' && key < '1' + LAB_RULES) {
         bool is_off = (session_frame(controller->session)->rules_off >> (key - '1') & 1) != 0;
         buf_printf(&line, "rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off");
     }
@@ -97,10 +97,10 @@ static void choose_from_list(struct controller *controller, uint32_t key)
 struct view *controller_pager(struct controller *controller)
 {
     if (controller->pager == NULL) controller->pager = view_new(&view_pager, NULL);
-    if (controller->cover_text.size > 0) {
-        view_pager_start(controller->pager, lab_text(controller->cover_title), false);
-        view_pager_append(controller->pager, buf_bytes(&controller->cover_text));
-        buf_clear(&controller->cover_text);
+    if (controller->overlay_text.size > 0) {
+        view_pager_start(controller->pager, lab_text(controller->overlay_title), false);
+        view_pager_append(controller->pager, buf_bytes(&controller->overlay_text));
+        buf_clear(&controller->overlay_text);
     }
     return controller->pager;
 }
@@ -172,11 +172,11 @@ void controller_handle(struct controller *controller, const struct input *input)
         return;
     }
     uint32_t key = grammar_narrow_key(input->key);
-    if (controller->cover != COVER_NONE) {
+    if (controller->overlay != OVERLAY_NONE) {
         handle_help(controller, key);
         return;
     }
-    controller->said[0] = 0;
+    controller->status[0] = 0;
     if (key == INPUT_CLICK)
         handle_click(controller, input);
     else

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ARRIVAL "# way to page "
+#define PAGE_RUN "# way to page "
 
 const struct lesson *controller_lesson_open(const struct controller *controller)
 {
@@ -99,43 +99,43 @@ static bool is_before_start(const struct controller *controller)
 
 /* Finds why the lesson is off track in this frame. A task changes the cluster, so its page's preconditions count only
  * when it opens. Those of other pages count as long as they are shown. */
-static struct detour detour_in(const struct controller *controller, const struct lab_frame *frame)
+static struct deviation deviation_in(const struct controller *controller, const struct lab_frame *frame)
 {
     const struct lesson_page *page = controller_page_open(controller);
     if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return controller->dead_end;
     if (controller->play_until != NULL || controller->state == PAGE_DONE)
-        return (struct detour){SAY_NOTHING, NULL};
-    if (is_before_start(controller)) return (struct detour){SAY_DETOUR_BEFORE_START, "begun"};
+        return (struct deviation){SAY_NOTHING, NULL};
+    if (is_before_start(controller)) return (struct deviation){SAY_DETOUR_BEFORE_START, "begun"};
     const char *unmet = controller->state == PAGE_TASK
                             ? lesson_unmet(&controller->lesson->must, frame)
                             : unmet_premise(controller->lesson, frame, &page->text, &page->must);
     if (unmet == NULL) unmet = unmet_by_names(frame, &page->ask);
     if (unmet == NULL && controller->state == PAGE_ANSWERED) unmet = unmet_by_names(frame, &page->answer);
-    if (unmet != NULL) return (struct detour){SAY_DETOUR_PREMISE, unmet};
+    if (unmet != NULL) return (struct deviation){SAY_DETOUR_PREMISE, unmet};
     /* Before `begin`, the limits would count the actions of the homework's setup. */
     if (controller->lesson->is_homework && !frame->tally.has_begun)
-        return (struct detour){SAY_DETOUR_PREMISE, "begun"};
+        return (struct deviation){SAY_DETOUR_PREMISE, "begun"};
     bool is_graded = controller->lesson->is_homework && page->check != NULL;
     unmet = is_graded ? lesson_broken_limit(controller->lesson, frame) : lesson_unmet(&page->limits, frame);
-    if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
+    if (unmet != NULL) return (struct deviation){SAY_DETOUR_LIMIT, unmet};
     /* The homework's questions are about the initial cluster, so no action may come before the task. */
     if (controller->lesson->is_homework && controller->state != PAGE_TASK && frame->tally.kinds > 0)
-        return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
+        return (struct deviation){SAY_DETOUR_TOO_EARLY, "actions = 0"};
     for (size_t i = 0; i < controller->action_count; i++) {
-        const struct pupil_action *action = &controller->actions[i];
+        const struct student_action *action = &controller->actions[i];
         if (action->broken_limit != NULL && controller_is_in_effect(controller, action))
-            return (struct detour){SAY_DETOUR_EARLIER_LIMIT, action->broken_limit};
+            return (struct deviation){SAY_DETOUR_EARLIER_LIMIT, action->broken_limit};
     }
-    if (controller->is_spent) return (struct detour){SAY_DETOUR_SPENT, page->check};
+    if (controller->is_out_of_actions) return (struct deviation){SAY_DETOUR_SPENT, page->check};
     const char *lost = lesson_lost(page, frame);
-    return (struct detour){lost != NULL ? SAY_DETOUR_LOST : SAY_NOTHING, lost};
+    return (struct deviation){lost != NULL ? SAY_DETOUR_LOST : SAY_NOTHING, lost};
 }
 
 static bool is_page_true(const struct controller *controller, const struct lab_frame *frame)
 {
     const struct lesson_page *page = controller_page_open(controller);
     if (controller->state != PAGE_DONE || controller->lesson->is_homework)
-        return detour_in(controller, frame).reason == SAY_NOTHING;
+        return deviation_in(controller, frame).reason == SAY_NOTHING;
     return condition_holds(frame, page->check) &&
            unmet_premise(controller->lesson, frame, &page->done, &page->then) == NULL;
 }
@@ -148,14 +148,14 @@ const struct lab_frame *controller_page_frame(const struct controller *controlle
     return has_moved && !is_page_true(controller, now) && is_page_true(controller, anchor) ? anchor : now;
 }
 
-struct detour controller_detour(const struct controller *controller)
+struct deviation controller_deviation(const struct controller *controller)
 {
-    return detour_in(controller, controller_page_frame(controller));
+    return deviation_in(controller, controller_page_frame(controller));
 }
 
 const char *controller_unmet(const struct controller *controller)
 {
-    return controller_detour(controller).condition;
+    return controller_deviation(controller).condition;
 }
 
 const char *controller_failed_line(const struct controller *controller)
@@ -169,7 +169,7 @@ enum controller_lesson controller_lesson(const struct controller *controller)
     const struct lesson_page *page = controller_page_open(controller);
     if (controller->lesson == NULL) return CONTROLLER_NO_LESSON;
     if (page == NULL) return CONTROLLER_LESSON_OVER;
-    if (controller_detour(controller).reason != SAY_NOTHING) return CONTROLLER_ASTRAY;
+    if (controller_deviation(controller).reason != SAY_NOTHING) return CONTROLLER_OFF_TRACK;
     if (controller->play_until != NULL) return CONTROLLER_PLAYS_SCENE;
     return controller->state == PAGE_TASK ? CONTROLLER_WAITS_FOR_TASK : CONTROLLER_WAITS_FOR_ENTER;
 }
@@ -208,7 +208,7 @@ static void end_scene(struct controller *controller)
 
 static void give_up(struct controller *controller, enum lab_text reason, const char *condition)
 {
-    controller->dead_end = (struct detour){reason, condition};
+    controller->dead_end = (struct deviation){reason, condition};
     controller->shows = false;
     end_scene(controller);
 }
@@ -388,7 +388,7 @@ static void end_task(struct controller *controller)
     set_anchor(controller);
 }
 
-void controller_look_at_lesson(struct controller *controller, bool may_derail)
+void controller_update_lesson(struct controller *controller, bool may_derail)
 {
     reopen_homework(controller);
     const struct lesson_page *page = controller_page_open(controller);
@@ -404,8 +404,9 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
         give_up(controller, SAY_DETOUR_SCENE, scene);
     }
     if (may_derail)
-        controller->is_spent = controller->state == PAGE_TASK && has_no_action_left(controller, page) &&
-                               !session_would_reach(controller->session, page->check);
+        controller->is_out_of_actions = controller->state == PAGE_TASK &&
+                                        has_no_action_left(controller, page) &&
+                                        !session_would_reach(controller->session, page->check);
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK && holds(controller, page->check))
         end_task(controller);
 }
@@ -445,9 +446,9 @@ void controller_return_to_goal(struct controller *controller, uint64_t from)
     uint64_t now = session_frame(controller->session)->event;
     controller_return_to_hidden_goal(controller, from);
     if (controller->state == PAGE_TASK && go_back_to_goal(controller, page, from))
-        controller_look_at_lesson(controller, true);
+        controller_update_lesson(controller, true);
     if (controller->state == PAGE_DONE && session_frame(controller->session)->event < now &&
-        controller->said[0] == 0)
+        controller->status[0] == 0)
         controller_tell(controller, SAY_BACK_AT_GOAL);
 }
 
@@ -475,8 +476,8 @@ static const struct lesson_page *enter_page(struct controller *controller, size_
 {
     controller->page = number;
     controller->state = PAGE_READ;
-    controller->dead_end = (struct detour){SAY_NOTHING, NULL};
-    controller->shows = controller->was_asked_to_choose = controller->is_spent = false;
+    controller->dead_end = (struct deviation){SAY_NOTHING, NULL};
+    controller->shows = controller->was_asked_to_choose = controller->is_out_of_actions = false;
     controller->hints = controller->choice = 0;
     controller->anchor.is_set = controller->has_acted = false;
     controller->opened = session_frame(controller->session)->event;
@@ -499,13 +500,13 @@ static void open_page(struct controller *controller, size_t number)
         if (!controller->lesson->is_homework) controller->has_unsaved_run = false;
         return;
     }
-    buf_clear(&controller->arrivals[number]);
-    history_write(session_history(controller->session), arrival, &controller->arrivals[number]);
+    buf_clear(&controller->page_runs[number]);
+    history_write(session_history(controller->session), arrival, &controller->page_runs[number]);
     for (size_t i = 0; i < page->start.count; i++)
         if (!run(controller, page->start.lines[i])) return;
     if (page->play != NULL) play_until(controller, page->play);
     if (controller->play_until == NULL && controller->dead_end.reason == SAY_NOTHING) present(controller);
-    controller_look_at_lesson(controller, false);
+    controller_update_lesson(controller, false);
 }
 
 static struct error *run_all(struct controller *controller, const struct lesson_lines *commands)
@@ -528,23 +529,23 @@ static struct error *run_with(struct controller *controller, const char *command
 }
 
 /* Opens a page by replaying the student's run up to it. If there is no such run, opens the page `unsolved` instead. */
-static struct error *go_pupils_way(struct controller *controller, size_t number, size_t unsolved)
+static struct error *replay_student_run(struct controller *controller, size_t number, size_t unsolved)
 {
-    bool has_arrived = controller->arrivals[number].size > 0;
+    bool has_arrived = controller->page_runs[number].size > 0;
     if (has_arrived) {
-        controller->is_own_way = false;
+        controller->follows_solutions = false;
         TRY(controller_run(controller, "reset"));
-        TRY(session_read(controller->session, buf_string(&controller->arrivals[number])));
+        TRY(session_read(controller->session, buf_string(&controller->page_runs[number])));
     }
     open_page(controller, has_arrived ? number : unsolved);
     return NULL;
 }
 
 /* Opens a page by replaying the lesson's solutions up to it. Past a task without one, it uses the student's run. */
-static struct error *go_own_way(struct controller *controller, size_t number, bool resets)
+static struct error *replay_solutions(struct controller *controller, size_t number, bool resets)
 {
     const struct lesson *lesson = controller->lesson;
-    controller->is_own_way = true;
+    controller->follows_solutions = true;
     controller->anchor.is_set = false;
     controller->solved.is_set = controller->has_unsaved_solution = false;
     if (resets) controller->has_unsaved_run = false;
@@ -558,7 +559,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     if (lesson->is_homework) TRY(controller_run(controller, "begin"));
     for (size_t i = 0; i < number; i++) {
         const struct lesson_page *page = &lesson->pages[i];
-        if (page->check != NULL && page->show.count == 0) return go_pupils_way(controller, number, i);
+        if (page->check != NULL && page->show.count == 0) return replay_student_run(controller, number, i);
         TRY(run_all(controller, &page->start));
         if (page->play != NULL) TRY(run_with(controller, "until", page->play));
         uint64_t opened = session_frame(controller->session)->event;
@@ -589,20 +590,21 @@ static void return_to_anchor(struct controller *controller)
 static void skip_scene(struct controller *controller)
 {
     error_free(run_with(controller, "until", controller->play_until));
-    controller_look_at_lesson(controller, true);
+    controller_update_lesson(controller, true);
 }
 
 /* If the student's accepted solutions of earlier pages do not fit this page, replays the lesson's own instead. */
-static void set_up_if_astray(struct controller *controller, bool skips_scene)
+static void set_up_if_off_track(struct controller *controller, bool skips_scene)
 {
-    if (controller_lesson(controller) != CONTROLLER_ASTRAY || controller->has_acted || controller->is_own_way)
+    if (controller_lesson(controller) != CONTROLLER_OFF_TRACK || controller->has_acted ||
+        controller->follows_solutions)
         return;
     if (controller->lesson->is_homework || !lesson_sets_up(controller->lesson)) return;
 
-    error_free(go_own_way(controller, controller->page, true));
+    error_free(replay_solutions(controller, controller->page, true));
     if (skips_scene && controller->play_until != NULL) skip_scene(controller);
 
-    if (controller_lesson(controller) == CONTROLLER_ASTRAY)
+    if (controller_lesson(controller) == CONTROLLER_OFF_TRACK)
         controller->has_acted = true; /* a second try would end in the same way */
     else
         controller_tell(controller, SAY_PAGE_SET_UP);
@@ -610,24 +612,24 @@ static void set_up_if_astray(struct controller *controller, bool skips_scene)
 
 void controller_keep_on_lesson(struct controller *controller, enum controller_lesson before, uint64_t from)
 {
-    if (controller_lesson(controller) != CONTROLLER_ASTRAY || controller->lesson->is_homework) return;
+    if (controller_lesson(controller) != CONTROLLER_OFF_TRACK || controller->lesson->is_homework) return;
     if (before != CONTROLLER_WAITS_FOR_TASK) {
-        set_up_if_astray(controller, true);
+        set_up_if_off_track(controller, true);
         return;
     }
 
     go_to(controller, from);
-    controller_look_at_lesson(controller, true);
+    controller_update_lesson(controller, true);
     controller_warn(controller, lab_text(SAY_TIME_WAITS));
 }
 
 /* Finds the anchor, which saved runs omit: the first moment since the last action at which the page is true. */
-static void recall_anchor(struct controller *controller, const struct lesson_page *page)
+static void find_anchor(struct controller *controller, const struct lesson_page *page)
 {
     const struct journal *journal = session_journal(controller->session);
     uint64_t end = session_frame(controller->session)->event, last_action = 0;
     controller_note_action(controller);
-    if (controller->state == PAGE_TASK || controller_lesson(controller) != CONTROLLER_ASTRAY) return;
+    if (controller->state == PAGE_TASK || controller_lesson(controller) != CONTROLLER_OFF_TRACK) return;
 
     for (size_t i = 0; i < journal->count && journal->actions[i].event <= end; i++)
         last_action = journal->actions[i].event;
@@ -644,7 +646,7 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
-    for (size_t i = 0; i < LESSON_PAGES_MAX; i++) buf_clear(&controller->arrivals[i]);
+    for (size_t i = 0; i < LESSON_PAGES_MAX; i++) buf_clear(&controller->page_runs[i]);
     controller->action_count = 0;
     controller->solved.is_set = controller->has_unsaved_solution = false;
     if (lesson->warning != NULL) controller_warn(controller, lesson->warning->text);
@@ -666,7 +668,7 @@ static struct error *begin_lesson(struct controller *controller, struct lesson *
         TRY(run_with(controller, "task", lesson->is_homework ? lesson->name : ""));
     if (!lesson_sets_up(lesson) && needs_etcd(controller, lesson))
         TRY(controller_run(controller, "behaviour etcd"));
-    return go_own_way(controller, 0, lesson_sets_up(lesson));
+    return replay_solutions(controller, 0, lesson_sets_up(lesson));
 }
 
 struct error *controller_open_lesson(struct controller *controller, const char *name)
@@ -689,7 +691,7 @@ struct error *controller_change_edition(struct controller *controller)
     size_t page = controller->page < lesson->page_count ? controller->page : 0;
     take_lesson(controller, lesson);
     set_picture_before(controller, page);
-    return go_own_way(controller, page, true);
+    return replay_solutions(controller, page, true);
 }
 
 /* A saved run goes on in the edition in which it was made. */
@@ -706,7 +708,7 @@ static void match_edition(const struct controller *controller, struct lesson **l
 
 /* Plays a saved run of homework again as grading does, to learn what the student has done and which limits were kept.
  * `replay` stands where the homework begins. */
-static struct error *recall_actions(struct controller *controller, struct session *replay)
+static struct error *replay_actions(struct controller *controller, struct session *replay)
 {
     const struct journal *journal = session_journal(controller->session);
     uint64_t end = session_frame(controller->session)->event;
@@ -736,14 +738,14 @@ static struct error *resume_homework(struct controller *controller, struct lesso
     else if (strcmp(lesson->name, history->task) != 0)
         controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_NAME));
     take_lesson(controller, lesson);
-    controller->is_own_way = false;
+    controller->follows_solutions = false;
     if (frame->tally.kinds == 0)
         open_page(controller, 0);
     else
         return_to_task(controller);
-    TRY(recall_actions(controller, replay));
+    TRY(replay_actions(controller, replay));
     TRY(controller_run(controller, LAB_GO_TO(frame->event)));
-    controller_look_at_lesson(controller, false);
+    controller_update_lesson(controller, false);
     controller_return_to_goal(controller, 0);
     return NULL;
 }
@@ -762,13 +764,13 @@ void controller_write_bookmark(const struct controller *controller, struct buf *
     bookmark_write(&bookmark, out);
 }
 
-void controller_write_arrivals(const struct controller *controller, struct buf *out)
+void controller_write_page_runs(const struct controller *controller, struct buf *out)
 {
     bool is_needed = false;
     for (size_t i = 0; controller->lesson != NULL && i < controller->lesson->page_count; i++) {
-        struct bytes rest = is_needed ? buf_bytes(&controller->arrivals[i]) : BYTES_EMPTY;
+        struct bytes rest = is_needed ? buf_bytes(&controller->page_runs[i]) : BYTES_EMPTY;
         for (size_t at = 0; at < rest.size; at++) {
-            if (at == 0 || rest.data[at - 1] == '\n') buf_printf(out, ARRIVAL "%zu ", i + 1);
+            if (at == 0 || rest.data[at - 1] == '\n') buf_printf(out, PAGE_RUN "%zu ", i + 1);
             buf_append_byte(out, rest.data[at]);
         }
         const struct lesson_page *page = &controller->lesson->pages[i];
@@ -776,13 +778,13 @@ void controller_write_arrivals(const struct controller *controller, struct buf *
     }
 }
 
-void controller_read_arrivals(struct controller *controller, const char *text)
+void controller_read_page_runs(struct controller *controller, const char *text)
 {
-    for (const char *at = strstr(text, "\n" ARRIVAL); at != NULL; at = strstr(at + 1, "\n" ARRIVAL)) {
+    for (const char *at = strstr(text, "\n" PAGE_RUN); at != NULL; at = strstr(at + 1, "\n" PAGE_RUN)) {
         char *line;
-        unsigned long page = strtoul(at + strlen("\n" ARRIVAL), &line, 10);
+        unsigned long page = strtoul(at + strlen("\n" PAGE_RUN), &line, 10);
         if (page - 1 < LESSON_PAGES_MAX && *line++ == ' ')
-            buf_printf(&controller->arrivals[page - 1], "%.*s\n", (int)strcspn(line, "\n"), line);
+            buf_printf(&controller->page_runs[page - 1], "%.*s\n", (int)strcspn(line, "\n"), line);
     }
 }
 
@@ -796,7 +798,7 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
         return begin_lesson(controller, lesson);
     }
     take_lesson(controller, lesson);
-    controller->is_own_way = false;
+    controller->follows_solutions = false;
     set_picture_before(controller, bookmark->page - 1);
     const struct lesson_page *page = enter_page(controller, bookmark->page - 1);
     if (page == NULL) return NULL;
@@ -805,8 +807,8 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
         controller->state = PAGE_ANSWERED;
     if (bookmark->part == PART_READ + PAGE_TASK && page->check != NULL) controller->state = PAGE_TASK;
     if (bookmark->part == PART_READ + PAGE_DONE && page->check != NULL) controller->state = PAGE_DONE;
-    recall_anchor(controller, page);
-    controller_look_at_lesson(controller, false);
+    find_anchor(controller, page);
+    controller_update_lesson(controller, false);
     return NULL;
 }
 
@@ -850,15 +852,15 @@ struct error *controller_resume(struct controller *controller, const char *name,
     return error;
 }
 
-struct error *controller_lead_back(struct controller *controller)
+struct error *controller_reset_page(struct controller *controller)
 {
     if (controller->lesson == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
     /* A run that is off track is discarded without confirmation, because the screen has offered the reset. */
-    enum lab_text detour = controller_detour(controller).reason;
-    if (detour != SAY_NOTHING && detour != SAY_DETOUR_BEFORE_START) controller->has_unsaved_run = false;
+    enum lab_text deviation = controller_deviation(controller).reason;
+    if (deviation != SAY_NOTHING && deviation != SAY_DETOUR_BEFORE_START) controller->has_unsaved_run = false;
     TRY(controller_check_saved(controller));
     /* After the end of the lesson, reset its last page. */
-    return go_own_way(controller, controller->page - (controller_page_open(controller) == NULL), true);
+    return replay_solutions(controller, controller->page - (controller_page_open(controller) == NULL), true);
 }
 
 struct error *controller_turn_to(struct controller *controller, uint64_t page)
@@ -870,7 +872,7 @@ struct error *controller_turn_to(struct controller *controller, uint64_t page)
         return lab_error(ERROR_INVALID, SAY_NO_SUCH_PAGE, LAB_NUMBER(lesson->page_count));
     TRY(controller_check_saved(controller));
     set_picture_before(controller, (size_t)page - 1);
-    return go_own_way(controller, (size_t)page - 1, true);
+    return replay_solutions(controller, (size_t)page - 1, true);
 }
 
 /* Called at the end of a lesson. */
@@ -910,7 +912,8 @@ struct error *controller_go_on(struct controller *controller)
     enum controller_lesson state = controller_lesson(controller);
     if (page == NULL) return open_next_lesson(controller);
     /* If the lesson's own commands have put it off track, a reset would not help. */
-    if (state == CONTROLLER_ASTRAY && !controller->is_own_way) return controller_lead_back(controller);
+    if (state == CONTROLLER_OFF_TRACK && !controller->follows_solutions)
+        return controller_reset_page(controller);
 
     return_to_anchor(controller);
     if (state == CONTROLLER_PLAYS_SCENE) {
@@ -919,7 +922,7 @@ struct error *controller_go_on(struct controller *controller)
                (!controller->was_asked_to_choose || controller->lesson->is_homework)) {
         controller->was_asked_to_choose = true;
         controller_tell(controller, SAY_PREDICT_FIRST, LAB_NUMBER(page->choices.count));
-    } else if (state != CONTROLLER_ASTRAY && lesson_has_answer(page) && controller->state == PAGE_READ) {
+    } else if (state != CONTROLLER_OFF_TRACK && lesson_has_answer(page) && controller->state == PAGE_READ) {
         controller->state = PAGE_ANSWERED;
     } else if (state == CONTROLLER_WAITS_FOR_TASK) {
         bool has_hint = controller->hints < page->hints.count;
@@ -927,15 +930,15 @@ struct error *controller_go_on(struct controller *controller)
             controller_tell(controller, has_hint ? SAY_NOT_YET_HINT : SAY_NOT_YET);
         else
             controller_tell(controller, has_hint ? SAY_NOT_YET_EXAM_HINT : SAY_NOT_YET_EXAM);
-    } else if (state != CONTROLLER_ASTRAY && page->check != NULL &&
+    } else if (state != CONTROLLER_OFF_TRACK && page->check != NULL &&
                (controller->state == PAGE_READ || controller->state == PAGE_ANSWERED)) {
         controller->state = PAGE_TASK;
-        controller_look_at_lesson(controller, false);
+        controller_update_lesson(controller, false);
     } else {
         open_page(controller, controller->page + 1);
     }
 
-    set_up_if_astray(controller, state == CONTROLLER_PLAYS_SCENE);
+    set_up_if_off_track(controller, state == CONTROLLER_PLAYS_SCENE);
     return NULL;
 }
 
@@ -966,8 +969,8 @@ struct error *controller_show_task(struct controller *controller)
     controller->shows = true;
     controller->shown = 0;
     show_on(controller);
-    controller_look_at_lesson(controller, false);
-    set_up_if_astray(controller, true);
+    controller_update_lesson(controller, false);
+    set_up_if_off_track(controller, true);
     return NULL;
 }
 

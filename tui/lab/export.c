@@ -14,15 +14,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FRAME_TIME (100 * MILLISECOND)
-#define STORY_HEAD "# etcdtop lab\n"
+#define FRAME_TIME      (100 * MILLISECOND)
+#define TRANSCRIPT_HEAD "# etcdtop lab\n"
 
-enum { FILM_SECONDS = 120 /* maximum for a session; a long one is played faster */, FRAMES_MAX = 100000 };
+enum {
+    SCREENCAST_SECONDS = 120 /* maximum for a session; a long one is played faster */,
+    FRAMES_MAX = 100000
+};
 
-struct film {
+struct screencast {
     struct session *session;
     struct controller *controller;
-    struct buf cast, story;
+    struct buf cast, transcript;
     struct canvas canvas, before;
     struct buf line;
     int64_t time;    /* the position in the screencast */
@@ -67,136 +70,140 @@ static bool row_differs(const struct canvas *a, const struct canvas *b, int y)
 }
 
 /* Writes only the rows that have changed. */
-static void take_picture(struct film *film)
+static void take_picture(struct screencast *screencast)
 {
-    const struct canvas *canvas = &film->canvas;
+    const struct canvas *canvas = &screencast->canvas;
     struct buf rows = {0};
-    controller_draw(film->controller, &film->canvas, canvas->width, canvas->height);
+    controller_draw(screencast->controller, &screencast->canvas, canvas->width, canvas->height);
     for (int y = 0; y < canvas->height; y++)
-        if (row_differs(canvas, &film->before, y)) append_row(&rows, canvas, y);
+        if (row_differs(canvas, &screencast->before, y)) append_row(&rows, canvas, y);
     if (rows.size > 0) {
-        buf_clear(&film->line);
-        text_json_quote(&film->line, buf_bytes(&rows), false);
-        buf_printf(&film->cast, "[%.3f, \"o\", %s]\n", (double)film->time / 1e9, buf_string(&film->line));
-        canvas_copy(&film->before, canvas);
+        buf_clear(&screencast->line);
+        text_json_quote(&screencast->line, buf_bytes(&rows), false);
+        buf_printf(&screencast->cast, "[%.3f, \"o\", %s]\n", (double)screencast->time / 1e9,
+                   buf_string(&screencast->line));
+        canvas_copy(&screencast->before, canvas);
     }
     buf_deinit(&rows);
 }
 
 /* ---- the transcript ---- */
 
-static void tell_news(struct film *film)
+static void write_new_events(struct screencast *screencast)
 {
-    const struct lab_frame *frame = session_frame(film->session);
-    unsigned starts = session_history(film->session)->starts;
-    if (starts != film->starts) {
-        buf_printf(&film->story, "%9s  %s\n", "", lab_text(SAY_STARTS_AGAIN));
-        film->starts = starts;
-        film->noted = 0;
+    const struct lab_frame *frame = session_frame(screencast->session);
+    unsigned starts = session_history(screencast->session)->starts;
+    if (starts != screencast->starts) {
+        buf_printf(&screencast->transcript, "%9s  %s\n", "", lab_text(SAY_STARTS_AGAIN));
+        screencast->starts = starts;
+        screencast->noted = 0;
     }
-    if (frame->notes_in_all > film->noted + LAB_NOTES_KEPT) {
-        buf_printf(&film->story, "%9s  [...]\n", "");
-        film->noted = frame->notes_in_all - LAB_NOTES_KEPT;
+    if (frame->notes_in_all > screencast->noted + LAB_NOTES_KEPT) {
+        buf_printf(&screencast->transcript, "%9s  [...]\n", "");
+        screencast->noted = frame->notes_in_all - LAB_NOTES_KEPT;
     }
-    for (uint64_t i = film->noted; i < frame->notes_in_all; i++) {
-        struct lab_note note = session_recall(film->session, i);
-        buf_clear(&film->line);
-        lab_note_text(frame, &note, &film->line);
-        buf_printf(&film->story, "%9.3f  %s\n", (double)note.at / 1e9, buf_string(&film->line));
+    for (uint64_t i = screencast->noted; i < frame->notes_in_all; i++) {
+        struct lab_note note = session_note_at(screencast->session, i);
+        buf_clear(&screencast->line);
+        lab_note_text(frame, &note, &screencast->line);
+        buf_printf(&screencast->transcript, "%9.3f  %s\n", (double)note.at / 1e9,
+                   buf_string(&screencast->line));
     }
-    film->noted = frame->notes_in_all;
+    screencast->noted = frame->notes_in_all;
 }
 
-static void tell_page(struct film *film)
+static void tell_page(struct screencast *screencast)
 {
-    buf_clear(&film->line);
-    controller_page_text(film->controller, &film->line);
-    buf_printf(&film->story, "\n%s\n", buf_string(&film->line));
+    buf_clear(&screencast->line);
+    controller_page_text(screencast->controller, &screencast->line);
+    buf_printf(&screencast->transcript, "\n%s\n", buf_string(&screencast->line));
 }
 
-static void tell_picture(struct film *film)
+static void tell_picture(struct screencast *screencast)
 {
-    buf_printf(&film->story, "\n");
-    for (int y = 0; y < film->canvas.height - 1; y++) {
-        buf_clear(&film->line);
-        canvas_row_text(&film->canvas, y, &film->line);
-        buf_printf(&film->story, "%s\n", buf_string(&film->line));
+    buf_printf(&screencast->transcript, "\n");
+    for (int y = 0; y < screencast->canvas.height - 1; y++) {
+        buf_clear(&screencast->line);
+        canvas_row_text(&screencast->canvas, y, &screencast->line);
+        buf_printf(&screencast->transcript, "%s\n", buf_string(&screencast->line));
     }
 }
 
 /* ---- playing the session or lesson ---- */
 
-static void let_time_pass(struct film *film)
+static void let_time_pass(struct screencast *screencast)
 {
-    film->time += FRAME_TIME;
-    controller_advance(film->controller, FRAME_TIME);
-    if (session_frame(film->session)->event >= film->end)
-        error_free(controller_do(film->controller, LAB_GO_TO(film->end)));
-    tell_news(film);
-    take_picture(film);
+    screencast->time += FRAME_TIME;
+    controller_advance(screencast->controller, FRAME_TIME);
+    if (session_frame(screencast->session)->event >= screencast->end)
+        error_free(controller_do(screencast->controller, LAB_GO_TO(screencast->end)));
+    write_new_events(screencast);
+    take_picture(screencast);
 }
 
 /* Plays the session from its beginning to its present event. */
-static struct error *play_session(struct film *film)
+static struct error *play_session(struct screencast *screencast)
 {
-    const struct lab_frame *frame = session_frame(film->session);
-    film->end = frame->event;
-    double speed = (double)frame->now / 1e9 / FILM_SECONDS;
+    const struct lab_frame *frame = session_frame(screencast->session);
+    screencast->end = frame->event;
+    double speed = (double)frame->now / 1e9 / SCREENCAST_SECONDS;
     char line[64];
     snprintf(line, sizeof(line), "speed %g", speed < 0.2 ? 0.2 : speed > 10 ? 10 : speed);
-    TRY(controller_do(film->controller, line));
-    TRY(controller_do(film->controller, "to 0"));
-    TRY(controller_do(film->controller, "play"));
-    for (int i = 0; i < FRAMES_MAX && frame->event < film->end && controller_plays(film->controller); i++)
-        let_time_pass(film);
-    if (controller_plays(film->controller)) TRY(controller_do(film->controller, "play"));
-    tell_news(film);
-    take_picture(film);
+    TRY(controller_do(screencast->controller, line));
+    TRY(controller_do(screencast->controller, "to 0"));
+    TRY(controller_do(screencast->controller, "play"));
+    for (int i = 0;
+         i < FRAMES_MAX && frame->event < screencast->end && controller_plays(screencast->controller); i++)
+        let_time_pass(screencast);
+    if (controller_plays(screencast->controller)) TRY(controller_do(screencast->controller, "play"));
+    write_new_events(screencast);
+    take_picture(screencast);
     return NULL;
 }
 
 /* Waits long enough for reading the new text. */
-static void let_read(struct film *film)
+static void let_read(struct screencast *screencast)
 {
-    buf_clear(&film->line);
-    controller_page_text(film->controller, &film->line);
-    film->time += 2 * 1000 * MILLISECOND + (int64_t)film->line.size * 40 * MILLISECOND;
+    buf_clear(&screencast->line);
+    controller_page_text(screencast->controller, &screencast->line);
+    screencast->time += 2 * 1000 * MILLISECOND + (int64_t)screencast->line.size * 40 * MILLISECOND;
 }
 
-static struct error *play_lesson(struct film *film)
+static struct error *play_lesson(struct screencast *screencast)
 {
-    for (int i = 0; i < FRAMES_MAX && controller_lesson(film->controller) != CONTROLLER_LESSON_OVER; i++) {
-        take_picture(film);
-        tell_news(film);
-        tell_page(film);
-        let_read(film);
-        const struct lesson_page *page = controller_page_open(film->controller);
-        bool has_task = controller_lesson(film->controller) == CONTROLLER_WAITS_FOR_TASK;
+    for (int i = 0; i < FRAMES_MAX && controller_lesson(screencast->controller) != CONTROLLER_LESSON_OVER;
+         i++) {
+        take_picture(screencast);
+        write_new_events(screencast);
+        tell_page(screencast);
+        let_read(screencast);
+        const struct lesson_page *page = controller_page_open(screencast->controller);
+        bool has_task = controller_lesson(screencast->controller) == CONTROLLER_WAITS_FOR_TASK;
         if (has_task && page->show.count == 0) break;
-        if (controller_offers_choices(film->controller))
-            controller_choose(film->controller, page->right);
+        if (controller_offers_choices(screencast->controller))
+            controller_choose(screencast->controller, page->right);
         else
-            TRY(controller_do(film->controller, has_task ? "show" : "go"));
-        while (controller_lesson(film->controller) == CONTROLLER_PLAYS_SCENE &&
-               controller_plays(film->controller))
-            let_time_pass(film);
+            TRY(controller_do(screencast->controller, has_task ? "show" : "go"));
+        while (controller_lesson(screencast->controller) == CONTROLLER_PLAYS_SCENE &&
+               controller_plays(screencast->controller))
+            let_time_pass(screencast);
     }
-    tell_news(film);
-    take_picture(film);
+    write_new_events(screencast);
+    take_picture(screencast);
     return NULL;
 }
 
-static void open_film(struct film *film)
+static void open_screencast(struct screencast *screencast)
 {
-    const struct lab_frame *frame = session_frame(film->session);
+    const struct lab_frame *frame = session_frame(screencast->session);
     bool is_small = frame->members <= (frame->log == LAB_LOG_FULL ? 3 : 5) ||
-                    controller_lesson(film->controller) != CONTROLLER_NO_LESSON;
+                    controller_lesson(screencast->controller) != CONTROLLER_NO_LESSON;
     int width = is_small ? 80 : 120, height = is_small ? 24 : 40;
-    canvas_resize(&film->canvas, width, height, glyphs_get(false));
-    buf_printf(&film->cast,
+    canvas_resize(&screencast->canvas, width, height, glyphs_get(false));
+    buf_printf(&screencast->cast,
                "{\"version\": 2, \"width\": %d, \"height\": %d, \"title\": \"Raft laboratory\"}\n", width,
                height);
-    buf_printf(&film->cast, "[0.0, \"o\", \"\\u001b[?25l\\u001b[2J\"]\n");
+    buf_printf(&screencast->cast, "[0.0, \"o\", \"\\u001b[?25l\\u001b[2J\"]\n");
 }
 
 /* ---- the files ---- */
@@ -205,8 +212,8 @@ static void open_film(struct film *film)
 static const struct format {
     const char *ending, *mark;
 } formats[EXPORT_FORMATS] = {
-    [EXPORT_FILM] = {".cast", "\"title\": \"Raft laboratory\""},
-    [EXPORT_STORY] = {".txt", STORY_HEAD},
+    [EXPORT_SCREENCAST] = {".cast", "\"title\": \"Raft laboratory\""},
+    [EXPORT_TRANSCRIPT] = {".txt", TRANSCRIPT_HEAD},
     [EXPORT_PICTURE] = {".svg", "Consolas, monospace\" font-size=\"15\" xml:space=\"preserve\">"},
     [EXPORT_PAGE] = {".html", "<!-- Written by etcdtop lab"},
 };
@@ -242,10 +249,11 @@ static bool may_replace(const char *path, const char *mark)
 struct error *export_check_files(const struct export_files *files)
 {
     /* Transcripts of earlier releases have no mark; they are recognised by the screencast beside them. */
-    bool has_film = files->paths[EXPORT_FILM] != NULL && access(files->paths[EXPORT_FILM], F_OK) == 0;
+    bool has_screencast =
+        files->paths[EXPORT_SCREENCAST] != NULL && access(files->paths[EXPORT_SCREENCAST], F_OK) == 0;
     for (size_t i = 0; i < EXPORT_FORMATS; i++)
         if (files->paths[i] != NULL &&
-            !may_replace(files->paths[i], i == EXPORT_STORY && has_film ? "" : formats[i].mark))
+            !may_replace(files->paths[i], i == EXPORT_TRANSCRIPT && has_screencast ? "" : formats[i].mark))
             return lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, files->paths[i]);
     return NULL;
 }
@@ -253,26 +261,27 @@ struct error *export_check_files(const struct export_files *files)
 struct error *lab_export(struct session *session, struct controller *controller,
                          const struct export_files *files)
 {
-    struct film film = {.session = session,
-                        .controller = controller,
-                        .starts = session_history(session)->starts,
-                        .end = UINT64_MAX};
+    struct screencast screencast = {.session = session,
+                                    .controller = controller,
+                                    .starts = session_history(session)->starts,
+                                    .end = UINT64_MAX};
     struct buf picture = {0};
-    open_film(&film);
-    buf_append_string(&film.story, STORY_HEAD);
-    struct error *error =
-        controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&film) : play_lesson(&film);
-    tell_picture(&film);
-    svg_write(&film.canvas, &picture);
-    struct buf *contents[] = {
-        [EXPORT_FILM] = &film.cast, [EXPORT_STORY] = &film.story, [EXPORT_PICTURE] = &picture};
+    open_screencast(&screencast);
+    buf_append_string(&screencast.transcript, TRANSCRIPT_HEAD);
+    struct error *error = controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&screencast)
+                                                                                : play_lesson(&screencast);
+    tell_picture(&screencast);
+    svg_write(&screencast.canvas, &picture);
+    struct buf *contents[] = {[EXPORT_SCREENCAST] = &screencast.cast,
+                              [EXPORT_TRANSCRIPT] = &screencast.transcript,
+                              [EXPORT_PICTURE] = &picture};
     for (size_t i = 0; i < EXPORT_PAGE; i++) {
         if (error == NULL && files->paths[i] != NULL)
             error = replacement_write(files->paths[i], REPLACEMENT_PUBLIC, buf_bytes(contents[i]));
         buf_deinit(contents[i]);
     }
-    canvas_deinit(&film.canvas);
-    canvas_deinit(&film.before);
-    buf_deinit(&film.line);
+    canvas_deinit(&screencast.canvas);
+    canvas_deinit(&screencast.before);
+    buf_deinit(&screencast.line);
     return error;
 }

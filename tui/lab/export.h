@@ -7,7 +7,7 @@
 
 #include "tui/lab/controller.h"
 
-enum export_format { EXPORT_FILM, EXPORT_STORY, EXPORT_PICTURE, EXPORT_PAGE, EXPORT_FORMATS };
+enum export_format { EXPORT_SCREENCAST, EXPORT_TRANSCRIPT, EXPORT_PICTURE, EXPORT_PAGE, EXPORT_FORMATS };
 
 /* The files to write. NULL: not in this format. */
 struct export_files {

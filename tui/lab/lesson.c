@@ -338,7 +338,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
         grammar_narrow(value);
         grammar_strip_comment(value);
     } else if (lesson->format > LESSON_OLD_FORMAT) {
-        lab_word_for_face(value);
+        lab_choose_wording(value);
     }
     if (strcasecmp(name, "page") == 0) return begin_page(lesson, line, value);
     if (key == NULL) return no_such_key(name, has_page);
@@ -779,7 +779,7 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
 
 const char *lesson_say(const struct lab_phrase *phrase)
 {
-    const char *text = phrase->text[lab_spoken()];
+    const char *text = phrase->text[lab_current_language()];
     for (size_t i = 0; i < LAB_LANGUAGES && text == NULL; i++) text = phrase->text[i];
     return text;
 }

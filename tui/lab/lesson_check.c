@@ -40,14 +40,14 @@ static struct error *look(struct trial *trial, struct buf *out)
 
     if (!controller_is_text_cut(trial->controller)) return NULL;
     const char *drawn = lab_text(SAY_LANGUAGE_TAG);
-    lab_speak(trial->user_language);
+    lab_set_language(trial->user_language);
     return lab_error(ERROR_INVALID, SAY_NO_ROOM, drawn);
 }
 
 static struct error *press(struct controller *controller, uint32_t key)
 {
     controller_handle(controller, &(const struct input){.key = key});
-    const char *mistake = controller_mistake(controller);
+    const char *mistake = controller_error(controller);
     return mistake == NULL ? NULL : error_new(ERROR_INVALID, "%s", mistake);
 }
 
@@ -69,7 +69,7 @@ static struct error *check_members(struct trial *trial, const struct lesson_page
 static struct error *check_premises(struct trial *trial)
 {
     struct controller *controller = trial->controller;
-    if (controller_lesson(controller) != CONTROLLER_ASTRAY) return NULL;
+    if (controller_lesson(controller) != CONTROLLER_OFF_TRACK) return NULL;
     const char *unmet = controller_unmet(controller);
     trial->culprit = controller_failed_line(controller);
     if (unmet != NULL) {
@@ -77,7 +77,7 @@ static struct error *check_premises(struct trial *trial)
         if (unmet == controller_page_open(controller)->check) return lab_error(ERROR_INVALID, SAY_SHOW_FAILS);
     }
     struct buf reason = {0};
-    controller_detour_text(controller, &reason);
+    controller_deviation_text(controller, &reason);
     struct error *error = error_new(ERROR_INVALID, "%s", buf_string(&reason));
     buf_deinit(&reason);
     return error;
@@ -173,21 +173,21 @@ struct error *lesson_check(struct session *session, const char *name, struct buf
     /* Reset the cluster between languages: a lesson without `do` lines would continue from its previous end. */
     char *start = mem_printf("reset\nmembers %zu\nseed %s", options->members, LAB_NUMBER(options->seed));
     struct error *error = NULL;
-    enum lab_language spoken = lab_spoken();
+    enum lab_language spoken = lab_current_language();
     for (unsigned i = 0; i < LAB_LANGUAGES && error == NULL; i++) {
         if (i > 0) error = session_read(session, start);
-        lab_speak((spoken + i) % LAB_LANGUAGES);
+        lab_set_language((spoken + i) % LAB_LANGUAGES);
         if (error == NULL)
             error = try_lesson(
                 (struct trial){.session = session, .is_strict = true, .user_language = spoken, .out = out},
                 name);
     }
-    lab_speak(spoken);
+    lab_set_language(spoken);
     free(start);
     return error;
 }
 
-struct error *lesson_rehearse(struct session *session, const char *name)
+struct error *lesson_dry_run(struct session *session, const char *name)
 {
     return try_lesson((struct trial){.session = session}, name);
 }

@@ -11,6 +11,6 @@
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)
     __attribute__((warn_unused_result));
 /* A lenient check that fails only if a page cannot be played. It draws nothing, and ends at a task without a solution. */
-struct error *lesson_rehearse(struct session *session, const char *name) __attribute__((warn_unused_result));
+struct error *lesson_dry_run(struct session *session, const char *name) __attribute__((warn_unused_result));
 
 #endif

@@ -2,7 +2,7 @@
 #include "tui/lab/frame/analysis.h"
 
 #include "base/memory.h"
-#include "tui/lab/frame/logs.h"
+#include "tui/lab/frame/log_compare.h"
 #include "tui/lab/words/words.h"
 
 #include <stdlib.h>
@@ -49,11 +49,11 @@ static bool is_free_to_vote(const struct lab_member *voter, int candidate, uint6
            (voter->term == term && (voter->vote == LAB_NOBODY || voter->vote == candidate));
 }
 
-static struct lab_chance chance_in_new_election(const struct lab_frame *frame, size_t candidate)
+static struct lab_electability chance_in_new_election(const struct lab_frame *frame, size_t candidate)
 {
     int own = (int)candidate;
     unsigned voters = 0, near = 0, unbound = 0;
-    if (!may_campaign(frame, own)) return (struct lab_chance){.can_win = false};
+    if (!may_campaign(frame, own)) return (struct lab_electability){.can_win = false};
 
     for (int i = 0; i < (int)frame->members; i++) {
         const struct lab_member *voter = &frame->member[i];
@@ -63,11 +63,11 @@ static struct lab_chance chance_in_new_election(const struct lab_frame *frame, s
     }
     if (!lab_has(near, own)) near = 0;
 
-    return (struct lab_chance){.voters = voters & voters_of(frame, own),
-                               .reachable = voters & voters_of(frame, own) & near,
-                               .can_win = is_majority(frame, own, voters),
-                               .can_win_now = is_majority(frame, own, voters & near),
-                               .wins_at_once = is_majority(frame, own, voters & near & unbound)};
+    return (struct lab_electability){.voters = voters & voters_of(frame, own),
+                                     .reachable = voters & voters_of(frame, own) & near,
+                                     .can_win = is_majority(frame, own, voters),
+                                     .can_win_now = is_majority(frame, own, voters & near),
+                                     .wins_at_once = is_majority(frame, own, voters & near & unbound)};
 }
 
 /* The votes that a candidate has, that are on their way, or that it can still get. */
@@ -90,18 +90,18 @@ static unsigned votes_in_present_election(const struct lab_frame *frame, int num
     return votes;
 }
 
-struct lab_chance lab_chance_of(const struct lab_frame *frame, size_t candidate)
+struct lab_electability lab_electability_of(const struct lab_frame *frame, size_t candidate)
 {
-    struct lab_chance chance = chance_in_new_election(frame, candidate);
+    struct lab_electability chance = chance_in_new_election(frame, candidate);
     unsigned votes = votes_in_present_election(frame, (int)candidate);
     if (chance.can_win || !is_majority(frame, (int)candidate, votes)) return chance;
-    return (struct lab_chance){
+    return (struct lab_electability){
         .voters = votes, .reachable = votes, .can_win = true, .can_win_now = true, .needs_cast_votes = true};
 }
 
 static void say_assumption(const struct lab_frame *frame, struct buf *out)
 {
-    if (frame->rules_off == 0 && !frame->was_spoiled && !frame->settings.is_without_raft) return;
+    if (frame->rules_off == 0 && !frame->was_corrupted && !frame->settings.is_without_raft) return;
     lab_say(out, frame->rules_off != 0 || frame->settings.is_without_raft ? SAY_ASSUMES_RULES
                                                                           : SAY_ASSUMES_NO_DAMAGE);
     buf_append_byte(out, '\n');
@@ -120,7 +120,7 @@ void lab_say_winners(const struct lab_frame *frame, struct buf *out)
     struct buf names = {0};
     say_assumption(frame, out);
     for (int i = 0; i < (int)frame->members; i++) {
-        struct lab_chance chance = lab_chance_of(frame, (size_t)i);
+        struct lab_electability chance = lab_electability_of(frame, (size_t)i);
         enum lab_text text = !may_campaign(frame, i)   ? SAY_CANNOT_CAMPAIGN
                              : !chance.can_win         ? SAY_CANNOT_WIN
                              : chance.needs_cast_votes ? SAY_CAN_WIN_BY_CAST_VOTES
@@ -401,7 +401,7 @@ void lab_say_safe(const struct lab_frame *frame, struct buf *out)
         told |= holders;
 
         bool wins_now =
-            lab_chance_of(frame, (size_t)safe.rival[i]).can_win && !lab_has(holders, safe.rival[i]);
+            lab_electability_of(frame, (size_t)safe.rival[i]).can_win && !lab_has(holders, safe.rival[i]);
         lab_say(out, wins_now ? SAY_IS_UNSAFE : SAY_IS_UNSAFE_LATER, LAB_NUMBER(index),
                 LAB_NUMBER(log_term(frame, i, index)), names_of(holders, &names), lab_name(safe.rival[i]));
         buf_append_byte(out, '\n');

@@ -9,7 +9,7 @@
 
 /* ---- who can win an election? ---- */
 
-struct lab_chance {
+struct lab_electability {
     unsigned voters;    /* a bit for each voter whose log is not ahead of the candidate's, itself included */
     unsigned reachable; /* the subset of `voters` that is up and connected to the candidate */
     bool can_win;       /* `voters` is a majority */
@@ -18,7 +18,7 @@ struct lab_chance {
     bool needs_cast_votes; /* only the ongoing election can be won; `voters` are its votes */
 };
 
-struct lab_chance lab_chance_of(const struct lab_frame *frame, size_t candidate);
+struct lab_electability lab_electability_of(const struct lab_frame *frame, size_t candidate);
 /* Writes a line for each member that says whether it can win, and with whose votes. */
 void lab_say_winners(const struct lab_frame *frame, struct buf *out);
 

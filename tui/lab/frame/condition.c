@@ -88,7 +88,7 @@ bool condition_is_member_name(const char *name)
 /* ---- the conditions ---- */
 
 /* The arguments of a condition. */
-struct question {
+struct query {
     const struct lab_frame *frame;
     int member, other;                     /* LAB_NOBODY: not given */
     bool any_follower, any_other_follower; /* "follower" was given instead of an optional member */
@@ -96,10 +96,10 @@ struct question {
 };
 
 /* Whether the condition's optional member argument covers this member. */
-static bool concerns(const struct question *question, size_t member)
+static bool concerns(const struct query *query, size_t member)
 {
-    if (question->any_follower) return (int)member != condition_newest_leader(question->frame);
-    return question->member == LAB_NOBODY || question->member == (int)member;
+    if (query->any_follower) return (int)member != condition_newest_leader(query->frame);
+    return query->member == LAB_NOBODY || query->member == (int)member;
 }
 
 static bool has_checksums(const char *wanted, struct lab_checksums checksums)
@@ -110,25 +110,25 @@ static bool has_checksums(const char *wanted, struct lab_checksums checksums)
 }
 
 /* "x=" matches every value of x. A frame truncates long texts, so those are compared by checksum. */
-static bool is_text(const struct question *question, const char *text, struct lab_checksums checksums)
+static bool is_text(const struct query *query, const char *text, struct lab_checksums checksums)
 {
-    const char *wanted = question->text;
+    const char *wanted = query->text;
     size_t size = strlen(wanted);
     if (lab_is_shortened(text, wanted))
-        return question->frame->has_old_conditions || has_checksums(wanted, checksums);
+        return query->frame->has_old_conditions || has_checksums(wanted, checksums);
     return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
 }
 
-static bool leads(const struct question *question)
+static bool leads(const struct query *query)
 {
-    int leader = condition_leader(question->frame);
-    return leader != LAB_NOBODY && (question->member == LAB_NOBODY || question->member == leader);
+    int leader = condition_leader(query->frame);
+    return leader != LAB_NOBODY && (query->member == LAB_NOBODY || query->member == leader);
 }
 
-static bool has_majority(const struct question *question)
+static bool has_majority(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->members; i++)
-        if (is_awake(&question->frame->member[i]) && has_majority_around(question->frame, i)) return true;
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (is_awake(&query->frame->member[i]) && has_majority_around(query->frame, i)) return true;
     return false;
 }
 
@@ -161,9 +161,9 @@ static bool is_quiet(const struct lab_frame *frame)
            3 * frame->settings.latency >= frame->settings.heartbeat;
 }
 
-static bool are_same(const struct question *question)
+static bool are_same(const struct query *query)
 {
-    const struct lab_frame *frame = question->frame;
+    const struct lab_frame *frame = query->frame;
     int leader = condition_leader(frame);
     if (leader == LAB_NOBODY) return false;
     if (frame->behaviour == LAB_PAPER) return has_caught_up(frame, true);
@@ -177,121 +177,119 @@ static bool are_same(const struct question *question)
     return true;
 }
 
-static bool is_settled(const struct question *question)
+static bool is_settled(const struct query *query)
 {
-    const struct lab_frame *frame = question->frame;
+    const struct lab_frame *frame = query->frame;
     for (size_t i = 0; i < frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
         if (is_awake(member) && member->is_prompted && (member->is_voter || member->is_learner)) return false;
     }
     if (frame->behaviour == LAB_PAPER)
         return is_quiet(frame) && (frame->settings.is_without_raft || has_caught_up(frame, false));
-    return frame->message_count == 0 && are_same(question);
+    return frame->message_count == 0 && are_same(query);
 }
 
-static bool has_role(const struct question *question, enum raft_role role)
+static bool has_role(const struct query *query, enum raft_role role)
 {
-    for (size_t i = 0; i < question->frame->members; i++) {
-        const struct lab_member *member = &question->frame->member[i];
-        if (concerns(question, i) && is_awake(member) && member->role == role) return true;
+    for (size_t i = 0; i < query->frame->members; i++) {
+        const struct lab_member *member = &query->frame->member[i];
+        if (concerns(query, i) && is_awake(member) && member->role == role) return true;
     }
     return false;
 }
 
-static bool believes_to_lead(const struct question *question)
+static bool believes_to_lead(const struct query *query)
 {
-    return has_role(question, RAFT_LEADER);
+    return has_role(query, RAFT_LEADER);
 }
 
-static bool is_candidate(const struct question *question)
+static bool is_candidate(const struct query *query)
 {
-    return has_role(question, RAFT_CANDIDATE);
+    return has_role(query, RAFT_CANDIDATE);
 }
 
-static bool follows(const struct question *question)
+static bool follows(const struct query *query)
 {
-    return question->frame->member[question->member].leader == question->other;
+    return query->frame->member[query->member].leader == query->other;
 }
 
-static bool is_up(const struct question *question)
+static bool is_up(const struct query *query)
 {
-    return is_awake(&question->frame->member[question->member]);
+    return is_awake(&query->frame->member[query->member]);
 }
 
-static bool is_down(const struct question *question)
+static bool is_down(const struct query *query)
 {
-    if (question->member != LAB_NOBODY) return question->frame->member[question->member].life == LAB_DOWN;
-    for (size_t i = 0; i < question->frame->members; i++)
-        if (question->frame->member[i].life == LAB_DOWN) return true;
+    if (query->member != LAB_NOBODY) return query->frame->member[query->member].life == LAB_DOWN;
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (query->frame->member[i].life == LAB_DOWN) return true;
     return false;
 }
 
-static bool is_frozen(const struct question *question)
+static bool is_frozen(const struct query *query)
 {
-    return question->frame->member[question->member].life == LAB_FROZEN;
+    return query->frame->member[query->member].life == LAB_FROZEN;
 }
 
-static bool is_cut(const struct question *question)
+static bool is_cut(const struct query *query)
 {
-    const struct lab_frame *frame = question->frame;
-    const struct question other = {.frame = frame,
-                                   .member = question->other,
-                                   .any_follower =
-                                       question->any_other_follower && !frame->has_old_conditions};
+    const struct lab_frame *frame = query->frame;
+    const struct query other = {.frame = frame,
+                                .member = query->other,
+                                .any_follower = query->any_other_follower && !frame->has_old_conditions};
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < frame->members; k++) {
-            if (!concerns(question, i)) continue;
+            if (!concerns(query, i)) continue;
             if (!concerns(&other, k)) continue;
             if (frame->cut[i][k] || frame->cut[k][i]) return true;
         }
     return false;
 }
 
-static bool is_alone(const struct question *question)
+static bool is_alone(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->members; i++) {
-        if (question->any_follower && question->frame->has_old_conditions && (int)i != question->member)
-            continue;
+    for (size_t i = 0; i < query->frame->members; i++) {
+        if (query->any_follower && query->frame->has_old_conditions && (int)i != query->member) continue;
         size_t heard = 0;
-        for (size_t k = 0; k < question->frame->members; k++)
-            heard += k != i && lab_are_linked(question->frame, i, k);
-        if (heard == 0 && concerns(question, i)) return true;
+        for (size_t k = 0; k < query->frame->members; k++)
+            heard += k != i && lab_are_linked(query->frame, i, k);
+        if (heard == 0 && concerns(query, i)) return true;
     }
     return false;
 }
 
 /* Whether the member's key space has the pair, such as "x=1". */
-static bool has_applied(const struct question *question)
+static bool has_applied(const struct query *query)
 {
-    const struct lab_member *member = &question->frame->member[question->member];
+    const struct lab_member *member = &query->frame->member[query->member];
     for (size_t i = 0; i < LAB_KEYS_MAX; i++) {
         const struct lab_key *key = &member->keys[i];
         char pair[2 * LAB_TEXT];
         if (key->key[0] == 0) break;
         snprintf(pair, sizeof(pair), "%s=%s", key->key, key->value);
-        if (lab_is_shortened(key->key, question->text) ? has_checksums(question->text, key->checksums)
-                                                       : is_text(question, pair, key->checksums))
+        if (lab_is_shortened(key->key, query->text) ? has_checksums(query->text, key->checksums)
+                                                    : is_text(query, pair, key->checksums))
             return true;
     }
     return false;
 }
 
-static bool has_logged(const struct question *question)
+static bool has_logged(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->members; i++) {
-        const struct lab_member *member = &question->frame->member[i];
-        if (!concerns(question, i)) continue;
+    for (size_t i = 0; i < query->frame->members; i++) {
+        const struct lab_member *member = &query->frame->member[i];
+        if (!concerns(query, i)) continue;
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++)
             if (member->entries[k].term != 0 &&
-                is_text(question, member->entries[k].text, member->entries[k].checksums))
+                is_text(query, member->entries[k].text, member->entries[k].checksums))
                 return true;
     }
     return false;
 }
 
-static bool is_committed(const struct question *question)
+static bool is_committed(const struct query *query)
 {
-    const struct lab_frame *frame = question->frame;
+    const struct lab_frame *frame = query->frame;
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             const struct lab_entry *entry = &frame->member[i].entries[k];
@@ -299,109 +297,108 @@ static bool is_committed(const struct question *question)
             bool is_known = frame->behaviour == LAB_PAPER ? entry->is_committed
                                                           : frame->first_entry + k <= frame->member[i].commit;
             if (entry->term == 0 || !is_known) continue;
-            if (is_text(question, entry->text, entry->checksums)) return true;
+            if (is_text(query, entry->text, entry->checksums)) return true;
         }
     for (size_t i = 0; i < frame->older_count; i++)
-        if (is_text(question, frame->older[i].text, frame->older[i].checksums)) return true;
+        if (is_text(query, frame->older[i].text, frame->older[i].checksums)) return true;
     return false;
 }
 
-static bool is_answered(const struct question *question)
+static bool is_answered(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->note_count; i++) {
-        const struct lab_note *note = &question->frame->notes[i];
+    for (size_t i = 0; i < query->frame->note_count; i++) {
+        const struct lab_note *note = &query->frame->notes[i];
         if (note->kind == LAB_NOTE_ANSWER)
-            return concerns(question, (size_t)note->member) && strstr(note->text, question->text) != NULL;
+            return concerns(query, (size_t)note->member) && strstr(note->text, query->text) != NULL;
     }
     return false;
 }
 
-static bool waits(const struct question *question)
+static bool waits(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->call_count; i++) {
-        const struct lab_call *call = &question->frame->calls[i];
-        if (call->state == LAB_CALL_WAITS && concerns(question, (size_t)call->member)) return true;
+    for (size_t i = 0; i < query->frame->call_count; i++) {
+        const struct lab_call *call = &query->frame->calls[i];
+        if (call->state == LAB_CALL_WAITS && concerns(query, (size_t)call->member)) return true;
     }
     return false;
 }
 
-static bool has_told(const struct question *question)
+static bool has_told(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->call_count; i++) {
-        const struct lab_call *call = &question->frame->calls[i];
+    for (size_t i = 0; i < query->frame->call_count; i++) {
+        const struct lab_call *call = &query->frame->calls[i];
         if (call->state == LAB_CALL_OK && strncmp(call->asked, "put ", 4) == 0 &&
-            is_text(question, call->asked + 4, call->checksums))
+            is_text(query, call->asked + 4, call->checksums))
             return true;
     }
     return false;
 }
 
 /* The argument "2 3" means the entry with index 2 and term 3. */
-static bool has_entry(const struct question *question)
+static bool has_entry(const struct query *query)
 {
     char *rest;
-    const struct lab_frame *frame = question->frame;
-    uint64_t index = strtoull(question->text, &rest, 10), term = strtoull(rest, NULL, 10);
+    const struct lab_frame *frame = query->frame;
+    uint64_t index = strtoull(query->text, &rest, 10), term = strtoull(rest, NULL, 10);
     if (index < frame->first_entry || index - frame->first_entry >= LAB_ENTRIES_MAX) return false;
-    uint64_t own = frame->member[question->member].entries[index - frame->first_entry].term;
+    uint64_t own = frame->member[query->member].entries[index - frame->first_entry].term;
     return own != 0 && (term == 0 || own == term);
 }
 
-static bool is_sending(const struct question *question)
+static bool is_sending(const struct query *query)
 {
-    for (size_t i = 0; i < lab_messages_shown(question->frame); i++) {
-        const struct lab_message *message = &question->frame->messages[i];
-        if (message->is_routine || !concerns(question, (size_t)message->from)) continue;
-        if (question->other == LAB_NOBODY || question->other == message->to) return true;
+    for (size_t i = 0; i < lab_messages_shown(query->frame); i++) {
+        const struct lab_message *message = &query->frame->messages[i];
+        if (message->is_routine || !concerns(query, (size_t)message->from)) continue;
+        if (query->other == LAB_NOBODY || query->other == message->to) return true;
     }
     return false;
 }
 
-static bool is_broken(const struct question *question)
+static bool is_broken(const struct query *query)
 {
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        if (question->frame->violations[i].is_broken &&
-            (*question->text == 0 || strcmp(question->text, lab_property_name(i)) == 0))
+        if (query->frame->violations[i].is_broken &&
+            (*query->text == 0 || strcmp(query->text, lab_property_name(i)) == 0))
             return true;
     return false;
 }
 
-static bool is_off(const struct question *question)
+static bool is_off(const struct query *query)
 {
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
-        if ((question->frame->rules_off >> i & 1) != 0 &&
-            (*question->text == 0 || strcmp(question->text, lab_rule_name(i)) == 0))
+        if ((query->frame->rules_off >> i & 1) != 0 &&
+            (*query->text == 0 || strcmp(query->text, lab_rule_name(i)) == 0))
             return true;
     return false;
 }
 
-static bool is_joint(const struct question *question)
+static bool is_joint(const struct query *query)
 {
-    return question->frame->is_joint;
+    return query->frame->is_joint;
 }
 
-static bool is_fenced(const struct question *question)
+static bool is_fenced(const struct query *query)
 {
-    return question->frame->member[question->member].is_fenced;
+    return query->frame->member[query->member].is_fenced;
 }
 
-static bool has_begun(const struct question *question)
+static bool has_begun(const struct query *query)
 {
-    return question->frame->tally.has_begun;
+    return query->frame->tally.has_begun;
 }
 
-static bool has_uncommitted(const struct question *question)
+static bool has_uncommitted(const struct query *query)
 {
-    for (size_t i = 0; i < question->frame->members; i++)
-        if (concerns(question, i) && question->frame->member[i].last > question->frame->member[i].commit)
-            return true;
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (concerns(query, i) && query->frame->member[i].last > query->frame->member[i].commit) return true;
     return false;
 }
 
 /* Whether the candidates of one term share all votes, and none of them has a majority. */
-static bool is_split(const struct question *question)
+static bool is_split(const struct query *query)
 {
-    const struct lab_frame *frame = question->frame;
+    const struct lab_frame *frame = query->frame;
     uint64_t term = 0;
     size_t candidates = 0, votes = 0, most = 0;
     for (size_t i = 0; i < frame->members; i++)
@@ -417,66 +414,66 @@ static bool is_split(const struct question *question)
     return candidates > 1 && votes == lab_voter_count(frame) && most <= lab_voter_count(frame) / 2;
 }
 
-static bool has_term(const struct question *question)
+static bool has_term(const struct query *query)
 {
-    uint64_t wanted = strtoull(question->text, NULL, 10);
-    for (size_t i = 0; i < question->frame->members; i++)
-        if (question->frame->member[i].term >= wanted) return true;
+    uint64_t wanted = strtoull(query->text, NULL, 10);
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (query->frame->member[i].term >= wanted) return true;
     return false;
 }
 
-static bool has_voters(const struct question *question)
+static bool has_voters(const struct query *query)
 {
-    int leader = condition_leader(question->frame);
-    return leader != LAB_NOBODY && lab_voter_count(question->frame) == strtoull(question->text, NULL, 10);
+    int leader = condition_leader(query->frame);
+    return leader != LAB_NOBODY && lab_voter_count(query->frame) == strtoull(query->text, NULL, 10);
 }
 
-static bool is_learning(const struct question *question)
+static bool is_learning(const struct query *query)
 {
-    return question->frame->member[question->member].is_learner;
+    return query->frame->member[query->member].is_learner;
 }
 
-static bool is_removed(const struct question *question)
+static bool is_removed(const struct query *query)
 {
-    return question->frame->member[question->member].life == LAB_REMOVED;
+    return query->frame->member[query->member].life == LAB_REMOVED;
 }
 
-static bool is_sending_snapshot(const struct question *question)
+static bool is_sending_snapshot(const struct query *query)
 {
-    for (size_t i = 0; i < lab_messages_shown(question->frame); i++)
-        if (question->frame->messages[i].type == RAFT_SNAP) return true;
+    for (size_t i = 0; i < lab_messages_shown(query->frame); i++)
+        if (query->frame->messages[i].type == RAFT_SNAP) return true;
     return false;
 }
 
-static bool has_pre_vote(const struct question *question)
+static bool has_pre_vote(const struct query *query)
 {
-    return question->frame->pre_vote;
+    return query->frame->pre_vote;
 }
 
-static bool has_check_quorum(const struct question *question)
+static bool has_check_quorum(const struct query *query)
 {
-    return question->frame->check_quorum;
+    return query->frame->check_quorum;
 }
 
-static bool is_electable(const struct question *question)
+static bool is_electable(const struct query *query)
 {
-    return lab_chance_of(question->frame, (size_t)question->member).can_win;
+    return lab_electability_of(query->frame, (size_t)query->member).can_win;
 }
 
-static bool is_safe(const struct question *question)
+static bool is_safe(const struct query *query)
 {
-    struct lab_safe safe = lab_safe_entries(question->frame);
-    struct question own = *question;
-    uint64_t index = strtoull(question->text, NULL, 10);
+    struct lab_safe safe = lab_safe_entries(query->frame);
+    struct query own = *query;
+    uint64_t index = strtoull(query->text, NULL, 10);
     for (own.member = 0; own.member < (int)own.frame->members; own.member++)
         if (index <= safe.up_to[own.member] && (has_entry(&own) || strchr(own.text, ' ') == NULL))
             return true;
     return false;
 }
 
-static bool is_impossible(const struct question *question)
+static bool is_impossible(const struct query *query)
 {
-    return question->frame->flaw_count > 0;
+    return query->frame->flaw_count > 0;
 }
 
 /* Finds a rule of figure 2 by its name. Returns LAB_STEPS if there is none. */
@@ -487,58 +484,56 @@ static enum lab_step step_called(const char *name)
     return step;
 }
 
-static bool has_fired(const struct question *question)
+static bool has_fired(const struct query *query)
 {
-    return (question->frame->fired >> step_called(question->text) & 1) != 0;
+    return (query->frame->fired >> step_called(query->text) & 1) != 0;
 }
 
 /* ---- quantities, which are compared with a number ---- */
 
-static uint64_t last_of(const struct question *question)
+static uint64_t last_of(const struct query *query)
 {
-    return question->frame->member[question->member].last;
+    return query->frame->member[query->member].last;
 }
 
-static uint64_t next_of(const struct question *question)
+static uint64_t next_of(const struct query *query)
 {
-    int leader = condition_newest_leader(question->frame);
-    return leader == LAB_NOBODY ? 0 : question->frame->member[leader].progress[question->member].next;
+    int leader = condition_newest_leader(query->frame);
+    return leader == LAB_NOBODY ? 0 : query->frame->member[leader].progress[query->member].next;
 }
 
-static uint64_t match_of(const struct question *question)
+static uint64_t match_of(const struct query *query)
 {
-    int leader = condition_newest_leader(question->frame);
-    return leader == LAB_NOBODY ? 0 : question->frame->member[leader].progress[question->member].match;
+    int leader = condition_newest_leader(query->frame);
+    return leader == LAB_NOBODY ? 0 : query->frame->member[leader].progress[query->member].match;
 }
 
-static uint64_t members(const struct question *question)
+static uint64_t members(const struct query *query)
 {
-    return question->frame->members;
+    return query->frame->members;
 }
 
-static uint64_t term_of(const struct question *question)
+static uint64_t term_of(const struct query *query)
 {
     uint64_t term = 0;
-    for (size_t i = 0; i < question->frame->members; i++)
-        if (concerns(question, i) && question->frame->member[i].term > term)
-            term = question->frame->member[i].term;
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (concerns(query, i) && query->frame->member[i].term > term) term = query->frame->member[i].term;
     return term;
 }
 
-static uint64_t commit_of(const struct question *question)
+static uint64_t commit_of(const struct query *query)
 {
-    return question->member == LAB_NOBODY ? question->frame->committed
-                                          : question->frame->member[question->member].commit;
+    return query->member == LAB_NOBODY ? query->frame->committed : query->frame->member[query->member].commit;
 }
 
-static uint64_t actions(const struct question *question)
+static uint64_t actions(const struct query *query)
 {
-    const struct lab_tally *tally = &question->frame->tally;
+    const struct lab_tally *tally = &query->frame->tally;
     uint64_t count = 0;
     for (size_t i = 0; i < tally->kinds; i++) {
         size_t size = strlen(tally->used[i].command);
-        bool is_named = *question->text == 0;
-        for (const char *name = question->text; *name != 0 && !is_named; name += strspn(name, ", ")) {
+        bool is_named = *query->text == 0;
+        for (const char *name = query->text; *name != 0 && !is_named; name += strspn(name, ", ")) {
             is_named = strcspn(name, ", ") == size && strncmp(name, tally->used[i].command, size) == 0;
             name += strcspn(name, ", ");
         }
@@ -547,14 +542,14 @@ static uint64_t actions(const struct question *question)
     return count;
 }
 
-static uint64_t other_actions(const struct question *question)
+static uint64_t other_actions(const struct query *query)
 {
-    return actions(&(const struct question){.frame = question->frame, .text = ""}) - actions(question);
+    return actions(&(const struct query){.frame = query->frame, .text = ""}) - actions(query);
 }
 
-static uint64_t seconds(const struct question *question)
+static uint64_t seconds(const struct query *query)
 {
-    return (uint64_t)((question->frame->now - question->frame->tally.since) / SECOND);
+    return (uint64_t)((query->frame->now - query->frame->tally.since) / SECOND);
 }
 
 /* ---- the table ---- */
@@ -591,8 +586,8 @@ static bool takes_rest(char argument)
 
 static const struct condition {
     const char *name, *arguments;
-    bool (*test)(const struct question *question);
-    uint64_t (*measure)(const struct question *question);
+    bool (*test)(const struct query *query);
+    uint64_t (*measure)(const struct query *query);
     enum lab_text is, is_not, help;
     enum lab_text are; /* the plural text; SAY_NOTHING: `count` does not accept the condition */
 } conditions[] = {
@@ -691,7 +686,7 @@ struct part {
     bool is_negated, counts;
     const struct comparison *comparison; /* NULL: the part compares no number */
     uint64_t number;
-    struct question question;
+    struct query query;
     const char *member, *other; /* the members' names as typed; NULL: not given */
     bool is_about_nobody;       /* the part names a member that does not exist at present */
 };
@@ -737,7 +732,7 @@ static struct error *read_text(struct part *part, char kind, const char *text)
         is_known = is_known || (kind == 'r' && strcmp(text, lab_rule_name(i)) == 0);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         is_known = is_known || (kind == 'p' && strcmp(text, lab_property_name(i)) == 0);
-    part->question.text = text;
+    part->query.text = text;
     if (!is_known) return kind == 'r' ? lab_no_rule(text, text) : lab_no_property(text);
     return isupper((unsigned char)kind) && *text == 0
                ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name)
@@ -747,7 +742,7 @@ static struct error *read_text(struct part *part, char kind, const char *text)
 static struct error *read_arguments(struct part *part, char *rest)
 {
     const struct condition *condition = part->condition;
-    struct question *question = &part->question;
+    struct query *query = &part->query;
     for (const char *argument = condition->arguments + part->counts; *argument != 0; argument++) {
         if (takes_rest(*argument)) return read_text(part, *argument, rest);
         /* An optional member before a text is present if the word is the name of a member. */
@@ -757,20 +752,19 @@ static struct error *read_arguments(struct part *part, char *rest)
         if (*word == 0 && islower((unsigned char)*argument)) return NULL;
         if (!condition_is_member_name(word))
             return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBER, condition->name, word);
-        int member = condition_member(word, question->frame);
+        int member = condition_member(word, query->frame);
         part->is_about_nobody = part->is_about_nobody || member == LAB_NOBODY;
-        *(is_first ? &question->member : &question->other) = member;
+        *(is_first ? &query->member : &query->other) = member;
         *(is_first ? &part->member : &part->other) = word;
-        if (*argument == 'm') question->any_follower = strcmp(word, "follower") == 0;
-        if (*argument == 'o') question->any_other_follower = strcmp(word, "follower") == 0;
+        if (*argument == 'm') query->any_follower = strcmp(word, "follower") == 0;
+        if (*argument == 'o') query->any_other_follower = strcmp(word, "follower") == 0;
     }
     return *rest == 0 ? NULL : lab_error(ERROR_INVALID, SAY_TAKES_NO, condition->name, rest);
 }
 
 static struct error *read_part(char *text, const struct lab_frame *frame, struct part *part)
 {
-    *part =
-        (struct part){.question = {.frame = frame, .member = LAB_NOBODY, .other = LAB_NOBODY, .text = ""}};
+    *part = (struct part){.query = {.frame = frame, .member = LAB_NOBODY, .other = LAB_NOBODY, .text = ""}};
     for (size_t size = strlen(text); size > 0 && text[size - 1] == ' '; size--) text[size - 1] = 0;
     const char *name = next_word(&text);
     part->is_negated = strcmp(name, "not") == 0;
@@ -795,13 +789,12 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
 
 static bool part_holds(const struct part *part)
 {
-    struct question question = part->question;
+    struct query query = part->query;
     if (part->is_about_nobody) return false;
-    if (part->comparison == NULL) return part->condition->test(&question) != part->is_negated;
-    uint64_t value = part->counts ? 0 : part->condition->measure(&question);
-    for (question.member = 0; part->counts && question.member < (int)question.frame->members;
-         question.member++)
-        value += part->condition->test(&question);
+    if (part->comparison == NULL) return part->condition->test(&query) != part->is_negated;
+    uint64_t value = part->counts ? 0 : part->condition->measure(&query);
+    for (query.member = 0; part->counts && query.member < (int)query.frame->members; query.member++)
+        value += part->condition->test(&query);
     const struct comparison *comparison = part->comparison;
     return (value < part->number    ? comparison->if_less
             : value == part->number ? comparison->if_equal
@@ -818,7 +811,7 @@ static const char *said_member(const char *name, enum lab_text otherwise)
 /* Puts a condition's text argument into words: "x=" becomes any value of x, and an optional text gets brackets. */
 static void say_text(const struct part *part, struct buf *out)
 {
-    const char *text = part->question.text;
+    const char *text = part->query.text;
     size_t size = strlen(text);
     if (strpbrk(part->condition->arguments, "arp") != NULL) {
         if (size > 0) lab_say(out, SAY_IN_BRACKETS, text);
@@ -881,8 +874,8 @@ static char *split_at(char *text, const char *word)
 }
 
 /* Evaluates a condition. Describes its parts in `out` (may be NULL): all of them, or those that do not hold. */
-static struct error *go_through(const char *text, const struct lab_frame *frame, bool *holds, struct buf *out,
-                                bool says_all)
+static struct error *evaluate(const char *text, const struct lab_frame *frame, bool *holds, struct buf *out,
+                              bool says_all)
 {
     char copy[CONDITION_MAX];
     if ((size_t)snprintf(copy, sizeof(copy), "%s", text) >= sizeof(copy))
@@ -911,7 +904,7 @@ static struct error *go_through(const char *text, const struct lab_frame *frame,
 
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
 {
-    return go_through(text, frame, holds, NULL, false);
+    return evaluate(text, frame, holds, NULL, false);
 }
 
 bool condition_holds(const struct lab_frame *frame, const char *text)
@@ -949,7 +942,7 @@ static bool is_possible(char kind, const char *text)
 /* Detects a contradiction such as "down leader": "leader" and "follower" name only running members. */
 static bool is_about_stopped_role(const struct part *part)
 {
-    bool (*test)(const struct question *question) = part->condition->test;
+    bool (*test)(const struct query *query) = part->condition->test;
     bool is_stopped = part->is_negated
                           ? test == is_up
                           : test == is_down || test == is_frozen || test == is_fenced || test == is_removed;
@@ -960,7 +953,7 @@ static bool is_about_stopped_role(const struct part *part)
 static struct error *check_part(const struct part *part, size_t most,
                                 struct error *(*check_action)(const char *name))
 {
-    const char *arguments = part->condition->arguments, *text = part->question.text;
+    const char *arguments = part->condition->arguments, *text = part->query.text;
     const char *const named[] = {part->member, part->other},
                       *last = arguments + strlen(arguments) - (*arguments != 0);
     for (size_t i = 0; i < 2; i++)
@@ -1010,7 +1003,7 @@ struct error *condition_check(const char *text, size_t most, struct error *(*che
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out)
 {
     bool holds;
-    error_free(go_through(text, frame, &holds, out, false));
+    error_free(evaluate(text, frame, &holds, out, false));
 }
 
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out)
@@ -1023,5 +1016,5 @@ void condition_say(const char *text, const struct lab_frame *frame, struct buf *
         error_free(condition_test(choice, frame, &holds));
         if (holds) text = choice;
     }
-    error_free(go_through(text, frame, &holds, out, true));
+    error_free(evaluate(text, frame, &holds, out, true));
 }

@@ -32,11 +32,11 @@ size_t lab_member_fields(const struct lab_frame *frame, size_t member,
 {
     const struct lab_member *shown = &frame->member[member];
     bool is_down = shown->life > LAB_FROZEN;
-    bool has_remains = is_down && frame->behaviour == LAB_ETCD && !frame->is_live;
-    int vote = has_remains ? shown->stored_vote : shown->vote;
+    bool shows_disk = is_down && frame->behaviour == LAB_ETCD && !frame->is_live;
+    int vote = shows_disk ? shown->stored_vote : shown->vote;
     size_t count = 0;
 
-    fields[count++] = field("currentTerm", LAB_NUMBER(has_remains ? shown->stored_term : shown->term));
+    fields[count++] = field("currentTerm", LAB_NUMBER(shows_disk ? shown->stored_term : shown->term));
     fields[count++] = field("votedFor", vote == LAB_NOBODY ? "null" : lab_name(vote));
     if (is_down) return count;
 

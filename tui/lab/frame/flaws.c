@@ -1,6 +1,6 @@
 /* Finds flaws in a state that the user has typed: reasons why Raft could never reach it. */
 #include "tui/lab/frame/analysis.h"
-#include "tui/lab/frame/logs.h"
+#include "tui/lab/frame/log_compare.h"
 #include "tui/lab/words/words.h"
 
 struct findings {
@@ -89,7 +89,7 @@ static void check_against_leader(struct findings *findings, int number, int lead
 static void check_pairs(struct findings *findings)
 {
     const struct lab_frame *frame = findings->frame;
-    unsigned blamed = 0, witnesses = 0;
+    unsigned blamed = 0, accepted = 0;
     for (size_t i = 0; i < findings->count; i++)
         if (findings->flaws[i].kind <= LAB_FLAW_TERM_FALLS) blamed |= 1u << findings->flaws[i].member;
 
@@ -99,10 +99,10 @@ static void check_pairs(struct findings *findings)
         if (leads != (turn < (int)frame->members)) continue;
 
         for (int other = 0; other < (int)frame->members; other++) {
-            if (fits && lab_has(witnesses, other)) fits = check_fork(findings, member, other);
+            if (fits && lab_has(accepted, other)) fits = check_fork(findings, member, other);
             if (leads) check_against_leader(findings, other, member);
         }
-        if (fits) witnesses |= 1u << member;
+        if (fits) accepted |= 1u << member;
     }
 }
 

@@ -221,8 +221,8 @@ struct lab_frame {
     int fired_by;   /* the member that applied the rules in `fired` */
     struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why the last typed state cannot occur */
     size_t flaw_count;
-    bool is_typed;    /* nothing has happened since a state was typed */
-    bool was_spoiled; /* a rule was off, or a disk or a matchIndex was corrupted */
+    bool is_typed;      /* nothing has happened since a state was typed */
+    bool was_corrupted; /* a rule was off, or a disk or a matchIndex was corrupted */
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */
     bool is_checked;    /* the safety properties are checked in this run */

@@ -8,10 +8,10 @@
 
 #define IN_MS(time) LAB_NUMBER((time) / MILLISECOND)
 
-const struct lab_settings lab_usual_settings = {.timeout_min = SECOND,
-                                                .timeout_max = 2 * SECOND,
-                                                .heartbeat = 100 * MILLISECOND,
-                                                .latency = 20 * MILLISECOND};
+const struct lab_settings lab_default_settings = {.timeout_min = SECOND,
+                                                  .timeout_max = 2 * SECOND,
+                                                  .heartbeat = 100 * MILLISECOND,
+                                                  .latency = 20 * MILLISECOND};
 
 /* Adds a mode. `value` fills the placeholder in `text`; `undo` lists the words of the command that ends the mode. */
 static void add(struct lab_modes *modes, enum lab_text text, const char *value, const char *const *undo)
@@ -30,7 +30,7 @@ static void add(struct lab_modes *modes, enum lab_text text, const char *value, 
 
 static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes)
 {
-    const struct lab_settings *usual = &lab_usual_settings;
+    const struct lab_settings *usual = &lab_default_settings;
     if (set->is_without_raft) add(modes, SAY_RULE_IS_OFF, "Raft", LAB_LIST("behaviour paper"));
     if (set->steps_down_early) add(modes, SAY_EXITS_EARLY, NULL, LAB_LIST("early-exit off"));
     if (set->has_no_op) add(modes, SAY_MODE_NO_OP, NULL, LAB_LIST("no-op off"));

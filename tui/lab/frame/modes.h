@@ -9,7 +9,7 @@ enum { LAB_MODES_MAX = LAB_RULES + 16 };
 
 /* The default settings. The timers are etcd's. Messages are slow enough to be seen in flight, and fast enough for
  * elections to succeed. */
-extern const struct lab_settings lab_usual_settings;
+extern const struct lab_settings lab_default_settings;
 
 struct lab_modes {
     struct lab_mode {

@@ -344,7 +344,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
                                        {"answer", buf_string(&answer)},
                                        {"message", lab_text(kinds[note->type].name)}};
     /* The server answers in English, so other languages get a short translated form where there is one. */
-    bool is_quoted = lab_spoken() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
+    bool is_quoted = lab_current_language() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
                      note->call.state == LAB_CALL_FAILED;
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
     if (note->kind == LAB_NOTE_REMOVED && frame->behaviour == LAB_PAPER) text = SAY_NOTE_SHUT_DOWN;

@@ -20,7 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOOK_INTERVAL (300 * MILLISECOND)
+#define POLL_INTERVAL (300 * MILLISECOND)
 #define TURN          (5 * MILLISECOND)
 #define ANSWER_TIME   (2 * SECOND)  /* the timeout for polling a member's state */
 #define CLIENT_TIME   (10 * SECOND) /* the timeout for the user's requests */
@@ -44,7 +44,7 @@ struct live {
     struct live_member members[LAB_MEMBERS_MAX];
     struct process processes[LAB_MEMBERS_MAX];
     size_t count;
-    int64_t began, next_look;
+    int64_t began, next_poll;
     struct lab_notes notes;
     unsigned numbers; /* counts puts without a value, which store the next number */
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
@@ -116,7 +116,7 @@ static void read_log(struct live_member *member)
 
 /* ---- polling the members ---- */
 
-static struct client_call_options bounded(const struct live_member *member, int64_t time)
+static struct client_call_options call_options(const struct live_member *member, int64_t time)
 {
     return (struct client_call_options){.endpoint = member->process->client_url,
                                         .deadline = client_deadline_after(time)};
@@ -161,7 +161,7 @@ static void on_keys(void *context, struct client_reply *reply)
 
 static void ask(struct live_member *member)
 {
-    struct client_call_options options = bounded(member, ANSWER_TIME);
+    struct client_call_options options = call_options(member, ANSWER_TIME);
     if (!member->asks_status) {
         Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
         member->asks_status = true;
@@ -177,7 +177,7 @@ static void ask(struct live_member *member)
     }
 }
 
-static void look(struct live *live)
+static void poll_members(struct live *live)
 {
     uint64_t committed = live->committed;
     client_connect_now(live->client);
@@ -199,9 +199,9 @@ static void look(struct live *live)
 static void let_pass(struct live *live)
 {
     int64_t now = clock_monotonic();
-    if (now >= live->next_look) {
-        live->next_look = now + LOOK_INTERVAL;
-        look(live);
+    if (now >= live->next_poll) {
+        live->next_poll = now + POLL_INTERVAL;
+        poll_members(live);
     }
     for (int64_t end = now + TURN; now < end; now = clock_monotonic()) loop_run_once(live->loop, end - now);
 }
@@ -365,7 +365,7 @@ static struct error *run_restart(struct live *live, struct lab_words *words)
 }
 
 /* A request of the user that has no answer yet. */
-struct question {
+struct pending_call {
     struct live *live;
     int member;
     char asked[LAB_ANSWER];
@@ -373,32 +373,31 @@ struct question {
 
 static void on_answer(void *context, struct client_reply *reply)
 {
-    struct question *question = context;
+    struct pending_call *call = context;
     struct buf text = {0};
     const Etcdserverpb__RangeResponse *range = (const void *)reply->response;
     bool is_range = range != NULL && range->base.descriptor == &etcdserverpb__range_response__descriptor;
-    buf_printf(&text, "%s: ", question->asked);
+    buf_printf(&text, "%s: ", call->asked);
     if (reply->error != NULL)
         buf_append_string(&text, reply->error->message);
     else if (is_range && range->n_kvs > 0)
         buf_append_bytes(&text, message_bytes(range->kvs[0]->value));
     else
         buf_append_string(&text, is_range ? "no such key" : "OK");
-    snprintf(note(question->live, LAB_NOTE_ANSWER, question->member)->text, LAB_ANSWER, "%s",
-             buf_string(&text));
+    snprintf(note(call->live, LAB_NOTE_ANSWER, call->member)->text, LAB_ANSWER, "%s", buf_string(&text));
     buf_deinit(&text);
-    free(question);
+    free(call);
 }
 
-static void ask_for_class(struct live_member *member, enum client_rpc rpc, const ProtobufCMessage *request,
-                          const char *asked)
+static void send_request(struct live_member *member, enum client_rpc rpc, const ProtobufCMessage *request,
+                         const char *asked)
 {
-    struct question *question = mem_zalloc(1, sizeof(*question));
-    struct client_call_options options = bounded(member, CLIENT_TIME);
-    question->live = member->live;
-    question->member = (int)(member - member->live->members);
-    snprintf(question->asked, sizeof(question->asked), "%s", asked);
-    client_call(member->live->client, rpc, request, &options, on_answer, question);
+    struct pending_call *call = mem_zalloc(1, sizeof(*call));
+    struct client_call_options options = call_options(member, CLIENT_TIME);
+    call->live = member->live;
+    call->member = (int)(member - member->live->members);
+    snprintf(call->asked, sizeof(call->asked), "%s", asked);
+    client_call(member->live->client, rpc, request, &options, on_answer, call);
 }
 
 static struct error *run_put(struct live *live, struct lab_words *words)
@@ -413,7 +412,7 @@ static struct error *run_put(struct live *live, struct lab_words *words)
     put.key = message_binary(bytes_from_string(request.key));
     put.value = message_binary(bytes_from_string(request.value == NULL ? number : request.value));
     snprintf(asked, sizeof(asked), "put %s=%s", request.key, request.value == NULL ? number : request.value);
-    ask_for_class(member, CLIENT_PUT, &put.base, asked);
+    send_request(member, CLIENT_PUT, &put.base, asked);
     return NULL;
 }
 
@@ -428,7 +427,7 @@ static struct error *run_get(struct live *live, struct lab_words *words)
     range.key = message_binary(bytes_from_string(request.key));
     range.serializable = request.serializable;
     snprintf(asked, sizeof(asked), "%s %s", request.serializable ? "get --serializable" : "get", request.key);
-    ask_for_class(member, CLIENT_RANGE, &range.base, asked);
+    send_request(member, CLIENT_RANGE, &range.base, asked);
     return NULL;
 }
 
@@ -439,7 +438,7 @@ static struct error *run_transfer(struct live *live, struct lab_words *words)
     TRY(find_member(live, lab_word(words, 0), &to));
     TRY(find_member(live, "leader", &leader));
     move.targetid = to->id;
-    ask_for_class(leader, CLIENT_MOVE_LEADER, &move.base, "transfer");
+    send_request(leader, CLIENT_MOVE_LEADER, &move.base, "transfer");
     return NULL;
 }
 

@@ -55,7 +55,7 @@ static bool is_below(const char *path, const char *folder)
 }
 
 /* Whether this is an etcd with its data below the folder. */
-static bool look_at(pid_t pid, const char *folder, struct process *process)
+static bool read_member(pid_t pid, const char *folder, struct process *process)
 {
     char relative[2 * PATH_MAX];
     *process = (struct process){.pid = pid};
@@ -105,7 +105,7 @@ struct error *processes_find(const char *folder, struct process *processes, size
     *count = 0;
     while (*count < LAB_MEMBERS_MAX && (entry = readdir(all)) != NULL) {
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-        if (pid > 0 && look_at(pid, absolute, &processes[*count])) ++*count;
+        if (pid > 0 && read_member(pid, absolute, &processes[*count])) ++*count;
     }
     closedir(all);
     if (*count > 0) add_missing(processes, count);
@@ -134,7 +134,7 @@ struct error *process_signal(const struct process *process, int number)
     return lab_error(ERROR_NOT_FOUND, SAY_DOES_NOT_RUN, process->name);
 }
 
-static void become(const struct process *process)
+static void exec_member(const struct process *process)
 {
     char *arguments[ARGUMENTS_MAX + 1];
     size_t count = 0;
@@ -158,7 +158,7 @@ struct error *process_start(struct process *process)
     while (waitpid(-1, NULL, WNOHANG) > 0) {
     }
     pid_t child = fork();
-    if (child == 0) become(process);
+    if (child == 0) exec_member(process);
     if (child < 0) return error_system(errno, "fork");
     process->pid = child;
     return NULL;

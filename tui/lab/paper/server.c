@@ -53,7 +53,7 @@ const struct paper_config *paper_server_config(const struct paper_server *server
         const struct paper_command *command = server->log[index - 1].command;
         if (command->operation == PAPER_CONFIGURE) return &command->config;
     }
-    return &server->world->founders;
+    return &server->world->initial_config;
 }
 
 static const struct paper_config *newest_config(const struct paper_server *server)
@@ -108,7 +108,7 @@ static void count_voters(struct paper_server *server, unsigned servers)
 
 void paper_server_reset_timer(struct paper_server *server)
 {
-    struct paper_world *world = server->world;
+    struct paper_environment *world = server->world;
     uint64_t spread = (uint64_t)(world->settings.timeout_max - world->settings.timeout_min);
     server->timer_began = world->now;
     server->timer_ends =

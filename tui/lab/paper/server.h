@@ -47,20 +47,20 @@ struct paper_message {
 };
 
 /* What the servers of a cluster share. */
-struct paper_world {
+struct paper_environment {
     int64_t now;
     struct rng rng;
     struct lab_settings settings;
     unsigned rules_off; /* a bit for each enum lab_rule */
     size_t batch;       /* the most entries in a message */
-    struct paper_config founders;
+    struct paper_config initial_config;
     void (*send)(void *context, const struct paper_message *message);
     void (*apply)(void *context, int server, uint64_t index);
     void *context;
 };
 
 struct paper_server {
-    struct paper_world *world;
+    struct paper_environment *world;
     int id;
 
     /* Persistent state, which survives a crash. */

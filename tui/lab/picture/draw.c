@@ -136,7 +136,8 @@ static int draw_time_line(const struct lab_picture *picture, struct canvas *canv
     uint64_t taken = 0; /* the column after the last branch mark */
     for (size_t i = 0; i < picture->branch_count && width > 2; i++) {
         if (i == picture->branch) continue;
-        uint64_t x = (uint64_t)(width - 2) * (picture->partings[i] < end ? picture->partings[i] : end) / end;
+        uint64_t x =
+            (uint64_t)(width - 2) * (picture->fork_points[i] < end ? picture->fork_points[i] : end) / end;
         if (x < taken && x + 2 * i >= taken && taken + 2 <= (uint64_t)width) x = taken;
         canvas_printf(canvas, (int)x, y, STYLE_WARNING, "%s%zu", signs_of(canvas)->fork, i + 1);
         taken = x + 2;

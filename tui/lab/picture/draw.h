@@ -28,7 +28,7 @@ struct lab_picture {
     bool has_letters;     /* the logs from S2 on are also called (a), (b), ... */
     unsigned scrolled;    /* how many of the newest entries are scrolled off the screen */
     size_t branch, branch_count;
-    uint64_t partings[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
+    uint64_t fork_points[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
     const char *title;
     bool plays;
     double speed;

@@ -15,7 +15,7 @@ static const struct {
                                {"last", "Applied", 8}, {"next", "Index", 6}, {"match", "Index", 6}};
 
 /* Wraps the text into the area, shrinks the area by the rows used, and frees the text. */
-static void pour(struct canvas *canvas, struct area *area, enum style style, struct buf *text)
+static void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, struct buf *text)
 {
     for (const char *rest = buf_string(text); *rest != 0 && area->height > 0 && area->width > 1;) {
         bool is_last = --area->height == 0; /* the last row overflows, to show the truncation */
@@ -42,7 +42,7 @@ static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, str
         struct buf text = {0};
         if ((frame->fired >> i & 1) != 0)
             buf_printf(&text, "%s: %s", lab_name(frame->fired_by), lab_step_text(i));
-        pour(canvas, area, STYLE_WARNING, &text);
+        draw_wrapped(canvas, area, STYLE_WARNING, &text);
     }
 }
 
@@ -53,7 +53,7 @@ void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, str
     buf_printf(&text, "%s:", lab_name(picture->member));
     write_fields(fields, lab_member_fields(picture->frame, (size_t)picture->member, fields), &text);
 
-    pour(canvas, &area, STYLE_DIM, &text);
+    draw_wrapped(canvas, &area, STYLE_DIM, &text);
     draw_fired(picture->frame, canvas, &area);
 }
 
@@ -89,7 +89,7 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
 
     lab_cuts(frame, &cuts);
     if (cuts.size > 0) canvas_text(canvas, 0, area.y, STYLE_BAD, signs->wall);
-    pour(canvas, &(struct area){2, area.y, table - 3, 1}, STYLE_BAD, &cuts);
+    draw_wrapped(canvas, &(struct area){2, area.y, table - 3, 1}, STYLE_BAD, &cuts);
 
     /* Starting at column -1 drops the left margin of the logs. */
     draw_logs(picture, canvas, (struct area){.x = -1, .y = area.y + 1, .width = table + 1}, CELL_MIN, places);
@@ -110,10 +110,10 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     int used = paragraph_rows(canvas, buf_string(&message));
     if (used > rest.height) used = rest.height;
     rest.height -= used;
-    pour(canvas, &(struct area){1, rest.y + rest.height, rest.width, used}, STYLE_ACCENT, &message);
+    draw_wrapped(canvas, &(struct area){1, rest.y + rest.height, rest.width, used}, STYLE_ACCENT, &message);
 
     if (rest.height > 2 || frame->fired == 0)
         lab_say(&legend, SAY_LOGS_LEGEND, signs->yes, signs->commit, signs->match, signs->next);
-    pour(canvas, &rest, STYLE_DIM, &legend);
+    draw_wrapped(canvas, &rest, STYLE_DIM, &legend);
     draw_fired(frame, canvas, &rest);
 }

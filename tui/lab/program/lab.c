@@ -75,14 +75,14 @@ static struct error *begin_run(struct session *session, const struct lab_options
                                struct bookmark *bookmark, struct error **warning)
 {
     /* An external run is played to its end, where a failure would be. */
-    bool is_guest = session_journal(session)->options.guest != NULL;
+    bool is_external = session_journal(session)->options.external != NULL;
     if (session_frame(session)->is_live) return NULL;
-    if (!is_guest) {
+    if (!is_external) {
         TRY(do_with_number(session, "members", options->members));
         TRY(do_with_number(session, "seed", options->seed));
     }
     struct error *error = options->file[0] != 0     ? open_file(session, options->file, bookmark, warning)
-                          : is_guest                ? session_do(session, "run 60s")
+                          : is_external             ? session_do(session, "run 60s")
                           : options->lesson[0] == 0 ? session_do(session, "behaviour paper")
                                                     : NULL;
     if (!error_is(error, ERROR_CORRUPT)) return error;
@@ -140,7 +140,7 @@ static struct error *try_lesson(const struct lab_options *options)
         error = session_do(session, "reset");
     if (error == NULL)
         error = options->check ? lesson_check(session, options->lesson, NULL)
-                               : lesson_rehearse(session, options->lesson);
+                               : lesson_dry_run(session, options->lesson);
     error_free(warning);
     session_free(session);
     return error;
@@ -308,7 +308,7 @@ static struct error *export(struct session *session, struct controller *controll
         print_error(lab_error(ERROR_OTHER, SAY_EXPORT_ENDS, LAB_NUMBER(controller_page(controller))));
     /* Whoever asks for slide.pdf would not look for slide.pdf.svg. */
     const char *ending = strrchr(options->export, '.');
-    if (paths[EXPORT_FILM] != NULL && paths[EXPORT_STORY] != NULL && ending != NULL &&
+    if (paths[EXPORT_SCREENCAST] != NULL && paths[EXPORT_TRANSCRIPT] != NULL && ending != NULL &&
         isalpha((unsigned char)ending[1]) && strchr(ending, '/') == NULL)
         print_error(lab_error(ERROR_OTHER, SAY_EXPORT_ADDS_ENDINGS, ending, options->export));
     return NULL;
@@ -328,19 +328,19 @@ static struct error *run_mode(struct session *session, struct controller *contro
         return run(options, session, controller, status);
     }
     if (fault != NULL) return fault;
-    if (controller_mistake(controller) != NULL)
-        print_error(lab_error(ERROR_OTHER, SAY_WARNING, controller_mistake(controller)));
+    if (controller_error(controller) != NULL)
+        print_error(lab_error(ERROR_OTHER, SAY_WARNING, controller_error(controller)));
     controller_warn(controller, "");
     if (options->mode == LAB_MODE_GRADE) return grade_runs(&options->graded, options->lesson, stdout);
     return options->mode == LAB_MODE_CHECK ? NULL : export(session, controller, options);
 }
 
-static struct error *open_session(const struct stage_guest *guest, const struct lab_options *options,
-                                  int *status)
+static struct error *open_session(const struct stage_external_run *external,
+                                  const struct lab_options *options, int *status)
 {
     struct session *session = NULL;
     TRY(options->mode == LAB_MODE_ATTACH ? session_attach(options->attach, &session)
-                                         : session_new(guest, &session));
+                                         : session_new(external, &session));
     struct controller *controller = controller_new(session, glyphs_get(options->ascii));
     struct error *error = run_mode(session, controller, options, status);
     controller_free(controller);
@@ -356,7 +356,7 @@ static void print_help(void)
     buf_deinit(&out);
 }
 
-int lab_open(const struct stage_guest *guest, int count, char **arguments)
+int lab_open(const struct stage_external_run *external, int count, char **arguments)
 {
     struct arena *arena = arena_new();
     struct lab_options options = {.wants_help = false};
@@ -369,7 +369,7 @@ int lab_open(const struct stage_guest *guest, int count, char **arguments)
     if (error == NULL && options.wants_help)
         print_help();
     else if (error == NULL)
-        error = open_session(guest, &options, &status);
+        error = open_session(external, &options, &status);
     if (error == NULL && (fflush(stdout) != 0 || ferror(stdout))) error = error_system(errno, "stdout");
     if (error != NULL) {
         print_error(error);

@@ -2,11 +2,11 @@
 #ifndef TUI_LAB_PROGRAM_LAB_H
 #define TUI_LAB_PROGRAM_LAB_H
 
-struct stage_guest;
+struct stage_external_run;
 
 /* `arguments` are the words after "lab". Returns the exit status. */
 int lab_main(int count, char **arguments);
 /* Opens a run that another program controls. */
-int lab_open(const struct stage_guest *guest, int count, char **arguments);
+int lab_open(const struct stage_external_run *external, int count, char **arguments);
 
 #endif

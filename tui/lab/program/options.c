@@ -11,9 +11,9 @@
 #define QUICKSTART_FOLDER ".run/cluster"
 
 enum {
-    EXPORTS = LAB_MODE_FILM | LAB_MODE_PAGE,
+    EXPORTS = LAB_MODE_SCREENCAST | LAB_MODE_PAGE,
     PLAYS = LAB_MODE_SCREEN | EXPORTS | LAB_MODE_CHECK,
-    DRAWS = LAB_MODE_SCREEN | LAB_MODE_ATTACH | LAB_MODE_FILM,
+    DRAWS = LAB_MODE_SCREEN | LAB_MODE_ATTACH | LAB_MODE_SCREENCAST,
 };
 
 static const struct option {
@@ -98,7 +98,7 @@ static const char *choose_mode(struct lab_options *options, struct arena *arena)
     options->mode = options->attach[0] != 0                       ? LAB_MODE_ATTACH
                     : options->graded.count > 0                   ? LAB_MODE_GRADE
                     : options->exports.paths[EXPORT_PAGE] != NULL ? LAB_MODE_PAGE
-                    : options->export[0] != 0                     ? LAB_MODE_FILM
+                    : options->export[0] != 0                     ? LAB_MODE_SCREENCAST
                     : options->check                              ? LAB_MODE_CHECK
                                                                   : LAB_MODE_SCREEN;
     if ((options->mode & EXPORTS) != 0) return arena_printf(arena, "--export %s", options->export);
@@ -165,11 +165,11 @@ static struct error *take_looks(struct lab_options *options, const struct flag_s
     if (theme == NULL) return lab_error(ERROR_INVALID, SAY_BAD_THEME);
     screen_set_theme(theme);
     options->colour = no_colour == NULL || no_colour[0] == 0;
-    bool asks_for_chinese = flag_changed(set, "language") && lab_spoken() != LAB_ENGLISH;
+    bool asks_for_chinese = flag_changed(set, "language") && lab_current_language() != LAB_ENGLISH;
     options->ascii = flag_bool(set, "ascii") ||
                      (lab_options_have_screen(options) && !utf8_locale_is_announced() && !asks_for_chinese);
-    if (!options->ascii || lab_spoken() == LAB_ENGLISH) return NULL;
-    lab_speak(LAB_ENGLISH); /* Chinese cannot be drawn in ASCII */
+    if (!options->ascii || lab_current_language() == LAB_ENGLISH) return NULL;
+    lab_set_language(LAB_ENGLISH); /* Chinese cannot be drawn in ASCII */
     return flag_changed(set, "language") ? lab_error(ERROR_INVALID, SAY_NEEDS_UTF8) : NULL;
 }
 
@@ -181,7 +181,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     struct buf reason = {0};
     enum lab_language language = language_of_locale();
     for (size_t i = 0; i < OPTIONS; i++) flags[i] = table[i].flag;
-    lab_speak(language);
+    lab_set_language(language);
     complete_attach(&words);
     flag_set_init(&set, arena, flags, "lab", NULL);
     enum flag_outcome outcome = flag_set_parse(&set, &words, &rest, &reason);
@@ -191,7 +191,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     if (error != NULL) return error;
     if (flag_changed(&set, "language") && !lab_language_parse(flag_string(&set, "language"), &language))
         return lab_error(ERROR_INVALID, SAY_BAD_LANGUAGE);
-    lab_speak(language);
+    lab_set_language(language);
     *options = (struct lab_options){.export = flag_string(&set, "export"),
                                     .attach = flag_string(&set, "attach"),
                                     .lesson = flag_string(&set, "lesson"),
@@ -208,6 +208,6 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     TRY(take_files(options, arena, flag_string(&set, "grade"), &rest));
     TRY(check_options(options, choose_mode(options, arena), &set, &words));
     options->page.has_run = options->file[0] != 0 || options->has_members || options->has_seed;
-    if (options->mode == LAB_MODE_PAGE) lab_face(LAB_BROWSER);
+    if (options->mode == LAB_MODE_PAGE) lab_set_frontend(LAB_BROWSER);
     return take_looks(options, &set);
 }

@@ -11,7 +11,7 @@
 enum lab_mode {
     LAB_MODE_SCREEN = 1 << 0,
     LAB_MODE_ATTACH = 1 << 1,
-    LAB_MODE_FILM = 1 << 2, /* any export except HTML */
+    LAB_MODE_SCREENCAST = 1 << 2, /* any export except HTML */
     LAB_MODE_PAGE = 1 << 3,
     LAB_MODE_CHECK = 1 << 4,
     LAB_MODE_GRADE = 1 << 5,

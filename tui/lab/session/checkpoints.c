@@ -1,7 +1,7 @@
 #include "tui/lab/session/checkpoints.h"
 
 #include "base/crc32c.h"
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 
 enum { BYTES_MAX = 32 << 20 };
 
@@ -23,7 +23,7 @@ static struct checkpoint describe(const struct journal *journal, uint64_t event)
     return point;
 }
 
-static bool is_on_course(const struct checkpoint *point, const struct journal *journal)
+static bool is_on_timeline(const struct checkpoint *point, const struct journal *journal)
 {
     struct checkpoint own = describe(journal, point->event);
     return point->actions == own.actions && point->past == own.past;
@@ -33,7 +33,7 @@ const struct checkpoint *checkpoints_find(const struct checkpoints *checkpoints,
                                           const struct journal *journal, uint64_t event)
 {
     for (size_t i = checkpoints->count; i-- > 0;)
-        if (checkpoints->items[i].event <= event && is_on_course(&checkpoints->items[i], journal))
+        if (checkpoints->items[i].event <= event && is_on_timeline(&checkpoints->items[i], journal))
             return &checkpoints->items[i];
     return NULL;
 }
@@ -45,7 +45,7 @@ static size_t least_useful(const struct checkpoints *checkpoints, const struct j
     size_t least = 0;
     uint64_t smallest = UINT64_MAX;
     for (size_t i = 0; i < checkpoints->count; i++) {
-        if (!is_on_course(&items[i], journal)) return i;
+        if (!is_on_timeline(&items[i], journal)) return i;
         uint64_t gap =
             i + 1 == checkpoints->count ? UINT64_MAX : items[i + 1].event - (i > 0 ? items[i - 1].event : 0);
         if (gap >= smallest) continue;
@@ -76,5 +76,5 @@ void checkpoints_add(struct checkpoints *checkpoints, const struct journal *jour
     size_t at = checkpoints->count++;
     for (; at > 0 && items[at - 1].event > event; at--) items[at] = items[at - 1];
     items[at] = describe(journal, event);
-    stage_memory_save(&items[at].image);
+    region_save(&items[at].image);
 }

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE (60000 * MILLISECOND)
+#define WAIT_MAX (60000 * MILLISECOND)
 
 /* The limit of one jump: hours of simulated time for five members, about as much as fits into a session's timeout. */
 enum { EVENTS_AHEAD_MAX = 5000000 };
@@ -200,11 +200,11 @@ static struct error *run_find(struct player *player, struct lab_words *words)
 /* ---- time ---- */
 
 /* After a step that found nothing, rewinds to `event` and only delivers the messages in flight. */
-static struct error *end_in_peace(struct player *player, uint64_t event)
+static struct error *rewind_and_drain(struct player *player, uint64_t event)
 {
     TRY(player_go(player, event));
     struct stage *stage = player_stage(player);
-    int64_t until = stage_now(stage) + PATIENCE;
+    int64_t until = stage_now(stage) + WAIT_MAX;
     while (!stage_is_quiet(stage) && stage_next(stage, until, NULL)) {
     }
     return NULL;
@@ -219,8 +219,8 @@ static struct error *repeat(struct player *player, struct lab_words *words, bool
         if (step(player_stage(player))) continue;
         /* The awaited event never came. Go to the next highlight instead, if there is one. */
         TRY(player_go(player, before));
-        if (step != stage_step_sight && stage_step_sight(player_stage(player))) return NULL;
-        error_free(end_in_peace(player, before));
+        if (step != stage_step_highlight && stage_step_highlight(player_stage(player))) return NULL;
+        error_free(rewind_and_drain(player, before));
         return lab_error(ERROR_TIMEOUT, SAY_NOTHING_MORE);
     }
     return NULL;
@@ -233,14 +233,14 @@ static struct error *run_step(struct player *player, struct lab_words *words)
 
 static struct error *run_next(struct player *player, struct lab_words *words)
 {
-    return repeat(player, words, stage_step_sight);
+    return repeat(player, words, stage_step_highlight);
 }
 
 static struct error *run_previous(struct player *player, struct lab_words *words)
 {
     uint64_t count;
     TRY(lab_parse_number(lab_word(words, 0), 1, &count));
-    return player_go(player, stage_sight_before(player_stage(player), (size_t)count));
+    return player_go(player, stage_highlight_before(player_stage(player), (size_t)count));
 }
 
 static struct error *run_branch(struct player *player, struct lab_words *words)
@@ -319,7 +319,7 @@ static struct error *run_until(struct player *player, struct lab_words *words)
 {
     bool holds = false;
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_CONDITION);
-    TRY(go_on(player, stage_now(player_stage(player)) + PATIENCE, words->rest, &holds));
+    TRY(go_on(player, stage_now(player_stage(player)) + WAIT_MAX, words->rest, &holds));
     if (holds) return NULL;
     const struct lab_frame *frame = player_frame(player);
     struct buf situation = {0};

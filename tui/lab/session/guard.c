@@ -1,7 +1,7 @@
 #include "tui/lab/session/guard.h"
 
 #include "base/duration.h"
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 #include "tui/lab/stage/wrap.h"
 #include "tui/lab/words/words.h"
 
@@ -37,7 +37,7 @@ static struct guard {
 } * innermost;
 
 static enum error_kind kind;
-static char last_words[512];
+static char failure_message[512];
 static uint64_t budget;
 static bool is_over_budget;
 
@@ -63,11 +63,11 @@ void hook_abort(void)
 void hook_assert_fail(const char *assertion, const char *file, unsigned line, const char *function)
 {
     if (innermost == NULL) real_assert_fail(assertion, file, line, function);
-    snprintf(last_words, sizeof(last_words), "%s: Assertion `%s' failed", function, assertion);
+    snprintf(failure_message, sizeof(failure_message), "%s: Assertion `%s' failed", function, assertion);
     abandon(ERROR_CORRUPT);
 }
 
-void guard_check_patience(void)
+void guard_check_timeout(void)
 {
     if (innermost != NULL && guard_clock() > innermost->deadline) abandon(ERROR_TIMEOUT);
 }
@@ -91,16 +91,17 @@ bool guard_is_over_budget(void)
     return is_over_budget;
 }
 
-struct error *guard_run(void (*run)(void *context), void *context, int64_t patience)
+struct error *guard_run(void (*run)(void *context), void *context, int64_t timeout)
 {
-    struct guard guard = {.deadline = guard_clock() + patience}, *outer = innermost;
+    struct guard guard = {.deadline = guard_clock() + timeout}, *outer = innermost;
     kind = ERROR_CORRUPT;
-    last_words[0] = 0;
+    failure_message[0] = 0;
     innermost = &guard;
     bool has_returned = try(guard.way_out, run, context);
     innermost = outer;
     if (has_returned) return NULL;
-    stage_memory_leave(false);
-    if (kind == ERROR_TIMEOUT) return lab_error(kind, SAY_NO_ANSWER, LAB_NUMBER(patience / SECOND));
-    return last_words[0] != 0 ? error_new(kind, "%s", last_words) : lab_error(kind, SAY_PROCESS_ENDED);
+    region_leave(false);
+    if (kind == ERROR_TIMEOUT) return lab_error(kind, SAY_NO_ANSWER, LAB_NUMBER(timeout / SECOND));
+    return failure_message[0] != 0 ? error_new(kind, "%s", failure_message)
+                                   : lab_error(kind, SAY_PROCESS_ENDED);
 }

@@ -11,10 +11,10 @@
 #include <stdint.h>
 
 /* Fails with ERROR_CORRUPT and the text of the assertion, or with ERROR_TIMEOUT. */
-struct error *guard_run(void (*run)(void *context), void *context, int64_t patience)
+struct error *guard_run(void (*run)(void *context), void *context, int64_t timeout)
     __attribute__((warn_unused_result));
 /* Abandons the guarded function if its timeout has passed. Long loops call this now and then. */
-void guard_check_patience(void);
+void guard_check_timeout(void);
 /* Limits the work of all guarded functions from now on, counted in events; 0: no limit. The function that exceeds the
  * budget is abandoned, which lifts the limit. Unlike a timeout, this is the same on every machine. */
 void guard_set_budget(uint64_t events);

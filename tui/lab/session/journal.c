@@ -59,7 +59,7 @@ static size_t count_same_actions(const struct journal *one, const struct journal
     return same;
 }
 
-uint64_t journal_parting(const struct journal *one, const struct journal *other)
+uint64_t journal_fork_point(const struct journal *one, const struct journal *other)
 {
     if (!have_same_options(one, other)) return 0;
     size_t same = count_same_actions(one, other);
@@ -92,7 +92,7 @@ void history_begin(struct history *history, const struct stage_options *options)
     history->branch = 0;
     history->branch_count = 1;
     history->starts++;
-    history->outcomes.course++;
+    history->outcomes.timeline++;
 }
 
 void history_branch(struct history *history)
@@ -111,7 +111,7 @@ void history_switch(struct history *history, size_t branch)
     copy(&history->branches[history->branch], &history->journal);
     copy(&history->journal, &history->branches[branch]);
     history->branch = branch;
-    history->outcomes.course++;
+    history->outcomes.timeline++;
 }
 
 void history_write(const struct history *history, uint64_t event, struct buf *out)

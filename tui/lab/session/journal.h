@@ -77,7 +77,7 @@ extern const char *const journal_behaviours[];
 /* Selects etcd's code or the paper's model, and adjusts the options that depend on that choice. */
 void journal_set_behaviour(struct stage_options *options, enum lab_behaviour behaviour);
 /* The event after which two timelines differ. */
-uint64_t journal_parting(const struct journal *one, const struct journal *other);
+uint64_t journal_fork_point(const struct journal *one, const struct journal *other);
 
 /* Whether the timeline has the same options as `start`, and begins with all its actions. */
 bool journal_begins_with(const struct journal *journal, const struct journal *start);

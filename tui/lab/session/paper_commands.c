@@ -189,11 +189,11 @@ struct error *paper_run_spoil(struct player *player, struct lab_words *words)
         return lab_error(ERROR_INVALID, SAY_SPOIL_NEEDS);
     TRY(lab_parse_number(lab_word(words, is_progress ? 3 : 2), 1, &number));
     if (!is_progress)
-        return stage_spoil_disk(player_stage(player), member, (enum stage_variable)variable, number);
+        return stage_corrupt_disk(player_stage(player), member, (enum stage_variable)variable, number);
 
     TRY(parse_member(player, lab_word(words, 2), &follower));
-    return stage_spoil_progress(player_stage(player), member, follower, (enum stage_variable)variable,
-                                number);
+    return stage_corrupt_progress(player_stage(player), member, follower, (enum stage_variable)variable,
+                                  number);
 }
 
 /* ---- settings ---- */

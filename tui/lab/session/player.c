@@ -8,13 +8,13 @@
 #include "tui/lab/session/command.h"
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/guard.h"
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 #include "tui/lab/words/words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOOK_AHEAD_PATIENCE (30 * SECOND)
+#define LOOK_AHEAD_TIMEOUT (30 * SECOND)
 
 /* What a command and a restart are charged against the work budget (guard.h), in events. */
 enum { COST_OF_COMMAND = 20, COST_OF_RESTART = 200 };
@@ -23,7 +23,7 @@ struct player {
     struct history *history;
     struct journal *journal; /* points to history->journal */
     struct stage *stage;     /* valid only while this player is active; use player_stage */
-    struct buf parked;       /* a copy of the region while another player is active */
+    struct buf saved_region; /* a copy of the region while another player is active */
     struct checkpoints checkpoints;
     struct lab_frame frame; /* the result of player_frame */
     bool looks_ahead;       /* the current events will be undone; only the messages' outcomes stay */
@@ -31,24 +31,24 @@ struct player {
 };
 
 /* The player whose stage is in the region. */
-static struct player *resident;
+static struct player *active;
 
-static void move_in(struct player *player)
+static void activate(struct player *player)
 {
-    if (resident != NULL && resident != player) stage_memory_save(&resident->parked);
-    resident = player;
+    if (active != NULL && active != player) region_save(&active->saved_region);
+    active = player;
 }
 
 static void load(struct player *player, const struct buf *image)
 {
-    move_in(player);
-    stage_memory_load(image);
+    activate(player);
+    region_load(image);
     stage_use(player->stage);
 }
 
 struct stage *player_stage(struct player *player)
 {
-    if (resident != player) load(player, &player->parked);
+    if (active != player) load(player, &player->saved_region);
     return player->stage;
 }
 
@@ -92,27 +92,27 @@ static struct error *act(struct player *player, const char *line)
     grammar_strip_ignored(obeyed);
     snprintf(text, sizeof(text), "%.*s", (int)sizeof(text) - 1, obeyed);
     if (lab_action_needs_frame(obeyed)) lab_action_text(player_frame(player), obeyed, text);
-    bool was_inside = stage_memory_enter();
+    bool was_inside = region_enter();
     struct error *error = lab_command_act(player, line);
     if (error == NULL) stage_note_action(player_stage(player), text, notes_before);
-    stage_memory_leave(was_inside);
-    return stage_memory_take_error(error);
+    region_leave(was_inside);
+    return region_take_error(error);
 }
 
 /* Runs before each event: takes a checkpoint if one is due, and replays the journal's actions. They cannot fail,
  * because only successful actions are recorded. */
-static void do_what_is_due(void *context)
+static void replay_due_actions(void *context)
 {
     struct player *player = context;
     struct journal *journal = player->journal;
     uint64_t event = stage_event(player_stage(player));
     guard_spend(1);
     if (!player->looks_ahead) player->history->reached = event;
-    if (event % CHECKPOINT_EVERY == 0 && event > 0 && journal->options.guest == NULL) {
+    if (event % CHECKPOINT_EVERY == 0 && event > 0 && journal->options.external == NULL) {
         bool has_acted = player->done > 0 && journal->actions[player->done - 1].event == event;
         if (!has_acted && !player->looks_ahead && !player->history->is_replay)
             checkpoints_add(&player->checkpoints, journal, event);
-        guard_check_patience();
+        guard_check_timeout();
     }
     while (player->done < journal->count && journal->actions[player->done].event <= event)
         error_free(act(player, journal->actions[player->done++].line));
@@ -121,11 +121,11 @@ static void do_what_is_due(void *context)
 struct error *player_restart(struct player *player)
 {
     struct stage_options options = player->journal->options;
-    options.before_event = do_what_is_due;
+    options.before_event = replay_due_actions;
     options.context = player;
     options.outcomes = player->history->has_outcomes ? &player->history->outcomes : NULL;
     guard_spend(COST_OF_RESTART);
-    move_in(player);
+    activate(player);
     player->done = 0;
     return stage_new(&options, &player->stage);
 }
@@ -152,12 +152,12 @@ struct error *player_new(struct history *history, struct player **made)
 void player_free(struct player *player)
 {
     if (player == NULL) return;
-    if (resident == player) {
-        resident = NULL;
+    if (active == player) {
+        active = NULL;
         stage_use(NULL);
     }
     checkpoints_deinit(&player->checkpoints);
-    buf_deinit(&player->parked);
+    buf_deinit(&player->saved_region);
     free(player);
 }
 
@@ -169,7 +169,7 @@ struct history *player_history(struct player *player)
 struct error *player_go(struct player *player, uint64_t event)
 {
     uint64_t now = stage_event(player_stage(player));
-    if (event < now && player->journal->options.guest != NULL) {
+    if (event < now && player->journal->options.external != NULL) {
         player->history->reached = event;
         player->history->wants_process = true;
         return NULL;
@@ -183,7 +183,7 @@ struct error *player_go(struct player *player, uint64_t event)
     }
     while (stage_event(player_stage(player)) < event)
         if (!stage_next(player_stage(player), INT64_MAX - 1, NULL)) break;
-    do_what_is_due(player);
+    replay_due_actions(player);
     return NULL;
 }
 
@@ -201,10 +201,10 @@ static struct error *change(struct player *player, const char *typed)
 {
     char line[LAB_LINE_MAX];
     snprintf(line, sizeof(line), "%s%s", typed_state_begins(typed) ? "state " : "", typed);
-    do_what_is_due(player);
+    replay_due_actions(player);
     TRY(check_room(player, line));
 
-    player->history->outcomes.course++;
+    player->history->outcomes.timeline++;
     TRY(act(player, line));
     add_action(player, line);
     return NULL;
@@ -233,7 +233,7 @@ struct error *player_do(struct player *player, const char *line)
         if ((unsigned char)*at < ' ' || *at == 0x7f) return lab_error(ERROR_INVALID, SAY_CONTROL_CHARACTERS);
     TRY(lab_command_find(line, &command));
     if (command->kind == LAB_SCREEN) return lab_error(ERROR_INVALID, SAY_FOR_THE_SCREEN, command->name);
-    if (command->kind != LAB_TIME && player->journal->options.guest != NULL)
+    if (command->kind != LAB_TIME && player->journal->options.external != NULL)
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
     struct error *error = NULL;
     if (command->kind == LAB_CHANGE) {
@@ -262,11 +262,11 @@ static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
     struct player *player = attempt->player;
     struct buf present = {0};
     size_t done = player->done;
-    if (player->journal->options.guest != NULL) return;
+    if (player->journal->options.external != NULL) return;
     player_stage(player);
-    stage_memory_save(&present);
+    region_save(&present);
     player->looks_ahead = true;
-    error_free(guard_run(run, attempt, LOOK_AHEAD_PATIENCE));
+    error_free(guard_run(run, attempt, LOOK_AHEAD_TIMEOUT));
     player->looks_ahead = false;
     player->done = done;
     load(player, &present);
@@ -284,7 +284,7 @@ static void let_arrive(void *attempt)
     }
 }
 
-void player_foresee(struct player *player)
+void player_look_ahead(struct player *player)
 {
     try_ahead(let_arrive, &(struct attempt){.player = player});
 }

@@ -33,7 +33,7 @@ struct error *player_go_until(struct player *player, uint64_t event, const char 
 
 /* These two run ahead and then rewind. The first finds out what becomes of the messages in flight, if the history keeps
  * outcomes. The second returns whether `until` would reach the condition. */
-void player_foresee(struct player *player);
+void player_look_ahead(struct player *player);
 bool player_would_reach(struct player *player, const char *condition);
 
 #endif

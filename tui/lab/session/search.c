@@ -11,11 +11,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TICK_AND_VOTE (180 * MILLISECOND)
-#define ROUND_TRIPS   (400 * MILLISECOND)
-#define LOOK_TIME     (50 * MILLISECOND) /* real time between two checks for cancellation */
-#define PATIENCE      (600 * SECOND)
-#define MOMENT        (10 * MILLISECOND)
+#define TICK_AND_VOTE  (180 * MILLISECOND)
+#define ROUND_TRIPS    (400 * MILLISECOND)
+#define POLL_INTERVAL  (50 * MILLISECOND) /* real time between two checks for cancellation */
+#define SEARCH_TIMEOUT (600 * SECOND)
+#define MOMENT         (10 * MILLISECOND)
 
 enum { MEMBERS = 3, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 32 };
 
@@ -220,7 +220,7 @@ static uint32_t digest_of(const struct lab_frame *frame)
 }
 
 /* Keeps the state that the player has reached, unless one like it is known. */
-static void keep(struct search_progress *search, struct player *player, struct search_state *state)
+static void enqueue(struct search_progress *search, struct player *player, struct search_state *state)
 {
     const struct lab_frame *frame = player_frame(player);
     state->digest = digest_of(frame);
@@ -240,9 +240,9 @@ static bool find(struct search_progress *search, struct player *player, struct s
 {
     *state = (struct search_state){.count = 0};
     play(player, state, search->behaviour, search->rules_off);
-    keep(search, player, state);
+    enqueue(search, player, state);
     for (int64_t looked = guard_clock(); search->followed < search->count; search->followed++) {
-        if (search->is_stopped != NULL && guard_clock() > looked + LOOK_TIME) {
+        if (search->is_stopped != NULL && guard_clock() > looked + POLL_INTERVAL) {
             search->was_stopped = search->is_stopped(search->context);
             if (search->was_stopped) return false;
             looked = guard_clock();
@@ -255,30 +255,30 @@ static bool find(struct search_progress *search, struct player *player, struct s
             search->runs++;
             bool has_worked = play(player, state, search->behaviour, search->rules_off);
             if (!stage_is_safe(player_stage(player))) return true;
-            if (has_worked && state->count < SEARCH_MOVES_MAX) keep(search, player, state);
+            if (has_worked && state->count < SEARCH_MOVES_MAX) enqueue(search, player, state);
         }
     }
     return false;
 }
 
-struct quest {
+struct search_job {
     struct search_progress *search;
     struct player *player;
     struct search_state found;
 };
 
-static void pursue(void *context)
+static void run_search(void *context)
 {
-    struct quest *quest = context;
-    quest->search->has_found = find(quest->search, quest->player, &quest->found);
-    quest->search->moves = (unsigned)quest->found.count;
+    struct search_job *job = context;
+    job->search->has_found = find(job->search, job->player, &job->found);
+    job->search->moves = (unsigned)job->found.count;
 }
 
 struct error *search_violation(struct player *player, unsigned rules_off)
 {
     struct history *history = player_history(player), *scratch = mem_zalloc(1, sizeof(*scratch));
     struct search_progress *search = &history->search;
-    struct quest quest = {.search = search};
+    struct search_job job = {.search = search};
     /* The moves that change members are made for etcd, which changes one at a time. */
     enum lab_behaviour behaviour =
         lab_has(rules_off, LAB_RULE_ONE_CHANGE) ? LAB_ETCD : history->journal.options.behaviour;
@@ -288,17 +288,17 @@ struct error *search_violation(struct player *player, unsigned rules_off)
     search->rules_off = rules_off;
     search->has_found = search->was_stopped = false;
     history_init(scratch);
-    struct error *error = player_new(scratch, &quest.player);
-    if (error == NULL) error = guard_run(pursue, &quest, PATIENCE);
-    player_free(quest.player);
+    struct error *error = player_new(scratch, &job.player);
+    if (error == NULL) error = guard_run(run_search, &job, SEARCH_TIMEOUT);
+    player_free(job.player);
     free(scratch);
     if (!search->has_found) return error;
     if (history->journal.end > 0 ||
         (history->journal.options.behaviour == LAB_PAPER && history->journal.count > 0))
         history_branch(history);
-    play(player, &quest.found, behaviour, rules_off);
+    play(player, &job.found, behaviour, rules_off);
     history_branch(history);
-    play(player, &quest.found, behaviour, 0);
+    play(player, &job.found, behaviour, 0);
     history_switch(history, history->branch - 1);
     TRY(player_restart(player));
     return player_go(player, history->journal.end);

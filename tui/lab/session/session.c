@@ -4,25 +4,25 @@
 #include "base/memory.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/live/live.h"
-#include "tui/lab/session/child.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/guard.h"
 #include "tui/lab/session/player.h"
+#include "tui/lab/session/subprocess.h"
 #include "tui/lab/words/words.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE (30 * SECOND)
+#define REQUEST_TIMEOUT (30 * SECOND)
 
 enum { REASON_MAX = 1024 };
 
 enum request {
     REQUEST_OPEN,
     REQUEST_DO,
-    REQUEST_FORESEE,
+    REQUEST_LOOK_AHEAD,
     REQUEST_WOULD_REACH,
     REQUEST_GO_UNTIL,
     REQUEST_RECALL
@@ -46,8 +46,8 @@ struct shared {
 
 struct session {
     struct shared *shared;
-    bool has_child, is_gone;
-    struct child child;
+    bool has_subprocess, is_gone;
+    struct subprocess subprocess;
     struct player *player; /* either this or `live` is set, in the process that runs the cluster */
     struct live *live;
     uint64_t reading_limit; /* the most events that reading a file may play; 0: no limit */
@@ -76,10 +76,10 @@ static struct error *carry_out(struct session *session)
     if (shared->request == REQUEST_DO) return player_do(session->player, shared->line);
     if (shared->request == REQUEST_GO_UNTIL)
         return player_go_until(session->player, shared->target, shared->line);
-    if (shared->request == REQUEST_FORESEE)
-        player_foresee(session->player);
+    if (shared->request == REQUEST_LOOK_AHEAD)
+        player_look_ahead(session->player);
     else if (shared->request == REQUEST_RECALL)
-        shared->note = stage_recall(player_stage(session->player), shared->target);
+        shared->note = stage_note_at(player_stage(session->player), shared->target);
     else
         shared->would_reach = player_would_reach(session->player, shared->line);
     return NULL;
@@ -89,7 +89,7 @@ static void serve(void *context)
 {
     struct session *session = context;
     struct shared *shared = session->shared;
-    lab_speak(shared->language);
+    lab_set_language(shared->language);
     struct error *error = carry_out(session);
     shared->failed = error != NULL;
     if (error != NULL) {
@@ -112,8 +112,9 @@ static void release_processes(void *context)
 static struct error *call(struct session *session, enum request request)
 {
     session->shared->request = request;
-    session->shared->language = lab_spoken();
-    return session->has_child ? child_call(&session->child, PATIENCE) : guard_run(serve, session, PATIENCE);
+    session->shared->language = lab_current_language();
+    return session->has_subprocess ? subprocess_call(&session->subprocess, REQUEST_TIMEOUT)
+                                   : guard_run(serve, session, REQUEST_TIMEOUT);
 }
 
 static struct error *result(const struct shared *shared)
@@ -123,7 +124,7 @@ static struct error *result(const struct shared *shared)
 
 static struct error *open_at(struct session *session, uint64_t event)
 {
-    if (session->has_child) child_stop(&session->child);
+    if (session->has_subprocess) subprocess_stop(&session->subprocess);
     session->shared->target = event;
     session->shared->history.wants_process = false;
     struct error *error = call(session, REQUEST_OPEN);
@@ -132,17 +133,19 @@ static struct error *open_at(struct session *session, uint64_t event)
     return error;
 }
 
-static struct error *begin(const struct stage_guest *guest, const char *folder, struct session **made)
+static struct error *begin(const struct stage_external_run *external, const char *folder,
+                           struct session **made)
 {
     struct session *session = mem_zalloc(1, sizeof(*session));
-    session->has_child = guest != NULL || folder[0] != 0;
-    session->child =
-        (struct child){.run = serve, .end = guest == NULL ? release_processes : NULL, .context = session};
+    session->has_subprocess = external != NULL || folder[0] != 0;
+    session->subprocess = (struct subprocess){.run = serve,
+                                              .end = external == NULL ? release_processes : NULL,
+                                              .context = session};
     struct shared *shared = session->shared =
-        session->has_child ? child_share(sizeof(*shared)) : mem_zalloc(1, sizeof(*shared));
+        session->has_subprocess ? subprocess_share(sizeof(*shared)) : mem_zalloc(1, sizeof(*shared));
     history_init(&shared->history);
     shared->history.has_outcomes = true;
-    shared->history.journal.options.guest = guest;
+    shared->history.journal.options.external = external;
     snprintf(shared->folder, sizeof(shared->folder), "%s", folder);
     struct error *error = open_at(session, 0);
     if (error == NULL)
@@ -152,9 +155,9 @@ static struct error *begin(const struct stage_guest *guest, const char *folder, 
     return error;
 }
 
-struct error *session_new(const struct stage_guest *guest, struct session **session)
+struct error *session_new(const struct stage_external_run *external, struct session **session)
 {
-    return begin(guest, "", session);
+    return begin(external, "", session);
 }
 
 struct error *session_new_replay(struct session **session)
@@ -178,9 +181,9 @@ struct error *session_attach(const char *folder, struct session **session)
 void session_free(struct session *session)
 {
     if (session == NULL) return;
-    if (session->has_child) {
-        child_stop(&session->child);
-        child_unshare(session->shared, sizeof(*session->shared));
+    if (session->has_subprocess) {
+        subprocess_stop(&session->subprocess);
+        subprocess_unshare(session->shared, sizeof(*session->shared));
     } else {
         player_free(session->player);
         history_deinit(&session->shared->history);
@@ -239,16 +242,16 @@ struct error *session_go_until(struct session *session, uint64_t event, const ch
     return ask(session, REQUEST_GO_UNTIL, condition);
 }
 
-void session_foresee(struct session *session)
+void session_look_ahead(struct session *session)
 {
     const struct lab_frame *frame = &session->shared->frame;
     bool is_known = true;
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         is_known = is_known && frame->messages[i].outcome.verdict != LAB_UNKNOWN;
-    if (!is_known) error_free(ask(session, REQUEST_FORESEE, "foresee"));
+    if (!is_known) error_free(ask(session, REQUEST_LOOK_AHEAD, "foresee"));
 }
 
-struct lab_note session_recall(struct session *session, uint64_t number)
+struct lab_note session_note_at(struct session *session, uint64_t number)
 {
     struct shared *shared = session->shared;
     uint64_t age = shared->frame.notes_in_all - 1 - number;

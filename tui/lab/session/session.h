@@ -18,7 +18,7 @@ const char *session_go_to_line(char line[LAB_TEXT], uint64_t event);
 enum { SESSION_FILE_EVENTS = 5000000, SESSION_LINK_EVENTS = 300000 };
 
 /* `external` (may be NULL) must outlive the session. */
-struct error *session_new(const struct stage_guest *guest, struct session **session)
+struct error *session_new(const struct stage_external_run *external, struct session **session)
     __attribute__((warn_unused_result));
 /* Creates a session for playing a run again without showing it: it keeps no checkpoints, and reads within
  * SESSION_FILE_EVENTS. */
@@ -41,9 +41,9 @@ const struct lab_frame *session_frame(const struct session *session);
 const struct history *session_history(const struct session *session);
 const struct journal *session_journal(const struct session *session);
 /* Runs ahead to learn the outcomes of the frame's messages. Nothing else changes. */
-void session_foresee(struct session *session);
+void session_look_ahead(struct session *session);
 /* Returns a note by its number, like stage_note_at. The cluster must be simulated. */
-struct lab_note session_recall(struct session *session, uint64_t number);
+struct lab_note session_note_at(struct session *session, uint64_t number);
 /* Whether the condition comes to hold within a minute if nobody interferes. */
 bool session_would_reach(struct session *session, const char *condition);
 /* From now on, reading a text fails once all its lines together have played so many events, searches included. */

@@ -28,7 +28,7 @@ void stage_note_action(struct stage *stage, const char *text, uint64_t notes_bef
     snprintf(stage_note(stage, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", text);
     lab_notes_move_back(&stage->notes, notes_before);
     lab_tally_count(&stage->tally, text);
-    stage->sight_ends = -1; /* the action's effects begin a new highlight */
+    stage->highlight_ends = -1; /* the action's effects begin a new highlight */
 }
 
 void stage_tell(struct stage *stage, const char *text)
@@ -67,7 +67,7 @@ static void check_safety(struct stage *stage, size_t member, const struct stage_
                                          .checksum_at = stage->engine->checksum_at,
                                          .keeps_committed = stage->paper == NULL,
                                          .has_terms = !is_without_raft(stage)};
-    safety_look(stage->safety, (int)member, state, &source);
+    safety_check_member(stage->safety, (int)member, state, &source);
 }
 
 static void keep_committed(struct stage *stage, size_t member, uint64_t commit)
@@ -78,7 +78,7 @@ static void keep_committed(struct stage *stage, size_t member, uint64_t commit)
     }
 }
 
-void stage_forget_past(struct stage *stage)
+void stage_reset_baseline(struct stage *stage)
 {
     safety_free(stage->safety);
     stage->safety = safety_new();
@@ -94,7 +94,7 @@ void stage_forget_past(struct stage *stage)
         stage->noted_violations |= (unsigned)safety_violations(stage->safety)[i].is_broken << i;
 }
 
-static void look_at_role(struct stage *stage, size_t member, const struct stage_member *before,
+static void compare_role(struct stage *stage, size_t member, const struct stage_member *before,
                          const struct stage_member *now)
 {
     static const enum lab_note_kind kinds[] = {
@@ -119,7 +119,7 @@ static void look_at_role(struct stage *stage, size_t member, const struct stage_
 }
 
 /* Returns whether the member has visibly changed. */
-static bool look_at_member(struct stage *stage, size_t member)
+static bool compare_member(struct stage *stage, size_t member)
 {
     struct stage_member *known = &stage->known[member], before = *known;
     *known = stage->engine->member(stage, member);
@@ -137,7 +137,7 @@ static bool look_at_member(struct stage *stage, size_t member)
     stage->is_notable = stage->is_notable || is_notable;
     if (known->is_joint != before.is_joint)
         stage_note(stage, known->is_joint ? LAB_NOTE_JOINT : LAB_NOTE_LEFT_JOINT, member);
-    look_at_role(stage, member, &before, known);
+    compare_role(stage, member, &before, known);
     bool has_it = before.last < known->first ||
                   (before.last <= known->last &&
                    stage->engine->term_at(stage, member, before.last) == before.last_term);
@@ -155,7 +155,7 @@ static bool look_at_member(struct stage *stage, size_t member)
     return has_changed;
 }
 
-static void look_at_properties(struct stage *stage)
+static void note_violations(struct stage *stage)
 {
     for (unsigned i = 0; i < LAB_PROPERTIES && stage->safety != NULL; i++) {
         const struct lab_violation *violation = &safety_violations(stage->safety)[i];
@@ -181,13 +181,13 @@ const struct stage_flight *stage_flight(const struct stage *stage, uint64_t numb
     return NULL;
 }
 
-static void land(struct stage *stage, const struct stage_flight *flight)
+static void record_arrival(struct stage *stage, const struct stage_flight *flight)
 {
     struct stage_outcomes *outcomes = stage->options.outcomes;
     if (!flight->is_routine) stage->is_notable = stage->has_arrival = true;
     if (outcomes == NULL) return;
     size_t place = flight->number % STAGE_OUTCOMES;
-    outcomes->items[place].course = outcomes->course;
+    outcomes->items[place].timeline = outcomes->timeline;
     outcomes->items[place].number = flight->number;
     outcomes->items[place].outcome = stage->outcome;
 }
@@ -217,7 +217,7 @@ static const struct sim_packet *next_new(const struct stage *stage, const struct
     return next;
 }
 
-static bool look_at_messages(struct stage *stage)
+static bool compare_messages(struct stage *stage)
 {
     const struct sim_network *network = stage->network;
     size_t kept = 0;
@@ -225,7 +225,7 @@ static bool look_at_messages(struct stage *stage)
         if (stage_is_in_flight(stage, stage->flights[i].number))
             stage->flights[kept++] = stage->flights[i];
         else
-            land(stage, &stage->flights[i]);
+            record_arrival(stage, &stage->flights[i]);
     }
     bool is_new = kept != stage->flight_count;
     stage->flight_count = kept;
@@ -249,11 +249,11 @@ static bool look_at_messages(struct stage *stage)
     return is_new;
 }
 
-bool stage_look(struct stage *stage)
+bool stage_detect_changes(struct stage *stage)
 {
     bool is_new = stage->answers.count > 0;
     for (size_t i = 0; i < stage->engine->members(stage); i++)
-        if (look_at_member(stage, i)) is_new = true;
+        if (compare_member(stage, i)) is_new = true;
     const struct lab_note *answer;
     for (size_t i = 0; (answer = lab_notes_at(&stage->answers, i)) != NULL; i++) {
         struct lab_note *note = stage_note(stage, answer->kind, (size_t)answer->member);
@@ -262,6 +262,6 @@ bool stage_look(struct stage *stage)
         note->index = answer->index;
     }
     lab_notes_deinit(&stage->answers);
-    look_at_properties(stage);
-    return look_at_messages(stage) || is_new;
+    note_violations(stage);
+    return compare_messages(stage) || is_new;
 }

@@ -10,7 +10,7 @@
 #include "tui/lab/stage/stage.h"
 
 struct stage_engine {
-    struct error *(*found)(struct stage *stage);
+    struct error *(*bootstrap)(struct stage *stage);
 
     int64_t (*now)(const struct stage *stage);
     uint64_t (*event)(const struct stage *stage);

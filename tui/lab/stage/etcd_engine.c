@@ -46,7 +46,7 @@ static void on_outcome(void *context, const struct raft_message *message, const 
     if (member == LAB_NOBODY) return;
     stage_note_steps(stage, member, outcome->fired);
     if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* raft's state does not show a read */
-    if (outcome->verdict == LAB_FENCES) stage_keep_remains(stage, (size_t)member);
+    if (outcome->verdict == LAB_FENCES) stage_save_disk_state(stage, (size_t)member);
     if (outcome->verdict == LAB_INSTALLS)
         stage_note(stage, LAB_NOTE_INSTALLS, (size_t)member)->index = message->snapshot->index;
 }
@@ -78,7 +78,7 @@ void stage_on_event(void *context, const struct sim_event *event)
     case SIM_EVENT_RUN:
         stage->is_asked[event->member] = false;
         if (sim_member_is_removed(sim_cluster_member(stage->cluster, event->member)))
-            stage_keep_remains(stage, event->member);
+            stage_save_disk_state(stage, event->member);
         break;
     case SIM_EVENT_STOP:
         stage_note(stage, LAB_NOTE_REMOVED, event->member);
@@ -90,18 +90,19 @@ void stage_on_event(void *context, const struct sim_event *event)
 
 /* ---- starting and stepping ---- */
 
-static struct error *found(struct stage *stage)
+static struct error *bootstrap(struct stage *stage)
 {
     const struct stage_options *options = &stage->options;
-    stage->hooks = (struct hooks){.insists_on_timeouts = options->guest == NULL && !options->has_old_commands,
-                                  .holds_timers = options->holds_timers,
-                                  .is_without_bookkeeping = options->log != LAB_LOG_FULL,
-                                  .joints = &stage->joints,
-                                  .on_outcome = on_outcome,
-                                  .context = stage};
-    if (options->guest != NULL) {
-        stage->options.seed = options->guest->seed;
-        stage->cluster = options->guest->begin(options->guest->context, stage);
+    stage->hooks =
+        (struct hooks){.insists_on_timeouts = options->external == NULL && !options->has_old_commands,
+                       .holds_timers = options->holds_timers,
+                       .is_without_bookkeeping = options->log != LAB_LOG_FULL,
+                       .joints = &stage->joints,
+                       .on_outcome = on_outcome,
+                       .context = stage};
+    if (options->external != NULL) {
+        stage->options.seed = options->external->seed;
+        stage->cluster = options->external->begin(options->external->context, stage);
         stage->network = sim_cluster_network(stage->cluster);
         return NULL;
     }
@@ -113,7 +114,7 @@ static struct error *found(struct stage *stage)
     stage->cluster = sim_cluster_new(&(const struct sim_cluster_options){
         .seed = options->seed,
         .members = options->members,
-        .link = {.delay = lab_usual_settings.latency, .jitter = USUAL_JITTER},
+        .link = {.delay = lab_default_settings.latency, .jitter = USUAL_JITTER},
         .snapshot_count = options->snapshot_count,
         .catch_up_entries = options->snapshot_count,
         .wal_segment_size = LOG_SEGMENT,
@@ -144,8 +145,9 @@ static void let_join(struct stage *stage)
 
 static bool step(struct stage *stage, int64_t until)
 {
-    const struct stage_guest *guest = stage->options.guest;
-    bool happened = guest != NULL ? guest->step(guest->context) : sim_cluster_step(stage->cluster, until);
+    const struct stage_external_run *external = stage->options.external;
+    bool happened =
+        external != NULL ? external->step(external->context) : sim_cluster_step(stage->cluster, until);
     if (!happened) return false; /* the external run has ended */
     if (stage->wants_to_join) let_join(stage);
     return true;
@@ -175,7 +177,7 @@ static size_t count_members(const struct stage *stage)
 
 static void crash(struct stage *stage, size_t member)
 {
-    stage_keep_remains(stage, member);
+    stage_save_disk_state(stage, member);
     sim_cluster_crash(stage->cluster, member, FS_SIM_LOSE_ALL);
 }
 
@@ -193,7 +195,7 @@ static void wipe(struct stage *stage, size_t member)
     struct fs_sim *empty = sim_cluster_new_disk(stage->cluster, stage_event(stage));
     sim_cluster_crash(stage->cluster, member, FS_SIM_LOSE_ALL);
     fs_sim_free(sim_member_set_disk(sim_cluster_member(stage->cluster, member), empty));
-    memset(&stage->remains[member], 0, sizeof(stage->remains[member]));
+    memset(&stage->disks[member], 0, sizeof(stage->disks[member]));
     stage->is_fenced[member] = false;
     raft_ids_insert(&stage->hooks.wiped, sim_member_id(sim_cluster_member(stage->cluster, member)));
 }
@@ -252,7 +254,7 @@ void stage_set_check_quorum(struct stage *stage, bool on)
 }
 
 const struct stage_engine etcd_engine = {
-    .found = found,
+    .bootstrap = bootstrap,
     .now = now,
     .event = count_events,
     .next = next_time,

@@ -10,7 +10,7 @@ int stage_place_of(const struct stage *stage, uint64_t id);
 /* Returns NULL if the member is down. */
 struct raft *stage_raft(const struct stage *stage, size_t member);
 /* Saves a member's term, vote and stored log for display. Call this before the member goes down. */
-void stage_keep_remains(struct stage *stage, size_t member);
+void stage_save_disk_state(struct stage *stage, size_t member);
 
 /* Applies pre-vote and check-quorum to members that start from now on; before the first event, to all. */
 void stage_apply_safeguards(struct stage *stage);

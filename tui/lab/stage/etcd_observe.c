@@ -8,7 +8,7 @@
 #include "raft/core.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/stage/etcd_engine.h"
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 
 #include <assert.h>
 
@@ -164,37 +164,37 @@ static void observe_entries(const struct stage *stage, const struct raft *raft, 
     raft_entries_deinit(&entries);
 }
 
-void stage_keep_remains(struct stage *stage, size_t member)
+void stage_save_disk_state(struct stage *stage, size_t member)
 {
-    struct lab_member *remains = &stage->remains[member];
+    struct lab_member *disk = &stage->disks[member];
     const struct raft *raft = stage_raft(stage, member);
     if (raft == NULL) return;
-    memset(remains, 0, sizeof(*remains));
-    observe_roles(stage, raft, remains);
-    remains->last = remains->stored;
-    remains->last_term = raft_term_at(raft, remains->last);
-    uint64_t first = remains->last > LAB_ENTRIES_MAX ? remains->last - LAB_ENTRIES_MAX + 1 : 1;
-    stage->remains_from[member] = first;
-    observe_entries(stage, raft, first, remains);
+    memset(disk, 0, sizeof(*disk));
+    observe_roles(stage, raft, disk);
+    disk->last = disk->stored;
+    disk->last_term = raft_term_at(raft, disk->last);
+    uint64_t first = disk->last > LAB_ENTRIES_MAX ? disk->last - LAB_ENTRIES_MAX + 1 : 1;
+    stage->disk_first_index[member] = first;
+    observe_entries(stage, raft, first, disk);
 }
 
 /* Shows a member that is down by what was on its disk. */
-static void observe_remains(const struct stage *stage, size_t member, uint64_t first,
-                            struct lab_member *shown)
+static void observe_disk_state(const struct stage *stage, size_t member, uint64_t first,
+                               struct lab_member *shown)
 {
-    const struct lab_member *remains = &stage->remains[member];
+    const struct lab_member *disk = &stage->disks[member];
     for (uint64_t i = 0; i < LAB_ENTRIES_MAX; i++) {
-        uint64_t index = first + i, from = stage->remains_from[member];
-        if (index >= from && index < from + LAB_ENTRIES_MAX && index <= remains->last)
-            shown->entries[i] = remains->entries[index - from];
+        uint64_t index = first + i, from = stage->disk_first_index[member];
+        if (index >= from && index < from + LAB_ENTRIES_MAX && index <= disk->last)
+            shown->entries[i] = disk->entries[index - from];
     }
-    shown->first = remains->first;
-    shown->last = shown->stored = remains->last;
-    shown->commit = remains->commit;
-    shown->last_term = remains->last_term;
-    shown->stored_term = remains->term;
-    shown->stored_vote = remains->term != 0 ? remains->vote : LAB_NOBODY;
-    memcpy(shown->quorums, remains->quorums, sizeof(shown->quorums));
+    shown->first = disk->first;
+    shown->last = shown->stored = disk->last;
+    shown->commit = disk->commit;
+    shown->last_term = disk->last_term;
+    shown->stored_term = disk->term;
+    shown->stored_vote = disk->term != 0 ? disk->vote : LAB_NOBODY;
+    memcpy(shown->quorums, disk->quorums, sizeof(shown->quorums));
 }
 
 static void observe_keys(struct sim_member *member, struct lab_member *shown)
@@ -255,7 +255,7 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         shown->life = etcd_life(stage, i);
         shown->is_outside = is_outside(stage, i);
         shown->is_fenced = stage->is_fenced[i] && shown->life == LAB_DOWN;
-        if (raft == NULL && stage->remains[i].last > last) last = stage->remains[i].last;
+        if (raft == NULL && stage->disks[i].last > last) last = stage->disks[i].last;
         shown->vote = shown->leader = shown->transfer_to = LAB_NOBODY;
         if (raft == NULL) continue;
         observe_roles(stage, raft, shown);
@@ -272,7 +272,7 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         if (raft != NULL)
             observe_entries(stage, raft, frame->first_entry, &frame->member[i]);
         else
-            observe_remains(stage, i, frame->first_entry, &frame->member[i]);
+            observe_disk_state(stage, i, frame->first_entry, &frame->member[i]);
     }
 }
 
@@ -300,12 +300,12 @@ struct stage_member etcd_member(const struct stage *stage, size_t member)
 
 void etcd_observe(const struct stage *stage, struct lab_frame *frame)
 {
-    bool was_inside = stage->options.guest == NULL && stage_memory_enter(); /* reading keys may allocate */
+    bool was_inside = stage->options.external == NULL && region_enter(); /* reading keys may allocate */
     observe_members(stage, frame);
-    stage_memory_leave(was_inside);
+    region_leave(was_inside);
 
     for (size_t i = 0; i < frame->members; i++) frame->member[i].is_leaving = stage_awaits_removal(stage, i);
-    frame->settings = lab_usual_settings;
+    frame->settings = lab_default_settings;
     frame->settings.has_no_op = true;
     frame->trace = sim_cluster_trace(stage->cluster);
 }

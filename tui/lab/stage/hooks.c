@@ -236,11 +236,11 @@ void hook_node_agree_on_version(struct node *node)
 
 /* Peers normally know from a member's published name that it has run before. Without bookkeeping entries, this hook
  * supplies that fact, so that the loss of a disk is still detected. */
-void hook_node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *testimony)
+void hook_node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *view)
 {
-    struct node_peer_view told = testimony != NULL ? *testimony : (struct node_peer_view){0};
+    struct node_peer_view told = view != NULL ? *view : (struct node_peer_view){0};
     if (hooks != NULL && raft_ids_contain(&hooks->started, node_member_id(node)) &&
         !raft_ids_contain(&hooks->wiped, id))
         told.has_started = true;
-    real_node_learn_peer_view(node, id, testimony != NULL ? &told : NULL);
+    real_node_learn_peer_view(node, id, view != NULL ? &told : NULL);
 }

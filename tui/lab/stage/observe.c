@@ -23,7 +23,7 @@ static void describe_message(const struct stage *stage, const struct sim_packet 
     shown->row = flight != NULL ? flight->row : STAGE_ROWS_MAX;
     shown->is_routine = flight != NULL && flight->is_routine;
     size_t place = packet->number % STAGE_OUTCOMES;
-    if (outcomes != NULL && outcomes->items[place].course == outcomes->course &&
+    if (outcomes != NULL && outcomes->items[place].timeline == outcomes->timeline &&
         outcomes->items[place].number == packet->number)
         shown->outcome = outcomes->items[place].outcome;
 }
@@ -147,7 +147,7 @@ static void renumber(struct lab_frame *frame, uint64_t hidden)
     for (size_t i = 0; i < LAB_PROPERTIES; i++) shift(&frame->violations[i].index, hidden);
 }
 
-struct lab_note stage_recall(const struct stage *stage, uint64_t number)
+struct lab_note stage_note_at(const struct stage *stage, uint64_t number)
 {
     const struct lab_note *kept = lab_notes_at(&stage->notes, number);
     struct lab_note note = kept != NULL ? *kept : (struct lab_note){.kind = LAB_NOTE_NONE};
@@ -173,7 +173,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .has_old_grading = stage->options.has_old_grading,
         .log = stage->options.log,
         .rules_off = stage->hooks.rules_off,
-        .was_spoiled = stage->may_commit_twice,
+        .was_corrupted = stage->may_commit_twice,
         .is_checked = stage->safety != NULL,
         .call_count = stage->call_count < calls ? stage->call_count : calls,
         .tally = stage->tally,

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define PATIENCE (7 * SECOND) /* as long as etcd lets a request wait */
+#define REQUEST_TIMEOUT (7 * SECOND) /* as long as etcd lets a request wait */
 
 /* ---- answers ---- */
 
@@ -115,7 +115,7 @@ static void redirect(struct stage *stage, size_t number, int leader)
 
     stage_note(stage, LAB_NOTE_REDIRECT, call->member)->peer = leader;
     call->member = (size_t)leader;
-    call->arrives = stage_now(stage) + lab_usual_settings.latency;
+    call->arrives = stage_now(stage) + lab_default_settings.latency;
     stage_show_call(stage, number, call->member, call->asked);
 }
 
@@ -160,7 +160,7 @@ static struct paper_call *ask(struct stage *stage, size_t member, struct paper_c
                                   .asked = asked,
                                   .member = member,
                                   .arrives = stage_now(stage) + PAPER_REACTION,
-                                  .expires = stage_now(stage) + PATIENCE});
+                                  .expires = stage_now(stage) + REQUEST_TIMEOUT});
     stage_show_call(stage, number, member, asked);
     return &stage->paper->calls[number];
 }
@@ -215,7 +215,7 @@ struct error *stage_retry(struct stage *stage, size_t member)
     struct paper_call *call = ask(stage, member, mem_dup(first.command, sizeof(*first.command)), first.asked);
     call->is_checked = first.is_checked;
     call->checked = first.checked;
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 
@@ -248,7 +248,7 @@ static struct error *configure(struct stage *stage, size_t leader, unsigned vote
     command->config =
         (struct paper_config){.quorums = {voters, voters != old ? old : 0}, .learners = learners & ~voters};
     paper_server_propose(server, command);
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 

@@ -50,17 +50,18 @@ static void add_member(struct stage *stage)
     error_free(start(stage, member));
 }
 
-static struct error *found(struct stage *stage)
+static struct error *bootstrap(struct stage *stage)
 {
-    const struct sim_link link = {.delay = lab_usual_settings.latency,
-                                  .jitter = lab_usual_settings.latency / 2};
+    const struct sim_link link = {.delay = lab_default_settings.latency,
+                                  .jitter = lab_default_settings.latency / 2};
     stage->paper = mem_zalloc(1, sizeof(*stage->paper));
-    stage->paper->world = (struct paper_world){.settings = lab_usual_settings,
-                                               .batch = stage->options.one_by_one ? 1 : LAB_BATCH_MAX,
-                                               .founders = {.quorums = {(1u << stage->options.members) - 1}},
-                                               .send = on_send,
-                                               .apply = paper_on_apply,
-                                               .context = stage};
+    stage->paper->world =
+        (struct paper_environment){.settings = lab_default_settings,
+                                   .batch = stage->options.one_by_one ? 1 : LAB_BATCH_MAX,
+                                   .initial_config = {.quorums = {(1u << stage->options.members) - 1}},
+                                   .send = on_send,
+                                   .apply = paper_on_apply,
+                                   .context = stage};
     rng_init(&stage->paper->world.rng, stage->options.seed);
     stage->network = sim_network_new(rng_next(&stage->paper->world.rng), LAB_MEMBERS_MAX, &link);
 
@@ -126,7 +127,7 @@ static void follow_config(struct stage *stage)
 
     for (size_t i = 0; i < cluster->count && members != 0; i++) {
         if (lab_has(members, (int)i) || cluster->members[i].life == LAB_REMOVED) continue;
-        stage_look(stage); /* the member may have committed its own removal */
+        stage_detect_changes(stage); /* the member may have committed its own removal */
         crash(stage, i);
         cluster->members[i].life = LAB_REMOVED;
         stage_note(stage, LAB_NOTE_REMOVED, i);
@@ -399,7 +400,7 @@ static void observe(const struct stage *stage, struct lab_frame *frame)
 {
     const struct paper_cluster *cluster = stage->paper;
     const struct paper_config *config =
-        cluster->config_index > 0 ? &cluster->config : &cluster->world.founders;
+        cluster->config_index > 0 ? &cluster->config : &cluster->world.initial_config;
     uint64_t last = 0;
     for (size_t i = 0; i < cluster->count; i++)
         if (server_of(stage, i)->last > last) last = server_of(stage, i)->last;
@@ -427,7 +428,7 @@ static void observe(const struct stage *stage, struct lab_frame *frame)
 }
 
 const struct stage_engine paper_engine = {
-    .found = found,
+    .bootstrap = bootstrap,
     .now = now,
     .event = count_events,
     .next = next_time,

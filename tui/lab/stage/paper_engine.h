@@ -3,7 +3,7 @@
 #ifndef TUI_LAB_STAGE_PAPER_ENGINE_H
 #define TUI_LAB_STAGE_PAPER_ENGINE_H
 
-#include "tui/lab/paper/machine.h"
+#include "tui/lab/paper/state_machine.h"
 #include "tui/lab/stage/stage_internal.h"
 
 /* How long after an action a member reacts, so that its reaction is an event of its own. */
@@ -34,7 +34,7 @@ struct paper_call {
 };
 
 struct paper_cluster {
-    struct paper_world world;
+    struct paper_environment world;
     struct paper_member members[LAB_MEMBERS_MAX];
     size_t count;
     struct paper_config config; /* the newest committed configuration */
@@ -66,7 +66,7 @@ void paper_apply_alone(struct paper_server *server, const struct paper_command *
 /* The time at which a call arrives or expires next, and its number; INT64_MAX: none waits. */
 int64_t paper_next_call(const struct stage *stage, size_t *number);
 void paper_run_call(struct stage *stage, size_t number);
-/* The callback paper_world.apply: applies an entry and answers its client. */
+/* The callback paper_environment.apply: applies an entry and answers its client. */
 void paper_on_apply(void *context, int member, uint64_t index);
 /* Tells the clients of a member that it is down. */
 void paper_end_calls(struct stage *stage, size_t member);

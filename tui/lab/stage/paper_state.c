@@ -1,7 +1,7 @@
 /* Lets the user edit the model of the Raft paper: type a member's state, corrupt a variable, or change a setting. */
 #include "base/memory.h"
 #include "tui/lab/frame/analysis.h"
-#include "tui/lab/frame/completion.h"
+#include "tui/lab/frame/inference.h"
 #include "tui/lab/frame/typed_state.h"
 #include "tui/lab/stage/paper_engine.h"
 
@@ -82,7 +82,7 @@ static bool complete(struct stage *stage)
         given.commits |= (unsigned)member->has_typed_commit << i;
     }
 
-    bool is_decided = lab_complete(&frame, given);
+    bool is_decided = lab_infer_state(&frame, given);
     for (size_t i = 0; i < frame.members; i++) {
         server_of(stage, i)->current_term = frame.member[i].term;
         server_of(stage, i)->voted_for = frame.member[i].vote;
@@ -110,7 +110,7 @@ static void renew_requests(struct stage *stage, size_t member)
     if (server_of(stage, member)->role != RAFT_CANDIDATE) return;
 
     paper_server_ask_for_votes(server_of(stage, member));
-    stage_look(stage);
+    stage_detect_changes(stage);
 }
 
 /* ---- typed states ---- */
@@ -212,7 +212,7 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     for (size_t i = 0; i < cluster->count; i++) rebuild(stage, i, typed->member);
     for (size_t i = 0; i < cluster->count && !has_acted; i++) infer_progress(stage, server_of(stage, i));
 
-    stage_forget_past(stage);
+    stage_reset_baseline(stage);
     cluster->flaw_count = is_decided ? find_flaws(stage) : 0;
     cluster->is_typed = true;
     for (size_t i = 0; i < cluster->count; i++)
@@ -222,8 +222,8 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
 
 /* ---- faults that Raft does not expect ---- */
 
-struct error *stage_spoil_progress(struct stage *stage, size_t leader, size_t follower,
-                                   enum stage_variable variable, uint64_t index)
+struct error *stage_corrupt_progress(struct stage *stage, size_t leader, size_t follower,
+                                     enum stage_variable variable, uint64_t index)
 {
     struct paper_server *server = server_of(stage, leader);
     if (server->role != RAFT_LEADER || leader == follower)
@@ -237,8 +237,8 @@ struct error *stage_spoil_progress(struct stage *stage, size_t leader, size_t fo
     return NULL;
 }
 
-struct error *stage_spoil_disk(struct stage *stage, size_t member, enum stage_variable variable,
-                               uint64_t entries)
+struct error *stage_corrupt_disk(struct stage *stage, size_t member, enum stage_variable variable,
+                                 uint64_t entries)
 {
     struct paper_server *server = server_of(stage, member);
     bool was_down = stage->paper->members[member].life == LAB_DOWN;

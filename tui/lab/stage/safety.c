@@ -165,8 +165,8 @@ static void extend(struct entries *all, const struct entries *log, uint64_t last
     }
 }
 
-void safety_look(struct safety *safety, int number, const struct stage_member *state,
-                 const struct safety_source *source)
+void safety_check_member(struct safety *safety, int number, const struct stage_member *state,
+                         const struct safety_source *source)
 {
     struct member *member = &safety->members[number];
     uint64_t term = state->term, led = member->leads;

@@ -22,8 +22,8 @@ struct safety *safety_new(void) __attribute__((returns_nonnull, warn_unused_resu
 void safety_free(struct safety *safety); /* Accepts NULL. */
 
 /* Call this whenever a member's role, term, log, commit index or applied index has changed, and after its start. */
-void safety_look(struct safety *safety, int member, const struct stage_member *state,
-                 const struct safety_source *source);
+void safety_check_member(struct safety *safety, int member, const struct stage_member *state,
+                         const struct safety_source *source);
 void safety_member_down(struct safety *safety, int member);
 
 /* Records the start of a put, or with `value` NULL of a linearizable get. Returns the number of the call. */

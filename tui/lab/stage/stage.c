@@ -3,31 +3,31 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 #include "tui/lab/words/words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE   (60000 * MILLISECOND)
-#define SIGHT_TIME (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
-#define IDLE_TIME  (10 * SECOND)     /* longer than a client waits */
+#define WAIT_MAX       (60000 * MILLISECOND)
+#define HIGHLIGHT_TIME (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
+#define IDLE_TIME      (10 * SECOND)     /* longer than a client waits */
 
 /* ---- creating a stage ---- */
 
-static struct error *found_cluster(const struct stage_options *options, struct stage **made)
+static struct error *create_cluster(const struct stage_options *options, struct stage **made)
 {
     struct stage *stage = mem_zalloc(1, sizeof(*stage));
     stage->options = *options;
     stage->engine = options->behaviour == LAB_PAPER ? &paper_engine : &etcd_engine;
-    stage->latency = lab_usual_settings.latency;
-    stage->sight_ends = -1;
+    stage->latency = lab_default_settings.latency;
+    stage->highlight_ends = -1;
     stage->fired.member = LAB_NOBODY;
-    if (options->guest == NULL) stage->safety = safety_new();
+    if (options->external == NULL) stage->safety = safety_new();
     stage_use(stage);
 
-    TRY(stage->engine->found(stage));
-    stage_look(stage);
+    TRY(stage->engine->bootstrap(stage));
+    stage_detect_changes(stage);
     stage->is_notable = false;
     *made = stage;
     return NULL;
@@ -35,14 +35,14 @@ static struct error *found_cluster(const struct stage_options *options, struct s
 
 struct error *stage_new(const struct stage_options *options, struct stage **made)
 {
-    if (options->guest != NULL) return found_cluster(options, made);
+    if (options->external != NULL) return create_cluster(options, made);
     if (options->members < 1 || options->members > LAB_MEMBERS_MAX)
         return lab_error(ERROR_INVALID, SAY_MEMBERS_RANGE, LAB_NUMBER(LAB_MEMBERS_MAX));
-    stage_memory_clear();
-    bool was_inside = stage_memory_enter();
-    struct error *error = found_cluster(options, made);
-    stage_memory_leave(was_inside);
-    return stage_memory_take_error(error);
+    region_clear();
+    bool was_inside = region_enter();
+    struct error *error = create_cluster(options, made);
+    region_leave(was_inside);
+    return region_take_error(error);
 }
 
 void stage_use(struct stage *stage)
@@ -78,13 +78,13 @@ static void move_last_stop(struct stage_stops *stops, uint64_t event)
 }
 
 /* A highlight begins with a notable event and includes those right after it, up to the next message's arrival. */
-static void remember_sight(struct stage *stage)
+static void remember_highlight(struct stage *stage)
 {
-    if (stage_now(stage) <= stage->sight_ends && !stage->has_arrival) {
-        move_last_stop(&stage->sights, stage_event(stage));
+    if (stage_now(stage) <= stage->highlight_ends && !stage->has_arrival) {
+        move_last_stop(&stage->highlights, stage_event(stage));
     } else if (stage->is_notable) {
-        add_stop(&stage->sights, stage_event(stage));
-        stage->sight_ends = stage_now(stage) + SIGHT_TIME;
+        add_stop(&stage->highlights, stage_event(stage));
+        stage->highlight_ends = stage_now(stage) + HIGHLIGHT_TIME;
     }
     stage->is_notable = stage->has_arrival = false;
 }
@@ -99,14 +99,14 @@ static bool run_event(struct stage *stage, int64_t until, bool *is_new)
     if (stage->paper != NULL && stage_event(stage) == 0) stage->is_notable = false;
     if (!stage->engine->step(stage, until)) return false;
 
-    bool has_changed = stage_look(stage);
+    bool has_changed = stage_detect_changes(stage);
     /* A heartbeat in the middle of a highlight must not replace the rules that are shown as fired. */
-    if (stage->firing.steps != 0 && (stage->is_notable || stage_now(stage) > stage->sight_ends))
+    if (stage->firing.steps != 0 && (stage->is_notable || stage_now(stage) > stage->highlight_ends))
         stage->fired = stage->firing;
     else if (stage->has_arrival)
         stage->fired.steps = 0;
     if (has_changed) add_stop(&stage->stops, stage_event(stage));
-    remember_sight(stage);
+    remember_highlight(stage);
     if (is_new != NULL) *is_new = has_changed;
     return true;
 }
@@ -114,15 +114,15 @@ static bool run_event(struct stage *stage, int64_t until, bool *is_new)
 bool stage_next(struct stage *stage, int64_t until, bool *is_new)
 {
     if (stage->options.before_event != NULL) stage->options.before_event(stage->options.context);
-    bool was_inside = stage->options.guest == NULL && stage_memory_enter();
+    bool was_inside = stage->options.external == NULL && region_enter();
     bool happened = run_event(stage, until, is_new);
-    stage_memory_leave(was_inside);
+    region_leave(was_inside);
     return happened;
 }
 
 bool stage_step(struct stage *stage)
 {
-    int64_t until = stage_now(stage) + PATIENCE;
+    int64_t until = stage_now(stage) + WAIT_MAX;
     bool is_new = false;
     while (!is_new)
         if (!stage_next(stage, until, &is_new)) return false;
@@ -147,21 +147,22 @@ static bool awaits_arrival(const struct stage *stage)
     return false;
 }
 
-bool stage_step_sight(struct stage *stage)
+bool stage_step_highlight(struct stage *stage)
 {
     int64_t until =
         stage_now(stage) + IDLE_TIME + (stage->paper != NULL ? stage_settings(stage).timeout_max : 0);
-    size_t seen = stage->sights.count;
-    while (stage->sights.count == seen)
+    size_t seen = stage->highlights.count;
+    while (stage->highlights.count == seen)
         if (!stage_next(stage, awaits_arrival(stage) ? INT64_MAX - 1 : until, NULL)) return false;
-    while (!has_arrival_at(stage, stage->engine->next(stage)) && stage_next(stage, stage->sight_ends, NULL)) {
+    while (!has_arrival_at(stage, stage->engine->next(stage)) &&
+           stage_next(stage, stage->highlight_ends, NULL)) {
     }
     return true;
 }
 
 bool stage_step_message(struct stage *stage)
 {
-    int64_t until = stage_now(stage) + PATIENCE;
+    int64_t until = stage_now(stage) + WAIT_MAX;
     stage->has_delivered = false;
     while (!stage->has_delivered)
         if (!stage_next(stage, until, NULL)) return false;
@@ -170,7 +171,7 @@ bool stage_step_message(struct stage *stage)
 
 bool stage_step_change(struct stage *stage)
 {
-    int64_t until = stage_now(stage) + PATIENCE;
+    int64_t until = stage_now(stage) + WAIT_MAX;
     uint64_t noted = stage->notes.count;
     while (stage->notes.count == noted)
         if (!stage_next(stage, until, NULL)) return false;
@@ -196,9 +197,9 @@ uint64_t stage_stop_before(const struct stage *stage, size_t count)
     return stop_before(&stage->stops, stage_event(stage), count);
 }
 
-uint64_t stage_sight_before(const struct stage *stage, size_t count)
+uint64_t stage_highlight_before(const struct stage *stage, size_t count)
 {
-    return stop_before(&stage->sights, stage_event(stage), count);
+    return stop_before(&stage->highlights, stage_event(stage), count);
 }
 
 const struct stage_member *stage_member(const struct stage *stage, size_t member)
@@ -239,7 +240,7 @@ struct error *stage_crash(struct stage *stage, size_t member)
 {
     TRY(stage_check_up(stage, member, SAY_IS_DOWN));
     stage->engine->crash(stage, member);
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 
@@ -253,7 +254,7 @@ struct error *stage_restart(struct stage *stage, size_t member)
         return stage_thaw(stage, member);
     }
     TRY(stage->engine->start(stage, member));
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 
@@ -263,7 +264,7 @@ struct error *stage_wipe(struct stage *stage, size_t member)
     TRY(check_belongs(stage, member));
     stage->engine->wipe(stage, member);
     stage->may_commit_twice = true;
-    stage_look(stage);
+    stage_detect_changes(stage);
     error_free(stage_restart(stage, member));
     return NULL;
 }
@@ -281,7 +282,7 @@ struct error *stage_thaw(struct stage *stage, size_t member)
     if (stage->engine->life(stage, member) != LAB_FROZEN)
         return lab_error(ERROR_INVALID, SAY_NOT_FROZEN, lab_name((int)member));
     stage->engine->freeze(stage, member, false);
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 
@@ -351,7 +352,7 @@ struct error *stage_drop(struct stage *stage, uint64_t message)
 {
     if (!stage->engine->drop(stage, message)) return no_message(message);
     stage->outcome = (struct lab_outcome){.verdict = LAB_DROPPED};
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 
@@ -367,7 +368,7 @@ struct error *stage_duplicate(struct stage *stage, uint64_t message)
     if (!stage_is_in_flight(stage, message)) return no_message(message);
     if (!sim_network_duplicate(stage->network, message))
         return lab_error(ERROR_INVALID, SAY_TRAVELS_ONCE, LAB_NUMBER(message));
-    stage_look(stage);
+    stage_detect_changes(stage);
     return NULL;
 }
 

@@ -19,7 +19,7 @@ struct typed_state;
 
 /* A cluster that another program controls (tests/sim/sim_lab.c). It can be observed but not changed. It lives
  * as long as the process. */
-struct stage_guest {
+struct stage_external_run {
     uint64_t seed;
     /* Starts the run, which then reports through stage_on_event and stage_tell. */
     struct sim_cluster *(*begin)(void *context, struct stage *stage);
@@ -33,9 +33,9 @@ enum { STAGE_OUTCOMES = 1 << 16 };
 /* The outcome of each message of a timeline, by message number. The table lies outside the stage and survives a rewind,
  * so a message in flight can be explained from a run that has seen it arrive. Zero-initialised is empty. */
 struct stage_outcomes {
-    uint64_t course; /* increment this when the timeline changes, to invalidate all items */
+    uint64_t timeline; /* increment this when the timeline changes, to invalidate all items */
     struct {
-        uint64_t course, number;
+        uint64_t timeline, number;
         struct lab_outcome outcome;
     } items[STAGE_OUTCOMES];
 };
@@ -56,8 +56,8 @@ struct stage_options {
     bool has_old_grading; /* for formats 1 to 4: old homework passes although a rule is off */
     enum lab_behaviour behaviour;
     enum lab_log log;
-    const struct stage_guest *guest; /* if not NULL, the options above are ignored */
-    struct stage_outcomes *outcomes; /* where to record the outcomes of messages; may be NULL */
+    const struct stage_external_run *external; /* if not NULL, the options above are ignored */
+    struct stage_outcomes *outcomes;           /* where to record the outcomes of messages; may be NULL */
     /* Called before each event, to repeat the actions of a recorded session. */
     void (*before_event)(void *context);
     void *context;
@@ -78,7 +78,7 @@ bool stage_next(struct stage *stage, int64_t until, bool *is_new);
 /* Runs to the next event that changes something visible. Returns false if there are no more events. */
 bool stage_step(struct stage *stage);
 /* Runs to the next highlight: a change or a message other than a heartbeat, with its immediate consequences. */
-bool stage_step_sight(struct stage *stage);
+bool stage_step_highlight(struct stage *stage);
 /* Runs to the arrival of the next message. */
 bool stage_step_message(struct stage *stage);
 /* Runs to the next change of a role, a term or a commit index. */
@@ -88,11 +88,11 @@ bool stage_is_quiet(const struct stage *stage);
 int64_t stage_now(const struct stage *stage);
 void stage_observe(const struct stage *stage, struct lab_frame *frame);
 /* Returns a note by its number from 0, even if it is too old for a frame. LAB_NOTE_NONE: it was discarded. */
-struct lab_note stage_recall(const struct stage *stage, uint64_t number);
+struct lab_note stage_note_at(const struct stage *stage, uint64_t number);
 /* Returns the event that lies `count` calls of stage_step back; 0: the beginning. */
 uint64_t stage_stop_before(const struct stage *stage, size_t count);
 /* Returns the event that lies `count` highlights back; 0: the beginning. */
-uint64_t stage_sight_before(const struct stage *stage, size_t count);
+uint64_t stage_highlight_before(const struct stage *stage, size_t count);
 
 /* A summary of a member's raft state, much cheaper than a frame. Its indexes include the hidden entries. */
 struct stage_member {
@@ -161,11 +161,11 @@ void stage_note_action(struct stage *stage, const char *text, uint64_t notes_bef
 STAGE_ACTION struct error *stage_set_state(struct stage *stage, const struct typed_state *typed);
 
 enum stage_variable { STAGE_NEXT_INDEX, STAGE_MATCH_INDEX, STAGE_TERM, STAGE_VOTE, STAGE_LOG };
-STAGE_ACTION struct error *stage_spoil_progress(struct stage *stage, size_t leader, size_t follower,
-                                                enum stage_variable variable, uint64_t index);
+STAGE_ACTION struct error *stage_corrupt_progress(struct stage *stage, size_t leader, size_t follower,
+                                                  enum stage_variable variable, uint64_t index);
 /* Makes the member lose its term, its vote or its last entries. A running member restarts. */
-STAGE_ACTION struct error *stage_spoil_disk(struct stage *stage, size_t member, enum stage_variable variable,
-                                            uint64_t entries);
+STAGE_ACTION struct error *stage_corrupt_disk(struct stage *stage, size_t member,
+                                              enum stage_variable variable, uint64_t entries);
 
 struct lab_settings stage_settings(const struct stage *stage);
 STAGE_ACTION struct error *stage_set_settings(struct stage *stage, const struct lab_settings *settings);

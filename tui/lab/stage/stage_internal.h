@@ -63,8 +63,8 @@ struct stage {
     unsigned numbers;                           /* counts puts without a value, which store the next number */
     bool wants_to_join;                         /* a member was added and waits for its start */
     struct stage_member known[LAB_MEMBERS_MAX]; /* the state after the last event, to detect changes */
-    struct lab_member remains[LAB_MEMBERS_MAX]; /* what members that are down have stored */
-    uint64_t remains_from[LAB_MEMBERS_MAX];     /* the log index of disks[i].entries[0] */
+    struct lab_member disks[LAB_MEMBERS_MAX];   /* what members that are down have stored */
+    uint64_t disk_first_index[LAB_MEMBERS_MAX]; /* the log index of disks[i].entries[0] */
     uint64_t committed;
     struct lab_entry committed_entries[LAB_OLDER_MAX]; /* entry n is at n % LAB_OLDER_MAX */
     struct stage_flight flights[STAGE_FLIGHTS_MAX];
@@ -78,8 +78,8 @@ struct stage {
     struct lab_outcome outcome; /* what became of the message that was just delivered or dropped */
     bool is_notable;            /* the current event deserves a highlight */
     bool has_arrival;           /* the current event delivers a message that is not routine */
-    struct stage_stops stops, sights;
-    int64_t sight_ends; /* events up to this time belong to the last highlight */
+    struct stage_stops stops, highlights;
+    int64_t highlight_ends; /* events up to this time belong to the last highlight */
 };
 
 struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member);
@@ -89,9 +89,9 @@ bool stage_is_in_flight(const struct stage *stage, uint64_t number);
 /* Returns NULL if the message is not in flight. */
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
-bool stage_look(struct stage *stage);
+bool stage_detect_changes(struct stage *stage);
 /* Makes the current state the starting point: the safety checks begin again, and no change is noted. */
-void stage_forget_past(struct stage *stage);
+void stage_reset_baseline(struct stage *stage);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);
 void stage_note_steps(struct stage *stage, int member, unsigned steps);

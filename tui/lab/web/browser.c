@@ -86,7 +86,7 @@ static struct error *resume_text(const char *text, uint64_t events)
     if (warning != NULL) controller_warn(controller, warning->text);
     error_free(warning);
     TRY(controller_resume(controller, has_lesson(name) ? lesson_called(name) : "", &bookmark));
-    controller_read_arrivals(controller, text);
+    controller_read_page_runs(controller, text);
     return NULL;
 }
 
@@ -173,9 +173,9 @@ static struct error *do_nothing(const char *argument)
 
 static void write_controls(struct buf *out)
 {
-    static const char *const covers[] = {
-        [COVER_NONE] = "",       [COVER_HELP] = "help",       [COVER_LESSONS] = "lessons",
-        [COVER_RULES] = "rules", [COVER_SUMMARY] = "summary", [COVER_QUESTIONS] = "questions"};
+    static const char *const overlays[] = {
+        [OVERLAY_NONE] = "",       [OVERLAY_HELP] = "help",       [OVERLAY_LESSONS] = "lessons",
+        [OVERLAY_RULES] = "rules", [OVERLAY_SUMMARY] = "summary", [OVERLAY_QUESTIONS] = "questions"};
     const struct history *history = session_history(controller->session);
     const struct lab_frame *frame = session_frame(controller->session);
     const struct lab_message *explained = controller_explained(controller);
@@ -191,7 +191,7 @@ static void write_controls(struct buf *out)
     json_add_uint(out, "rulesOff", frame->rules_off);
     json_add_int(out, "searches", searches);
     json_add_int(out, "isSolved", controller_is_solved(controller));
-    json_add_int(out, "isBad", controller->said_is_bad);
+    json_add_int(out, "isBad", controller->status_is_error);
     json_add_hex(out, "trace", frame->trace);
     json_open(out, "timing", '{');
     buf_printf(json_key(out, "timeoutMin"), "%g", (double)frame->settings.timeout_min / 1e6);
@@ -202,12 +202,12 @@ static void write_controls(struct buf *out)
     json_add_int(out, "timersRun", !frame->holds_timers);
     json_add_go_string(out, "lesson", controller->lesson != NULL ? controller->lesson->name : "");
     json_add_go_string(out, "command", controller->command != NULL ? controller->command->name : "");
-    json_add_go_string(out, "said", controller->said);
-    json_add_go_string(out, "cover", covers[controller->cover]);
+    json_add_go_string(out, "said", controller->status);
+    json_add_go_string(out, "cover", overlays[controller->overlay]);
     if (controller->has_prompt) json_add_go_string(out, "prompt", buf_string(&controller->prompt.text));
     menu_write_lesson_buttons(controller, out);
     menu_write_actions_left(controller, out);
-    controller->cover = COVER_NONE; /* the page has dialogs and a command line of its own */
+    controller->overlay = OVERLAY_NONE; /* the page has dialogs and a command line of its own */
     controller->has_prompt = false;
 }
 
@@ -215,7 +215,7 @@ static void act(struct error *(*run)(const char *argument), const char *argument
 {
     bool is_passive = run == advance || run == do_nothing;
     controller->command = NULL;
-    if (!is_passive) controller->said[0] = 0;
+    if (!is_passive) controller->status[0] = 0;
     struct error *error = run(argument);
     if (error != NULL) controller_warn(controller, error->text);
     const struct search_progress *search = &session_history(controller->session)->search;
@@ -285,8 +285,8 @@ static void answer_language(const char *name, struct buf *out)
 {
     enum lab_language language;
     lab_language_parse(name, &language);
-    lab_speak(language);
-    lab_face(LAB_BROWSER);
+    lab_set_language(language);
+    lab_set_frontend(LAB_BROWSER);
     if (controller == NULL) error_free(open_lesson(""));
     write_fixed(out);
 }
@@ -349,7 +349,7 @@ static void answer_text(const char *extent, struct buf *out)
     history_write(history, has_future ? history->journal.end : now, &text);
     if (has_future) buf_printf(&text, "to %" PRIu64 "\n", now);
     controller_write_bookmark(controller, &text);
-    if (*extent != 0) controller_write_arrivals(controller, &text);
+    if (*extent != 0) controller_write_page_runs(controller, &text);
     scene_take_string(out, "text", &text);
     buf_deinit(&text);
 }

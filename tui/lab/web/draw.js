@@ -28,7 +28,7 @@ const seconds = time => `${(time / 1000).toFixed(3)} s`;
 const colourOf = term => COLOURS[(term + COLOURS.length - 1) % COLOURS.length];
 const watched = moment => moment.messages.filter(message => !message.routine || moment.page.heartbeats);
 
-// `part` turns what stands for a part into the part.
+// Unpacks a scene. `part` resolves a reference to a shared object, as recordings use them.
 function momentOf([time, page, rest, members, messages, timers], part = whole => whole) {
   return { time, timers, page: part(page), rest: part(rest), members: members.map(part), messages: messages.map(part) };
 }
@@ -109,7 +109,7 @@ const bodyBox = place => ({ ...place, width: 2 * RADIUS + 12, height: 2 * RADIUS
 const roleBox = place => ({ x: place.x, y: place.y + (place.y < 240 ? -1 : 1) * (RADIUS + 28), width: 150, height: 32 });
 const clientBox = number => ({ x: number === 0 ? 112 : 528, y: 38, width: 216, height: 80 });
 
-// A bare member shows its value, and of Raft only whether it leads.
+// In the beginners' picture, a member shows only its value and whether it leads.
 function memberPicture(member, name, place, isBare) {
   const isDown = member.look === "down", leads = member.look === "leader", role = roleBox(place);
   const inside = make("g", { class: "inside" }, label(0, isDown ? 0 : -24, 25, name, { "font-weight": 700 }));
@@ -243,7 +243,7 @@ function legend() {
           item("mark commit", "commitIndex"), item("mark match", "matchIndex"), item("mark next", "nextIndex")];
 }
 
-// ---- beside them ----
+// ---- the side panels ----
 
 // The list scrolls to the rules that have fired, except while mere heartbeats are playing. If they are too far apart,
 // rules between them are folded.

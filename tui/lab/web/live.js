@@ -5,7 +5,7 @@ const KEYS = { Enter: 10, ...Object.fromEntries(["ArrowUp", "ArrowDown", "ArrowL
 const encoder = new TextEncoder(), decoder = new TextDecoder();
 let wasm, fixed, state;
 let isHeld = false;      // time waits while something in the ring is pressed
-let usesKeys = false;    // the selected member matters only then
+let usesKeys = false;    // the selected member matters only to users of the keyboard
 let isUntouched = true;  // nothing was done since the page or a link was opened, so there is nothing to keep
 let owner = null;        // the lesson whose stored progress is on the screen
 
@@ -168,7 +168,7 @@ function begun(name) {
   return call("open", name);
 }
 
-// Goes on where the lesson was left.
+// Resumes the lesson from its stored progress.
 function opened(name) {
   const run = stored(`run ${name}`), answer = typeof run === "string" && visited("resume", "run", run);
   if (name === VISIT) return answer && !answer.failed ? answer : opened("");
@@ -261,7 +261,7 @@ async function grade(files, homework = fixed.lessons.find(lesson => lesson.name 
 
 // ---- dialogs ----
 
-// With `near`, it is a menu beside that element.
+// Opens a dialog. With `near`, it is a menu beside that element.
 function showDialog(heading, content, near) {
   const dialog = $("dialog"), box = near?.getBoundingClientRect();
   const closing = make("button", { "aria-label": words.close, onclick: () => dialog.close() }, "✕");
@@ -418,7 +418,7 @@ function listen() {
   document.onpointerup = document.onpointercancel = () => setTimeout(() => { isHeld = false; }, 50);
   window.onhashchange = () => location.hash && follow(location.hash);
   window.onpagehide = keep;
-  document.onvisibilitychange = () => window.onpagehide?.(); // a phone may end a hidden page without another word
+  document.onvisibilitychange = () => window.onpagehide?.(); // a phone may end a hidden page without any further event
 }
 
 load().then(() => {

@@ -25,18 +25,18 @@ bool page_can_be_live(void)
 
 /* ---- the data of a live page ---- */
 
-struct shelf {
+struct lesson_set {
     struct lesson **lessons;
     size_t count;
 };
 
 /* A page has one lesson of each name, because saved runs and progress go by it. */
-static struct error *shelve(struct shelf *shelf, const char *name, bool must_be_new)
+static struct error *add_to_set(struct lesson_set *set, const char *name, bool must_be_new)
 {
     struct lesson *lesson = NULL;
     TRY(lesson_open(name, &lesson));
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct lesson *other = shelf->lessons[i];
+    for (size_t i = 0; i < set->count; i++) {
+        const struct lesson *other = set->lessons[i];
         if (strcmp(other->name, lesson->name) != 0) continue;
         struct error *error = must_be_new && strcmp(other->path, lesson->path) != 0
                                   ? lab_error(ERROR_EXISTS, SAY_SAME_NAME, other->path, lesson->path)
@@ -44,7 +44,7 @@ static struct error *shelve(struct shelf *shelf, const char *name, bool must_be_
         lesson_free(lesson);
         return error;
     }
-    ARRAY_ADD(shelf->lessons, shelf->count, lesson);
+    ARRAY_ADD(set->lessons, set->count, lesson);
     return NULL;
 }
 
@@ -72,23 +72,23 @@ static struct error *add_lesson(const struct lesson *lesson, bool hides_solution
 static struct error *add_lessons(const struct words *named, struct buf *out)
 {
     struct installed_lessons installed;
-    struct shelf shelf = {.count = 0};
+    struct lesson_set set = {.count = 0};
     struct error *error = NULL;
     installed_lessons(&installed);
     for (size_t i = 0; error == NULL && i < named->count; i++)
-        error = shelve(&shelf, word_string(named, i), true);
+        error = add_to_set(&set, word_string(named, i), true);
     for (size_t i = 0; error == NULL && i < installed.count; i++)
-        error = shelve(&shelf, LAB_NUMBER(strtoul(installed.files[i], NULL, 10)), false);
+        error = add_to_set(&set, LAB_NUMBER(strtoul(installed.files[i], NULL, 10)), false);
     json_open(out, "files", '[');
-    for (size_t i = 0; i < shelf.count; i++) {
-        struct lesson *lesson = shelf.lessons[i];
+    for (size_t i = 0; i < set.count; i++) {
+        struct lesson *lesson = set.lessons[i];
         if (error == NULL)
             error =
                 add_lesson(lesson, named->count > 0 && (!lesson->is_installed || lesson->is_homework), out);
         lesson_free(lesson);
     }
     json_close(out, ']');
-    free(shelf.lessons);
+    free(set.lessons);
     return error;
 }
 

@@ -75,7 +75,7 @@ static struct error *record_lesson(struct recording *recording)
         enum controller_lesson state = controller_lesson(controller);
         TRY(controller_do(controller, "picture plain"));
         TRY(record(recording));
-        if (state == CONTROLLER_ASTRAY)
+        if (state == CONTROLLER_OFF_TRACK)
             return lab_error(ERROR_INVALID, SAY_WEB_ASTRAY, LAB_NUMBER(controller_page(controller)));
         if (state == CONTROLLER_WAITS_FOR_TASK &&
             (page->show.count == 0 || controller_lesson_open(controller)->is_homework))

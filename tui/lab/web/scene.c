@@ -227,7 +227,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
         struct lab_note note = frame->notes[i];
         if (note.kind == LAB_NOTE_ACTION && strcmp(note.text, "begin") == 0)
             continue; /* `begin` changes nothing in the cluster */
-        if (note.kind == LAB_NOTE_ACTION && lab_spoken() != LAB_ENGLISH)
+        if (note.kind == LAB_NOTE_ACTION && lab_current_language() != LAB_ENGLISH)
             menu_translate_action(note.text, sizeof(note.text));
         json_open(out, NULL, '[');
         buf_printf(json_key(out, NULL), "%.2f", (double)note.at / 1e6);

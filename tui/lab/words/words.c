@@ -30,8 +30,8 @@ static const char *const in_browser[LAB_LANGUAGES][LAB_TEXTS] = {
     },
 };
 
-static enum lab_language spoken;
-static enum lab_face shown;
+static enum lab_language current_language;
+static enum lab_frontend current_frontend;
 
 bool lab_language_parse(const char *name, enum lab_language *language)
 {
@@ -40,32 +40,32 @@ bool lab_language_parse(const char *name, enum lab_language *language)
     return is_chinese || is_english;
 }
 
-void lab_speak(enum lab_language language)
+void lab_set_language(enum lab_language language)
 {
-    spoken = language;
+    current_language = language;
 }
 
-enum lab_language lab_spoken(void)
+enum lab_language lab_current_language(void)
 {
-    return spoken;
+    return current_language;
 }
 
-void lab_face(enum lab_face face)
+void lab_set_frontend(enum lab_frontend frontend)
 {
-    shown = face;
+    current_frontend = frontend;
 }
 
-void lab_word_for_face(char *text)
+void lab_choose_wording(char *text)
 {
     for (char *open = strchr(text, '{'); open != NULL; open = strchr(open + 1, '{')) {
         char *bar = open + 1 + strcspn(open + 1, "{|}"),
              *close = *bar == '|' ? bar + 1 + strcspn(bar + 1, "{|}") : bar;
         if (*bar != '|' || *close != '}') continue;
-        const char *chosen = shown == LAB_TERMINAL ? open + 1 : bar + 1;
-        size_t size = (size_t)((shown == LAB_TERMINAL ? bar : close) - chosen);
+        const char *chosen = current_frontend == LAB_TERMINAL ? open + 1 : bar + 1;
+        size_t size = (size_t)((current_frontend == LAB_TERMINAL ? bar : close) - chosen);
         memmove(open, chosen, size);
         memmove(open + size, close + 1, strlen(close + 1) + 1);
-        lab_word_for_face(open + size);
+        lab_choose_wording(open + size);
         return;
     }
 }
@@ -73,14 +73,16 @@ void lab_word_for_face(char *text)
 /* The text from which a translation takes the order of its values. */
 static const char *original(enum lab_text text)
 {
-    return shown == LAB_BROWSER && in_browser[LAB_ENGLISH][text] != NULL ? in_browser[LAB_ENGLISH][text]
-                                                                         : english[text];
+    return current_frontend == LAB_BROWSER && in_browser[LAB_ENGLISH][text] != NULL
+               ? in_browser[LAB_ENGLISH][text]
+               : english[text];
 }
 
 const char *lab_text(enum lab_text text)
 {
-    if (shown == LAB_BROWSER && in_browser[spoken][text] != NULL) return in_browser[spoken][text];
-    return (spoken == LAB_CHINESE ? chinese : english)[text];
+    if (current_frontend == LAB_BROWSER && in_browser[current_language][text] != NULL)
+        return in_browser[current_language][text];
+    return (current_language == LAB_CHINESE ? chinese : english)[text];
 }
 
 const char *lab_digits(char digits[LAB_DIGITS], uint64_t number)
@@ -114,7 +116,7 @@ static bool begins_ideograph(uint8_t byte)
 /* A catalogue cannot have the space between Chinese and Latin, because a value may be either: "S1" or a role. */
 static void separate_scripts(struct buf *out, uint8_t next)
 {
-    if (spoken != LAB_CHINESE || out->size == 0) return;
+    if (current_language != LAB_CHINESE || out->size == 0) return;
     bool ends_in_ideograph = out->size >= 3 && begins_ideograph(out->data[out->size - 3]);
     if ((ends_in_ideograph && isalnum(next)) || (isalnum(out->data[out->size - 1]) && begins_ideograph(next)))
         buf_append_byte(out, ' ');

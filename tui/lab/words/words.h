@@ -10,7 +10,7 @@
 enum lab_language { LAB_ENGLISH, LAB_CHINESE, LAB_LANGUAGES };
 
 /* Where the laboratory is shown. A text that tells the user what to press depends on it. */
-enum lab_face { LAB_TERMINAL, LAB_BROWSER };
+enum lab_frontend { LAB_TERMINAL, LAB_BROWSER };
 
 enum lab_text {
     SAY_NOTHING,
@@ -24,12 +24,12 @@ enum lab_text {
 /* Accepts "en", "zh" or the name of a locale. Returns false for others. */
 bool lab_language_parse(const char *name, enum lab_language *language);
 /* Sets the language of all texts. The default is English. */
-void lab_speak(enum lab_language language);
-enum lab_language lab_spoken(void);
+void lab_set_language(enum lab_language language);
+enum lab_language lab_current_language(void);
 /* Selects the wording for a frontend. The default is the terminal. */
-void lab_face(enum lab_face face);
+void lab_set_frontend(enum lab_frontend frontend);
 /* Replaces each "{in a terminal|in a browser}" by one of the two. */
-void lab_word_for_face(char *text);
+void lab_choose_wording(char *text);
 
 /* Returns the text in the current language; "" for SAY_NOTHING. */
 const char *lab_text(enum lab_text text);

@@ -1,6 +1,6 @@
 /* log_compare: reads and compares the members' logs in a frame, for the analysis of states (analysis.h). */
-#ifndef TUI_LAB_FRAME_LOGS_H
-#define TUI_LAB_FRAME_LOGS_H
+#ifndef TUI_LAB_FRAME_LOG_COMPARE_H
+#define TUI_LAB_FRAME_LOG_COMPARE_H
 
 #include "tui/lab/frame/frame.h"
 

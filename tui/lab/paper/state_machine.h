@@ -1,7 +1,7 @@
 /* state_machine: the key-value store of a server in the model of the Raft paper (server.h). It remembers which requests
  * it has applied, so that it can skip a retry that has a serial number (§8). */
-#ifndef TUI_LAB_PAPER_MACHINE_H
-#define TUI_LAB_PAPER_MACHINE_H
+#ifndef TUI_LAB_PAPER_STATE_MACHINE_H
+#define TUI_LAB_PAPER_STATE_MACHINE_H
 
 #include "tui/lab/paper/server.h"
 

@@ -1,4 +1,4 @@
-#include "tui/lab/session/child.h"
+#include "tui/lab/session/subprocess.h"
 
 #include "base/duration.h"
 #include "tui/lab/words/words.h"
@@ -16,25 +16,25 @@
 #include <time.h>
 #include <unistd.h>
 
-void *child_share(size_t size)
+void *subprocess_share(size_t size)
 {
     void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert(memory != MAP_FAILED);
     return memory;
 }
 
-void child_unshare(void *memory, size_t size)
+void subprocess_unshare(void *memory, size_t size)
 {
     munmap(memory, size);
 }
 
 /* The child's main loop. The parent sends one byte to request a call, and gets it back when the call has returned. */
-static void become_child(const struct child *child, int channel, int errors)
+static void become_subprocess(const struct subprocess *subprocess, int channel, int errors)
 {
     static const int signals[] = {SIGTERM, SIGHUP, SIGWINCH, SIGCONT, SIGTSTP, SIGABRT};
     for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) signal(signals[i], SIG_DFL);
     signal(SIGINT, SIG_IGN); /* Ctrl-C is handled by the parent */
-    if (child->end == NULL) prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (subprocess->end == NULL) prctl(PR_SET_PDEATHSIG, SIGKILL);
     int nowhere = open("/dev/null", O_RDWR);
     if (nowhere >= 0) {
         dup2(nowhere, STDIN_FILENO);
@@ -42,14 +42,14 @@ static void become_child(const struct child *child, int channel, int errors)
     }
     dup2(errors, STDERR_FILENO);
     for (char byte; read(channel, &byte, 1) == 1;) {
-        child->run(child->context);
+        subprocess->run(subprocess->context);
         if (send(channel, &byte, 1, MSG_NOSIGNAL) != 1) break;
     }
-    if (child->end != NULL) child->end(child->context);
+    if (subprocess->end != NULL) subprocess->end(subprocess->context);
     _exit(0);
 }
 
-static struct error *start(struct child *child)
+static struct error *start(struct subprocess *subprocess)
 {
     int channel[2], errors[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) != 0)
@@ -64,7 +64,7 @@ static struct error *start(struct child *child)
     pid_t process = fork();
     if (process == 0) {
         close(channel[0]);
-        become_child(child, channel[1], errors[1]);
+        become_subprocess(subprocess, channel[1], errors[1]);
     }
     struct error *error = process < 0 ? error_system(errno, "fork") : NULL;
     close(channel[1]);
@@ -74,35 +74,35 @@ static struct error *start(struct child *child)
         close(errors[0]);
         return error;
     }
-    child->process = process;
-    child->channel = channel[0];
-    child->errors = errors[0];
+    subprocess->process = process;
+    subprocess->channel = channel[0];
+    subprocess->errors = errors[0];
     return NULL;
 }
 
 /* Makes an error from the last line on the child's stderr, where a failed assertion would be. */
-static struct error *last_words(const struct child *child)
+static struct error *failure_message(const struct subprocess *subprocess)
 {
     static char said[1 << 16];
     const char *words = lab_text(SAY_PROCESS_ENDED);
-    ssize_t got = read(child->errors, said, sizeof(said) - 1);
+    ssize_t got = read(subprocess->errors, said, sizeof(said) - 1);
     said[got > 0 ? got : 0] = 0;
     for (char *rest = said, *line; (line = strsep(&rest, "\n")) != NULL;)
         if (*line != 0) words = line;
     return error_new(ERROR_CORRUPT, "%s", words);
 }
 
-struct error *child_call(struct child *child, int64_t patience)
+struct error *subprocess_call(struct subprocess *subprocess, int64_t timeout)
 {
     char byte = 0;
-    if (child->process == 0) TRY(start(child));
-    if (send(child->channel, &byte, 1, MSG_NOSIGNAL) != 1) return last_words(child);
-    struct pollfd ready = {.fd = child->channel, .events = POLLIN};
+    if (subprocess->process == 0) TRY(start(subprocess));
+    if (send(subprocess->channel, &byte, 1, MSG_NOSIGNAL) != 1) return failure_message(subprocess);
+    struct pollfd ready = {.fd = subprocess->channel, .events = POLLIN};
     int result;
-    do result = poll(&ready, 1, (int)(patience / MILLISECOND));
+    do result = poll(&ready, 1, (int)(timeout / MILLISECOND));
     while (result < 0 && errno == EINTR);
-    if (result == 0) return lab_error(ERROR_TIMEOUT, SAY_NO_ANSWER, LAB_NUMBER(patience / SECOND));
-    return read(child->channel, &byte, 1) == 1 ? NULL : last_words(child);
+    if (result == 0) return lab_error(ERROR_TIMEOUT, SAY_NO_ANSWER, LAB_NUMBER(timeout / SECOND));
+    return read(subprocess->channel, &byte, 1) == 1 ? NULL : failure_message(subprocess);
 }
 
 /* Waits up to two seconds for the process to exit. */
@@ -116,14 +116,14 @@ static bool has_ended(pid_t process)
     return false;
 }
 
-void child_stop(struct child *child)
+void subprocess_stop(struct subprocess *subprocess)
 {
-    if (child->process == 0) return;
-    close(child->channel);
-    if (child->end == NULL || !has_ended(child->process)) {
-        kill(child->process, SIGKILL);
-        waitpid(child->process, NULL, 0);
+    if (subprocess->process == 0) return;
+    close(subprocess->channel);
+    if (subprocess->end == NULL || !has_ended(subprocess->process)) {
+        kill(subprocess->process, SIGKILL);
+        waitpid(subprocess->process, NULL, 0);
     }
-    close(child->errors);
-    child->process = 0;
+    close(subprocess->errors);
+    subprocess->process = 0;
 }

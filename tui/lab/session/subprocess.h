@@ -2,8 +2,8 @@
  *
  * A session needs this only for what it cannot undo by itself: real members, which must be released even if the
  * laboratory is killed, and a run of the simulator's tests, which has threads. */
-#ifndef TUI_LAB_SESSION_CHILD_H
-#define TUI_LAB_SESSION_CHILD_H
+#ifndef TUI_LAB_SESSION_SUBPROCESS_H
+#define TUI_LAB_SESSION_SUBPROCESS_H
 
 #include "base/error.h"
 
@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-struct child {
+struct subprocess {
     void (*run)(void *context);
     void (*end)(void *context); /* cleans up when the parent stops it or dies; NULL: just kill it */
     void *context;
@@ -21,10 +21,11 @@ struct child {
 };
 
 /* Zeroed memory that later children share with this process. */
-void *child_share(size_t size) __attribute__((returns_nonnull));
-void child_unshare(void *memory, size_t size);
+void *subprocess_share(size_t size) __attribute__((returns_nonnull));
+void subprocess_unshare(void *memory, size_t size);
 /* Starts the process if there is none, and waits until `run` has returned there. Fails as guard_run does. */
-struct error *child_call(struct child *child, int64_t patience) __attribute__((warn_unused_result));
-void child_stop(struct child *child);
+struct error *subprocess_call(struct subprocess *subprocess, int64_t timeout)
+    __attribute__((warn_unused_result));
+void subprocess_stop(struct subprocess *subprocess);
 
 #endif

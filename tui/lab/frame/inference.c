@@ -1,9 +1,9 @@
 /* A backtracking search. An unassigned variable has a wildcard value that passes every check: LAB_ANYBODY for a vote,
  * FAR_FUTURE for a term. So no later choice can cure a flaw, and the search can prune at once. */
-#include "tui/lab/frame/completion.h"
+#include "tui/lab/frame/inference.h"
 
 #include "tui/lab/frame/analysis.h"
-#include "tui/lab/frame/logs.h"
+#include "tui/lab/frame/log_compare.h"
 
 enum { FAR_FUTURE = 1 << 30, CHECKS_MAX = 4000, VALUES_MAX = 128 };
 
@@ -17,7 +17,7 @@ struct values {
     size_t count;
 };
 
-struct completion {
+struct inference {
     struct lab_frame *frame;
     int members;
     struct lab_given given;
@@ -66,12 +66,12 @@ static void offer(struct values *values, int value)
     if (values->count < VALUES_MAX) values->items[values->count++] = value;
 }
 
-static void offer_terms(const struct completion *search, int member, struct values *values)
+static void offer_terms(const struct inference *search, int member, struct values *values)
 {
     const struct lab_frame *frame = search->frame;
     int least = highest_in_log(frame, member), newest = newest_term(frame, true);
     offer(values, newest + (search->typed[member].role == RAFT_CANDIDATE));
-    if (lab_chance_of(frame, (size_t)member).can_win) offer(values, newest + 1);
+    if (lab_electability_of(frame, (size_t)member).can_win) offer(values, newest + 1);
     offer(values, least);
 
     /* Try only terms close to a known one; those further away would all give the same result. */
@@ -97,7 +97,7 @@ static int likely_winner(const struct lab_frame *frame, uint64_t term)
     return winner;
 }
 
-static void offer_votes(const struct completion *search, int member, struct values *values)
+static void offer_votes(const struct inference *search, int member, struct values *values)
 {
     const struct lab_frame *frame = search->frame;
     uint64_t term = frame->member[member].term;
@@ -110,7 +110,7 @@ static void offer_votes(const struct completion *search, int member, struct valu
     for (int vote = LAB_NOBODY; vote < search->members; vote++) offer(values, vote);
 }
 
-static struct values values_of(struct completion *search, struct choice choice)
+static struct values values_of(struct inference *search, struct choice choice)
 {
     struct values values = {.count = 0};
     if (choice.kind == TERM)
@@ -128,7 +128,7 @@ static struct values values_of(struct completion *search, struct choice choice)
 
 /* ---- trying a value ---- */
 
-static void set_term(struct completion *search, int number, int term)
+static void set_term(struct inference *search, int number, int term)
 {
     struct lab_member *member = &search->frame->member[number];
     member->term = (uint64_t)term;
@@ -136,7 +136,7 @@ static void set_term(struct completion *search, int number, int term)
     member->vote = term == FAR_FUTURE ? LAB_ANYBODY : search->typed[number].vote;
 }
 
-static void choose(struct completion *search, struct choice choice, int value)
+static void choose(struct inference *search, struct choice choice, int value)
 {
     struct lab_member *members = search->frame->member;
     if (choice.kind == TERM) set_term(search, choice.member, value);
@@ -150,13 +150,13 @@ static void choose(struct completion *search, struct choice choice, int value)
     }
 }
 
-static void reopen(struct completion *search, struct choice choice)
+static void reopen(struct inference *search, struct choice choice)
 {
     choose(search, choice, choice.kind == VOTE ? LAB_ANYBODY : FAR_FUTURE);
 }
 
 /* A leader commits no more than it takes to explain the commit indexes that were typed. */
-static void derive_commits(struct completion *search)
+static void derive_commits(struct inference *search)
 {
     struct lab_frame *frame = search->frame;
     for (int i = 0; i < search->members; i++)
@@ -174,7 +174,7 @@ static void derive_commits(struct completion *search)
 }
 
 /* Scores the flaws of the state; 0: it has none. Flaws within logs hide further ones, so they weigh more. */
-static size_t weigh_flaws(struct completion *search)
+static size_t weigh_flaws(struct inference *search)
 {
     struct lab_flaw flaws[LAB_FLAWS_MAX];
     search->checks++;
@@ -184,7 +184,7 @@ static size_t weigh_flaws(struct completion *search)
 }
 
 /* Takes the first value whose flaws weigh at most `enough`, or else the best. Returns their weight. */
-static size_t choose_best(struct completion *search, struct choice choice, size_t enough)
+static size_t choose_best(struct inference *search, struct choice choice, size_t enough)
 {
     struct values values = values_of(search, choice);
     size_t least = SIZE_MAX, best = 0;
@@ -202,7 +202,7 @@ static size_t choose_best(struct completion *search, struct choice choice, size_
 /* ---- the search ---- */
 
 /* Whether a later choice of the same kind has no value left. */
-static bool is_dead_end(struct completion *search, size_t next)
+static bool is_dead_end(struct inference *search, size_t next)
 {
     for (size_t i = next + 1; i < search->count && search->choices[i].kind == search->choices[next].kind;
          i++) {
@@ -213,7 +213,7 @@ static bool is_dead_end(struct completion *search, size_t next)
     return false;
 }
 
-static bool solve(struct completion *search, size_t next)
+static bool solve(struct inference *search, size_t next)
 {
     search->is_cut_short |= search->checks >= CHECKS_MAX;
     if (search->checks >= CHECKS_MAX || weigh_flaws(search) > 0) return false;
@@ -232,7 +232,7 @@ static bool solve(struct completion *search, size_t next)
     return false;
 }
 
-static void list_choices(struct completion *search)
+static void list_choices(struct inference *search)
 {
     static const enum raft_role roles[] = {RAFT_LEADER, RAFT_CANDIDATE, RAFT_FOLLOWER};
     for (size_t k = 0; k < sizeof(roles) / sizeof(roles[0]); k++)
@@ -245,9 +245,9 @@ static void list_choices(struct completion *search)
         if (search->typed[i].vote == LAB_ANYBODY) search->choices[search->count++] = (struct choice){VOTE, i};
 }
 
-bool lab_complete(struct lab_frame *frame, struct lab_given given)
+bool lab_infer_state(struct lab_frame *frame, struct lab_given given)
 {
-    struct completion search = {.frame = frame, .members = (int)frame->members, .given = given};
+    struct inference search = {.frame = frame, .members = (int)frame->members, .given = given};
     for (int i = 0; i < search.members; i++) {
         const struct lab_member *member = &frame->member[i];
         search.typed[i].role = member->role;

@@ -1,7 +1,7 @@
 /* inference: fills in the terms, votes and commit indexes that the user left out when typing a cluster's state. It
  * searches for values with which Raft could have reached that state. */
-#ifndef TUI_LAB_FRAME_COMPLETION_H
-#define TUI_LAB_FRAME_COMPLETION_H
+#ifndef TUI_LAB_FRAME_INFERENCE_H
+#define TUI_LAB_FRAME_INFERENCE_H
 
 #include "tui/lab/frame/frame.h"
 
@@ -12,6 +12,6 @@ struct lab_given {
 
 /* Searches for values that leave the frame without a flaw (analysis.h), the most usual first. If there are none, it
  * takes values with few flaws. Returns false if the search was cut short, so the flaws may be due to its choice. */
-bool lab_complete(struct lab_frame *frame, struct lab_given given);
+bool lab_infer_state(struct lab_frame *frame, struct lab_given given);
 
 #endif

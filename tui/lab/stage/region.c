@@ -1,4 +1,4 @@
-#include "tui/lab/stage/memory.h"
+#include "tui/lab/stage/region.h"
 
 #include "base/memory.h"
 #include "tui/lab/stage/wrap.h"
@@ -30,7 +30,7 @@ static struct region {
 
 static _Thread_local bool is_inside;
 
-void stage_memory_clear(void)
+void region_clear(void)
 {
     if (region == NULL)
         region = mmap(NULL, REGION_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -38,33 +38,33 @@ void stage_memory_clear(void)
     *region = (struct region){.used = sizeof(*region)};
 }
 
-bool stage_memory_enter(void)
+bool region_enter(void)
 {
     bool was_inside = is_inside;
     is_inside = region != NULL;
     return was_inside;
 }
 
-void stage_memory_leave(bool was_inside)
+void region_leave(bool was_inside)
 {
     is_inside = was_inside;
 }
 
-struct error *stage_memory_take_error(struct error *error)
+struct error *region_take_error(struct error *error)
 {
     struct error *copy = error == NULL ? NULL : error_new(error->kind, "%s", error->text);
     error_free(error);
     return copy;
 }
 
-void stage_memory_save(struct buf *image)
+void region_save(struct buf *image)
 {
     buf_deinit(image);
     *image =
         (struct buf){.data = mem_dup(region, region->used), .size = region->used, .capacity = region->used};
 }
 
-void stage_memory_load(const struct buf *image)
+void region_load(const struct buf *image)
 {
     bytes_copy(region, buf_bytes(image));
 }

@@ -1,4 +1,4 @@
-#include "tui/lab/paper/machine.h"
+#include "tui/lab/paper/state_machine.h"
 
 #include "base/array.h"
 #include "base/memory.h"
