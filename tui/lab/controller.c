@@ -132,6 +132,7 @@ static struct error *run_speed(struct controller *controller, const struct lab_w
         controller->speed = speed;
         return NULL;
     }
+
     char status[64];
     snprintf(status, sizeof(status), "%g", controller->speed);
     controller_tell(controller, SAY_SPEED, status);
@@ -665,6 +666,7 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
     int64_t clock =
         controller->clock + (int64_t)((double)nanoseconds * controller->speed * (is_slow ? SLOW_MOTION : 1));
     enum controller_lesson state = controller_lesson(controller);
+
     /* The state that a task asks for may last only for a moment. */
     const char *check = state == CONTROLLER_WAITS_FOR_TASK ? controller_page_open(controller)->check : "";
     char *line = mem_printf("time %lld %s", (long long)clock,
@@ -672,12 +674,14 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = controller_run(controller, line);
     free(line);
+
     if (controller->play_until == NULL) controller->follows_solutions = false;
     if (error != NULL) {
         controller_warn(controller, error->text);
         controller->plays = false;
     }
     if (controller->plays && !session_frame(controller->session)->is_live) controller->clock = clock;
+
     controller_update_lesson(controller, error != NULL);
     controller_return_to_hidden_goal(controller, before);
     controller_keep_on_lesson(controller, state, before);

@@ -110,6 +110,7 @@ static void list_actions(const struct panel *panel, struct buf *out)
     } *listed = mem_zalloc(controller->action_count + 1, sizeof(*listed)); /* the newest first */
     size_t count = 0, causes = 0, shown = 0;
     uint32_t after = controller_deviation_checksum(controller);
+
     for (size_t i = controller->action_count; i-- > 0;) {
         const struct student_action *action = &controller->actions[i];
         if (!controller_is_in_effect(controller, action)) continue;
@@ -118,6 +119,7 @@ static void list_actions(const struct panel *panel, struct buf *out)
         causes += listed[count++].is_cause;
         if (after != 0) after = action->deviation_checksum;
     }
+
     for (bool is_in_gap = false; count-- > 0;) {
         bool is_shown = listed[count].is_cause || count + shown < ACTIONS_SHOWN;
         if (is_shown || !is_in_gap)
@@ -337,6 +339,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
         const char *label = lab_text(command->label);
         end -= canvas_text_width(canvas, bytes_from_string(label)) + 4;
     }
+
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
         command = lab_command_of_line(waits ? "show" : "go");
@@ -347,6 +350,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
         if (waits && controller->hints < controller_page_open(controller)->hints.count)
             x = draw_button(controller, canvas, x, y, command, lab_text(SAY_KEY_HINT));
     }
+
     for (size_t i = 0; i < lab_command_count(); i++) {
         command = lab_command_at(i);
         const char *label = lab_text(command->label);
@@ -357,6 +361,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
                     canvas_text_width(canvas, bytes_of(command->shown, strcspn(command->shown, " "))) + 2;
         if (x + width + 2 <= end) x = draw_button(controller, canvas, x, y, command, label);
     }
+
     for (size_t i = 0; i < 2; i++) {
         command = lab_command_of_line(last[i]);
         end = draw_button(controller, canvas, end, y, command, lab_text(command->label));
@@ -415,6 +420,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
     session_look_ahead(controller->session);
     buf_clear(&controller->title);
     write_title(controller, &controller->title);
+
     *picture = (struct lab_picture){
         .frame = session_frame(controller->session),
         .clock = controller->clock,
@@ -434,6 +440,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
         .plays = controller->plays,
         .speed = controller->speed,
     };
+
     _Static_assert((int)LAB_BRANCHES_MAX >= (int)JOURNAL_BRANCHES_MAX, "a picture has room for all branches");
     for (size_t i = 0; i < history->branch_count; i++)
         if (i != history->branch)

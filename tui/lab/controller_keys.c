@@ -24,6 +24,7 @@ static void type(struct controller *controller, const char *typed)
         controller_warn(controller, lab_text(SAY_NO_MESSAGE_UNDER_WAY));
         return;
     }
+
     struct buf line = {0};
     for (; *typed != 0; typed++) {
         if (typed[0] == '%' && typed[1] == 'm')
@@ -38,6 +39,7 @@ static void type(struct controller *controller, const char *typed)
             buf_append_byte(&line, (uint8_t)*typed);
         typed += *typed == '%';
     }
+
     if (line.size > 0 && line.data[line.size - 1] == ' ')
         open_prompt(controller, buf_string(&line));
     else

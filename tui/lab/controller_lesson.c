@@ -106,18 +106,21 @@ static struct deviation deviation_in(const struct controller *controller, const 
     if (controller->play_until != NULL || controller->state == PAGE_DONE)
         return (struct deviation){SAY_NOTHING, NULL};
     if (is_before_start(controller)) return (struct deviation){SAY_DETOUR_BEFORE_START, "begun"};
+
     const char *unmet = controller->state == PAGE_TASK
                             ? lesson_unmet(&controller->lesson->must, frame)
                             : unmet_premise(controller->lesson, frame, &page->text, &page->must);
     if (unmet == NULL) unmet = unmet_by_names(frame, &page->ask);
     if (unmet == NULL && controller->state == PAGE_ANSWERED) unmet = unmet_by_names(frame, &page->answer);
     if (unmet != NULL) return (struct deviation){SAY_DETOUR_PREMISE, unmet};
+
     /* Before `begin`, the limits would count the actions of the homework's setup. */
     if (controller->lesson->is_homework && !frame->tally.has_begun)
         return (struct deviation){SAY_DETOUR_PREMISE, "begun"};
     bool is_graded = controller->lesson->is_homework && page->check != NULL;
     unmet = is_graded ? lesson_broken_limit(controller->lesson, frame) : lesson_unmet(&page->limits, frame);
     if (unmet != NULL) return (struct deviation){SAY_DETOUR_LIMIT, unmet};
+
     /* The homework's questions are about the initial cluster, so no action may come before the task. */
     if (controller->lesson->is_homework && controller->state != PAGE_TASK && frame->tally.kinds > 0)
         return (struct deviation){SAY_DETOUR_TOO_EARLY, "actions = 0"};
@@ -126,6 +129,7 @@ static struct deviation deviation_in(const struct controller *controller, const 
         if (action->broken_limit != NULL && controller_is_in_effect(controller, action))
             return (struct deviation){SAY_DETOUR_EARLIER_LIMIT, action->broken_limit};
     }
+
     if (controller->is_out_of_actions) return (struct deviation){SAY_DETOUR_SPENT, page->check};
     const char *lost = lesson_lost(page, frame);
     return (struct deviation){lost != NULL ? SAY_DETOUR_LOST : SAY_NOTHING, lost};
@@ -394,6 +398,7 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
     const struct lesson_page *page = controller_page_open(controller);
     const char *scene = controller->play_until;
     if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return;
+
     if (scene != NULL && holds(controller, scene)) {
         end_scene(controller);
         if (controller->shows)
@@ -403,6 +408,7 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
     } else if (scene != NULL && may_derail && !session_would_reach(controller->session, scene)) {
         give_up(controller, SAY_DETOUR_SCENE, scene);
     }
+
     if (may_derail)
         controller->is_out_of_actions = controller->state == PAGE_TASK &&
                                         has_no_action_left(controller, page) &&
@@ -551,12 +557,14 @@ static struct error *replay_solutions(struct controller *controller, size_t numb
     if (resets) controller->has_unsaved_run = false;
     controller->warned = NULL;
     controller->action_count = 0;
+
     if (resets) TRY(controller_run(controller, "reset"));
     /* Homework is graded from this start, whatever cluster the student has had before. */
     if (lesson->is_homework)
         TRY(run_all(controller, &(const struct lesson_lines){{"members 3", "seed 1"}, 2}));
     TRY(run_all(controller, &lesson->start));
     if (lesson->is_homework) TRY(controller_run(controller, "begin"));
+
     for (size_t i = 0; i < number; i++) {
         const struct lesson_page *page = &lesson->pages[i];
         if (page->check != NULL && page->show.count == 0) return replay_student_run(controller, number, i);
@@ -733,16 +741,19 @@ static struct error *resume_homework(struct controller *controller, struct lesso
         controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
         return begin_lesson(controller, lesson);
     }
+
     if (bookmark->page != 0 && bookmark->checksum != lesson->checksum)
         controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_RULES));
     else if (strcmp(lesson->name, history->task) != 0)
         controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_NAME));
+
     take_lesson(controller, lesson);
     controller->follows_solutions = false;
     if (frame->tally.kinds == 0)
         open_page(controller, 0);
     else
         return_to_task(controller);
+
     TRY(replay_actions(controller, replay));
     TRY(controller_run(controller, LAB_GO_TO(frame->event)));
     controller_update_lesson(controller, false);
@@ -951,10 +962,12 @@ struct error *controller_show_task(struct controller *controller)
         controller_tell(controller, SAY_NO_TASK);
         return NULL;
     }
+
     bool counts = session_history(controller->session)->task[0] != 0;
     /* Only a student is asked: exports and checks have no screen. */
     if (page->show.count > 0 && counts && controller->asks_before_showing)
         TRY(controller_confirm(controller, SAY_SHOWING_FORFEITS));
+
     struct buf lines = {0};
     for (size_t i = 0; i < page->show.count; i++)
         buf_printf(&lines, "%s:%s", i > 0 ? "  " : "", page->show.lines[i]);
@@ -965,6 +978,7 @@ struct error *controller_show_task(struct controller *controller)
                     buf_string(&lines));
     buf_deinit(&lines);
     if (page->show.count == 0) return NULL;
+
     if (controller->lesson->is_homework) TRY(controller_run(controller, "task"));
     controller->shows = true;
     controller->shown = 0;

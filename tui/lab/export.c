@@ -102,6 +102,7 @@ static void write_new_events(struct screencast *screencast)
         buf_printf(&screencast->transcript, "%9s  [...]\n", "");
         screencast->noted = frame->notes_in_all - LAB_NOTES_KEPT;
     }
+
     for (uint64_t i = screencast->noted; i < frame->notes_in_all; i++) {
         struct lab_note note = session_note_at(screencast->session, i);
         buf_clear(&screencast->line);
@@ -188,6 +189,7 @@ static struct error *play_lesson(struct screencast *screencast)
                controller_plays(screencast->controller))
             let_time_pass(screencast);
     }
+
     write_new_events(screencast);
     take_picture(screencast);
     return NULL;
@@ -268,10 +270,12 @@ struct error *lab_export(struct session *session, struct controller *controller,
     struct buf picture = {0};
     open_screencast(&screencast);
     buf_append_string(&screencast.transcript, TRANSCRIPT_HEAD);
+
     struct error *error = controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&screencast)
                                                                                 : play_lesson(&screencast);
     tell_picture(&screencast);
     svg_write(&screencast.canvas, &picture);
+
     struct buf *contents[] = {[EXPORT_SCREENCAST] = &screencast.cast,
                               [EXPORT_TRANSCRIPT] = &screencast.transcript,
                               [EXPORT_PICTURE] = &picture};
@@ -280,6 +284,7 @@ struct error *lab_export(struct session *session, struct controller *controller,
             error = replacement_write(files->paths[i], REPLACEMENT_PUBLIC, buf_bytes(contents[i]));
         buf_deinit(contents[i]);
     }
+
     canvas_deinit(&screencast.canvas);
     canvas_deinit(&screencast.before);
     buf_deinit(&screencast.line);

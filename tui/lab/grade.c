@@ -205,6 +205,7 @@ static void grade_run(const char *text, const struct grade_lessons *own, struct 
     struct session *session = NULL;
     struct error *error = session_new_replay(&session);
     if (error == NULL) error = read_run(session, text, run);
+
     const struct lesson *given = lesson_of_run(own, run);
     if (error == NULL && given == NULL) error = open_installed(run, &named);
     const struct lesson *lesson = given != NULL ? given : named;
@@ -217,6 +218,7 @@ static void grade_run(const char *text, const struct grade_lessons *own, struct 
         else if (error == NULL && !has_name)
             lab_say(&row->cells[GRADE_COMMENT], SAY_RUN_HAS_OTHER_NAME);
     }
+
     if (error == NULL && lesson != NULL) {
         error = replay(session, lesson, run);
         write_effort(session_frame(session), row);
@@ -225,6 +227,7 @@ static void grade_run(const char *text, const struct grade_lessons *own, struct 
         if (row->cells[GRADE_COMMENT].size > 0) add_comment(row, "");
         lab_say(&row->cells[GRADE_COMMENT], SAY_GRADE_OLD_RULE, run->forbidden);
     }
+
     buf_append_string(&row->cells[GRADE_TASK], run->task);
     grade_write_result(error, row);
     session_free(session);
@@ -264,6 +267,7 @@ void grade_file(const char *path, const char *name, const struct grade_lessons *
     const char *rest = error == NULL ? buf_string(&text) : NULL;
     size_t first = table->count, lines = 0;
     if (error != NULL) grade_write_result(error, grade_add_row(table, name));
+
     while (rest != NULL) {
         const char *next = history_second_in(rest);
         struct bytes part = next != NULL ? bytes_of(rest, (size_t)(next - rest)) : bytes_from_string(rest);

@@ -19,11 +19,13 @@ static void print_table(struct grade_row *rows, size_t count, FILE *out)
     struct buf line = {0};
     int widths[GRADE_COLUMNS] = {0};
     canvas_resize(&canvas, CANVAS_SIZE_MAX, 1, glyphs_get(false));
+
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < GRADE_COLUMNS; k++) {
             int width = canvas_text_width(&canvas, buf_bytes(&rows[i].cells[k]));
             if (width > widths[k]) widths[k] = width > CELL_MAX && k != GRADE_COMMENT ? CELL_MAX : width;
         }
+
     for (size_t i = 0; i < count; i++) {
         canvas_resize(&canvas, CANVAS_SIZE_MAX, 1, glyphs_get(false));
         for (int k = 0, x = 0; k < GRADE_COLUMNS; x += widths[k++] + GAP) {
@@ -148,6 +150,7 @@ static void grade_all(struct listing *listing, const struct grade_lessons *given
     struct grade_row *head = grade_add_row(&table, "");
     for (enum grade_column k = 0; k < GRADE_COLUMNS; k++)
         buf_append_string(&head->cells[k], grade_heading(k));
+
     for (size_t i = 0; i < listing->count; i++, paths += strlen(paths) + 1) {
         struct error *error = check_file(paths);
         if (error == NULL)
@@ -155,6 +158,7 @@ static void grade_all(struct listing *listing, const struct grade_lessons *given
         else
             grade_write_result(error, grade_add_row(&table, paths + common));
     }
+
     for (size_t i = 0; i < table.count; i++) passed += table.rows[i].has_passed;
     struct buf sum = {0};
     lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(table.count - 1));

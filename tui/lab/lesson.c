@@ -332,6 +332,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     /* A name with a space is a stray sentence, so a dot in it does not introduce a language. */
     if (strchr(name, ' ') != NULL) return no_such_key(name, lesson->page_count > 0);
     TRY(split_language(name, &language));
+
     bool has_page = lesson->page_count > 0;
     const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, name);
     if (!is_phrase(key)) {
@@ -342,6 +343,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     }
     if (strcasecmp(name, "page") == 0) return begin_page(lesson, line, value);
     if (key == NULL) return no_such_key(name, has_page);
+
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
     note_warning(lesson, line, find_warning(lesson, key, owner + key->offset, language, value));
     TRY(take_value(key->kind, owner + key->offset, language, value));
@@ -517,6 +519,7 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     char *name = split_key(lesson->arena, first.text, &start);
     if (name == NULL)
         return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE, arena_string(lesson->arena, first.text));
+
     const struct line_key *own_key = key_named(lesson, name);
     bool is_list = looks_like_item(bytes_from_string(start));
     struct buf value = {0};
@@ -533,6 +536,7 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
         if (key != NULL) note_warning(lesson, first.line, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, key));
         continue_value(&value, own_key, reader, &is_list);
     }
+
     struct error *error =
         !counts ? NULL : take_line(lesson, first.line, name, arena_string(lesson->arena, buf_bytes(&value)));
     buf_deinit(&value);
@@ -562,6 +566,7 @@ static struct error *find_warning_of_page(const struct lesson *lesson, const str
     if (!has_task && lesson->is_homework &&
         (page->limits.count > 0 || page->lost != NULL || page->allowed != 0))
         return lab_error(ERROR_INVALID, SAY_LIMIT_NOT_GRADED);
+
     if (page->choices.count == 1) return lab_error(ERROR_INVALID, SAY_ONE_CHOICE);
     if (lacks_translation(&page->choices) || lacks_translation(&page->hints))
         return lab_error(ERROR_INVALID, SAY_TRANSLATIONS_DIFFER);
@@ -669,11 +674,13 @@ static struct error *parse(const char *text, const char *path, enum lab_behaviou
     lesson->edition = edition;
     lesson->text = arena_string(lesson->arena, bytes_from_string(text));
     lesson->path = arena_string(lesson->arena, bytes_from_string(path));
+
     for (next_line(&reader); reader.text.size > 0 && error == NULL;) {
         unsigned line = reader.line;
         error = read_line(lesson, &reader);
         if (error != NULL) error = error_at_line(lesson, line, error);
     }
+
     if (error == NULL) error = check_whole(lesson);
     if (error == NULL && lesson->is_homework) limit_rules(lesson);
     if (error == NULL && lesson->is_homework) limit_commands(lesson);
@@ -822,6 +829,7 @@ struct error *lesson_open(const char *name, struct lesson **lesson)
     struct installed_lessons installed;
     char *path = NULL;
     if (strchr(name, '/') != NULL || strchr(name, '.') != NULL) return open_file(name, lesson);
+
     installed_lessons(&installed);
     unsigned long number = 0;
     bool has_next = false;
@@ -833,6 +841,7 @@ struct error *lesson_open(const char *name, struct lesson **lesson)
         has_next |= path != NULL && strtoul(installed.files[i], NULL, 10) == number + 1;
     }
     if (path == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_LESSON, name);
+
     struct error *error = open_file(path, lesson);
     if (error == NULL) {
         (*lesson)->is_installed = true;

@@ -90,18 +90,21 @@ static struct error *solve(struct trial *trial, const struct lesson_page *page)
         TRY(press(controller, 'i'));
         TRY(look(trial, NULL));
     }
+
     trial->has_ended = page->show.count == 0;
     if (trial->has_ended && !trial->is_strict) return NULL;
     if (trial->has_ended) {
         TRY(check_members(trial, page));
         return lab_error(ERROR_INVALID, SAY_SHOW_MISSING);
     }
+
     TRY(press(controller, 'w'));
     while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) TRY(press(controller, INPUT_ENTER));
     TRY(check_premises(trial));
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK)
         return blame(trial, page->check, lab_error(ERROR_INVALID, SAY_SHOW_FAILS));
     if (!trial->is_strict) return NULL;
+
     const char *unmet = lesson_unmet(&page->then, session_frame(trial->session)),
                *done = lesson_say(&page->done);
     if (unmet != NULL) return blame(trial, unmet, lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet));
@@ -130,6 +133,7 @@ static struct error *play_page(struct trial *trial, const struct lesson_page *pa
             TRY(press(controller,
                       controller_offers_choices(controller) ? '0' + (uint32_t)page->right : INPUT_ENTER));
     }
+
     if (page->check == NULL || has_waited) return NULL;
     return blame(trial, page->check, lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE));
 }

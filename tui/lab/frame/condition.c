@@ -771,6 +771,7 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
     if (part->is_negated) name = next_word(&text);
     part->counts = strcmp(name, "count") == 0;
     if (part->counts) name = next_word(&text);
+
     for (size_t i = 0; i < CONDITIONS; i++)
         if (strcmp(conditions[i].name, name) == 0) part->condition = &conditions[i];
     const struct condition *condition = part->condition;
@@ -780,6 +781,7 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
         for (size_t i = 0; i < CONDITIONS; i++) lab_guess_offer(&guess, conditions[i].name);
         return lab_guess_error(&guess, SAY_NO_CONDITION);
     }
+
     if (part->counts && condition->are == SAY_NOTHING)
         return lab_error(ERROR_INVALID, SAY_CANNOT_COUNT, name);
     if (part->counts || condition->measure != NULL)
@@ -839,6 +841,7 @@ static void say_part(const struct part *part, struct buf *out)
     bool is_denied = part->comparison == NULL ? part->is_negated
                                               : is_zero && !part->counts && condition->is_not != SAY_NOTHING;
     bool are_many = part->counts && part->number != 1 && !is_none;
+
     struct buf amount = {0}, who = {0}, text = {0};
     if (part->comparison != NULL) {
         if (part->is_negated) lab_say(&amount, SAY_NOT);
@@ -850,6 +853,7 @@ static void say_part(const struct part *part, struct buf *out)
         buf_append_string(&who, said_member(part->member,
                                             is_denied || is_none ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER));
     say_text(part, &text);
+
     const struct lab_value values[] = {{"member", buf_string(&who)},
                                        {"other", said_member(part->other, SAY_ANOTHER)},
                                        {"text", buf_string(&text)},
@@ -880,6 +884,7 @@ static struct error *evaluate(const char *text, const struct lab_frame *frame, b
     char copy[CONDITION_MAX];
     if ((size_t)snprintf(copy, sizeof(copy), "%s", text) >= sizeof(copy))
         return lab_error(ERROR_LIMIT, SAY_CONDITION_TOO_LONG, LAB_NUMBER(CONDITION_MAX - 1));
+
     enum lab_text joiner = SAY_NOTHING;
     *holds = false;
     for (char *choice = copy, *choices; choice != NULL; choice = choices) {
@@ -959,17 +964,20 @@ static struct error *check_part(const struct part *part, size_t most,
     for (size_t i = 0; i < 2; i++)
         if (named[i] != NULL && numbered_member(named[i]) >= (int)most)
             return lab_error(ERROR_INVALID, SAY_NO_MEMBER, named[i], lab_name((int)most - 1));
+
     if (is_about_stopped_role(part))
         return lab_error(ERROR_INVALID, SAY_ROLE_RUNS, part->member,
                          part->is_negated ? "down" : part->condition->name);
     if (part->counts && !part->comparison->if_less && part->number > most - !part->comparison->if_equal)
         return lab_error(ERROR_INVALID, SAY_COUNT_TOO_HIGH, LAB_NUMBER(most));
+
     for (const char *at = text; tolower((unsigned char)*last) == 'a' && *at != 0; at += strspn(at, ", ")) {
         char name[CONDITION_MAX];
         snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, ", "), at);
         TRY(check_action(name));
         at += strlen(name);
     }
+
     if (is_possible(*last, text)) return NULL;
     struct buf form = {0};
     write_form(part->condition, &form);

@@ -118,6 +118,7 @@ struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *id
         snprintf(shown.text, LAB_TEXT, "new");
         return shown;
     }
+
     struct arena *arena = arena_new();
     const Etcdserverpb__InternalRaftRequest *request =
         (const void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor,

@@ -257,6 +257,7 @@ void lab_explain(const struct lab_message *message, struct buf *out)
 #include "tui/lab/frame/verdicts.def"
 #undef VERDICT
     };
+
     const struct lab_outcome *outcome = &message->outcome;
     /* The receiver will be in a term that the picture does not show yet. */
     if (outcome->term > message->receiver_term && !outcome->raises_term) lab_say(out, SAY_WHEN_IT_ARRIVES);
@@ -266,12 +267,14 @@ void lab_explain(const struct lab_message *message, struct buf *out)
                      : outcome->was == RAFT_FOLLOWER ? SAY_TAKES_TERM
                                                      : SAY_GIVES_UP,
                      message);
+
     /* If a rule that is off has changed the outcome, explain that instead of the verdict. */
     for (unsigned rule = 0; rule < LAB_RULES; rule++) {
         if ((outcome->rules_missed >> rule & 1) == 0) continue;
         fill_message(out, rules[rule].missed, message);
         return;
     }
+
     const char *source = verdicts[outcome->verdict].source;
     if (source != NULL && (message->type == RAFT_PRE_VOTE || message->type == RAFT_PRE_VOTE_RESP))
         source = "9.6";
@@ -284,6 +287,7 @@ void lab_explain(const struct lab_message *message, struct buf *out)
         fill_message(out, only_checks ? SAY_LACKS_CHECKED_ENTRY : verdicts[outcome->verdict].text, message);
         if (outcome->is_joint && outcome->voters > 0) lab_say(out, SAY_TWO_MAJORITIES);
     }
+
     if (difference_of(message) != SAY_NOTHING)
         lab_say(out, difference_of(message));
     else if (source != NULL)
@@ -332,6 +336,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
         lab_violation_text(frame, note->property, out);
         return;
     }
+
     struct buf asked = {0}, answer = {0};
     lab_call_request(&note->call, &asked);
     lab_call_answer(&note->call, &answer);
@@ -343,6 +348,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
                                        {"asked", buf_string(&asked)},
                                        {"answer", buf_string(&answer)},
                                        {"message", lab_text(kinds[note->type].name)}};
+
     /* The server answers in English, so other languages get a short translated form where there is one. */
     bool is_quoted = lab_current_language() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
                      note->call.state == LAB_CALL_FAILED;

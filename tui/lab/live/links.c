@@ -90,6 +90,7 @@ static struct error *set_filter(const struct process *process, int fd, bool drop
                             "the system does not let the laboratory touch the sockets of %s "
                             "(kernel.yama.ptrace_scope, or a container)",
                             process->name);
+
     int result = drops ? setsockopt(own, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter))
                        : setsockopt(own, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof(unused));
     reason = errno;

@@ -218,6 +218,7 @@ struct error *live_new(const char *folder, struct live **made)
         free(live);
         return error;
     }
+
     live->began = clock_monotonic();
     for (size_t i = 0; i < live->count; i++) {
         struct live_member *member = &live->members[i];
@@ -225,6 +226,7 @@ struct error *live_new(const char *folder, struct live **made)
         member->shown.vote = member->shown.leader = member->shown.transfer_to = LAB_NOBODY;
         if (member->process->client_url[0] != 0) endpoints[endpoint_count++] = member->process->client_url;
     }
+
     live->loop = loop_new();
     const struct client_options options = {.endpoints = endpoints, .endpoint_count = endpoint_count};
     error = client_new(live->loop, &options, &live->client);
@@ -271,6 +273,7 @@ void live_observe(const struct live *live, struct lab_frame *frame)
         .check_quorum = true,
         .committed = live->committed,
     };
+
     uint64_t last = 0;
     for (size_t i = 0; i < live->count; i++)
         if (live->members[i].shown.last > last) last = live->members[i].shown.last;
@@ -287,6 +290,7 @@ void live_observe(const struct live *live, struct lab_frame *frame)
                 shown->entries[k] = member->shown.entries[index - member->first_entry];
         }
     }
+
     memcpy(frame->cut, live->cut, sizeof(frame->cut));
     lab_notes_show(&live->notes, frame);
 }

@@ -108,6 +108,7 @@ static void draw_member(const struct lab_picture *picture, size_t number, struct
         buf_deinit(&text);
         return;
     }
+
     lab_say(&text, SAY_TERM, LAB_NUMBER(member->term));
     if (member->vote != LAB_NOBODY) lab_say(&text, SAY_VOTED_FOR, lab_name(member->vote));
     center(canvas, x, columns, y + 1, STYLE_NORMAL, &text);
@@ -161,6 +162,7 @@ static void draw_message(const struct lab_picture *picture, const struct lab_mes
     canvas_fill(canvas, start, y, done, STYLE_GRAPH, signs->gone);
     canvas_text(canvas, to_right ? left + length - 1 : left, y, STYLE_GRAPH,
                 to_right ? signs->to_right : signs->to_left);
+
     struct buf label = {0};
     buf_append_byte(&label, ' ');
     lab_message_label(message, &label);
@@ -173,6 +175,7 @@ static void draw_message(const struct lab_picture *picture, const struct lab_mes
         width = length - 1;
         at = left + !to_right;
     }
+
     bool is_explained = lab_explained(picture) == message;
     canvas_put(canvas, at, y, width, is_explained ? STYLE_SELECTED : STYLE_NORMAL, buf_bytes(&label));
     buf_deinit(&label);

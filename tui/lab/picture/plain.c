@@ -79,6 +79,7 @@ static void place_members(struct ring *ring)
         widest = fmax(widest, across[i]);
         lowest = fmax(lowest, down[i]);
     }
+
     for (size_t i = 0; i < count; i++) {
         struct area *box = &ring->boxes[i];
         double side = across[i] / widest;
@@ -138,6 +139,7 @@ static void draw_member(struct ring *ring, int number)
     bool runs = member->life == LAB_UP || member->life == LAB_FROZEN,
          leads = member->life == LAB_UP && member->role == RAFT_LEADER;
     enum style style = draw_role_style(member);
+
     draw_box(ring, box, style == STYLE_NORMAL ? STYLE_DIM : style, leads);
     if (leads) ring->parts |= 1U << LAB_PART_LEADER;
     int x = box.x + 1 +
@@ -149,6 +151,7 @@ static void draw_member(struct ring *ring, int number)
                       lab_role_name(member));
         return;
     }
+
     struct buf term = {0}, state = {0};
     lab_say(&term, SAY_TERM, LAB_NUMBER(member->term));
     enum style state_style = write_state(ring, member, &state);
@@ -157,6 +160,7 @@ static void draw_member(struct ring *ring, int number)
     int width = canvas_text_width(canvas, buf_bytes(&state)), room = BOX_WIDTH - 2 - used;
     if (width > room) width = room - 1;
     canvas_put(canvas, box.x + BOX_WIDTH - 1 - width, box.y + 1, width, state_style, buf_bytes(&state));
+
     double left = draw_time_left(ring->picture->frame, member);
     if (left > 0) {
         ring->parts |= 1U << LAB_PART_TIMER;
@@ -191,6 +195,7 @@ static void draw_client(struct ring *ring)
         box.x += (ring->area.width - box.width) / 2;
         box.y += (ring->area.height - box.height) / 2;
     }
+
     draw_box(ring, box, STYLE_ACCENT, false);
     ring->parts |= 1U << LAB_PART_CLIENT;
     canvas_printf(canvas, box.x + 1, box.y, STYLE_ACCENT, "%s ", lab_text(SAY_CLIENT));
@@ -316,6 +321,7 @@ static bool draw_message(struct ring *ring, const struct lab_message *message, s
     buf_printf(&text, " %s%s", arrow(ring, message), lab_name(message->to));
     struct area label = {.width = canvas_text_width(ring->canvas, buf_bytes(&text))};
     if (label.width > BOX_WIDTH) label.width = BOX_WIDTH;
+
     bool has_room =
         find_room(ring, between(ring->ports[message->from], ring->ports[message->to], part), &label);
     if (has_room) {
@@ -344,6 +350,7 @@ static void draw_ring(struct ring *ring, struct lab_places *places)
     }
     draw_cut_links(ring);
     draw_cuts(ring);
+
     for (int i = 0; i < (int)frame->members; i++) {
         const struct area *box = &ring->boxes[i];
         if (frame->member[i].life == LAB_UP && (ring->picture->is_large || frame->settings.is_without_raft))
@@ -354,6 +361,7 @@ static void draw_ring(struct ring *ring, struct lab_places *places)
     }
     draw_client(ring);
     places->parts |= ring->parts;
+
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         if (lab_is_shown(ring->picture, &frame->messages[i]))
             hidden += !draw_message(ring, &frame->messages[i], places);

@@ -255,8 +255,10 @@ static struct error *run(const struct lab_options *options, struct session *sess
     terminal_open(&program.terminal, program.loop, &handler);
     controller_set_screen(controller, draw, &program);
     session_watch_search(session, is_search_stopped, &program);
+
     on_draw(&program);
     loop_run(program.loop);
+
     controller_set_screen(controller, NULL, NULL);
     session_watch_search(session, NULL, NULL);
     screen_close();
@@ -297,10 +299,12 @@ static struct error *export(struct session *session, struct controller *controll
             (is_same_file(paths[i], options->file) || is_same_file(paths[i], options->lesson)))
             return lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, paths[i]);
     TRY(export_check_files(&options->exports));
+
     if (paths[EXPORT_PAGE] != NULL && !options->page.is_recording)
         return export_live_page(session, controller, options);
     TRY(paths[EXPORT_PAGE] != NULL ? page_write(session, controller, &options->page, paths[EXPORT_PAGE])
                                    : lab_export(session, controller, &options->exports));
+
     if (paths[EXPORT_PAGE] != NULL && !page_can_be_live())
         print_error(lab_error(ERROR_OTHER, SAY_ONLY_RECORDING));
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK &&
@@ -366,11 +370,13 @@ int lab_open(const struct stage_external_run *external, int count, char **argume
         (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)))
         error = lab_error(ERROR_INVALID, SAY_NO_TERMINAL);
     bool is_misused = error != NULL;
+
     if (error == NULL && options.wants_help)
         print_help();
     else if (error == NULL)
         error = open_session(external, &options, &status);
     if (error == NULL && (fflush(stdout) != 0 || ferror(stdout))) error = error_system(errno, "stdout");
+
     if (error != NULL) {
         print_error(error);
         status = EXIT_USAGE;

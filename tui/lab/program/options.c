@@ -121,10 +121,12 @@ static struct error *check_options(const struct lab_options *options, const char
         if ((table[i].modes & options->mode) == 0)
             return lab_error(ERROR_INVALID, SAY_OPTION_WITHOUT_EFFECT, name, mode);
     }
+
     if (options->check && options->lesson[0] == 0) return lab_error(ERROR_INVALID, SAY_CHECK_NEEDS_LESSON);
     if (options->file[0] != 0 && (options->check || (options->mode & PLAYS) == 0))
         return lab_error(ERROR_INVALID, SAY_FILE_WITHOUT_EFFECT, options->file,
                          options->check ? "--check" : mode);
+
     const char *slash = strrchr(options->export, '/'), *name = slash != NULL ? slash + 1 : options->export;
     struct stat status;
     bool is_no_file = stat(options->export, &status) == 0 && !S_ISREG(status.st_mode);
@@ -142,6 +144,7 @@ static struct error *take_files(struct lab_options *options, struct arena *arena
     bool has_lesson_option = options->lesson[0] != 0;
     bool takes_several = options->exports.paths[EXPORT_PAGE] != NULL && !options->page.is_recording;
     if (has_lesson_option) words_add(&options->page.lessons, arena, bytes_from_string(options->lesson));
+
     for (size_t i = 0; i < rest->count; i++) {
         const char *name = word_string(rest, i), *ending = strrchr(name, '.');
         bool is_lesson = ending != NULL && strcmp(ending, ".lesson") == 0;
@@ -182,6 +185,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     enum lab_language language = language_of_locale();
     for (size_t i = 0; i < OPTIONS; i++) flags[i] = table[i].flag;
     lab_set_language(language);
+
     complete_attach(&words);
     flag_set_init(&set, arena, flags, "lab", NULL);
     enum flag_outcome outcome = flag_set_parse(&set, &words, &rest, &reason);
@@ -189,6 +193,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
         outcome == FLAG_MISTAKE ? error_new(ERROR_INVALID, "%s", buf_string(&reason)) : NULL;
     buf_deinit(&reason);
     if (error != NULL) return error;
+
     if (flag_changed(&set, "language") && !lab_language_parse(flag_string(&set, "language"), &language))
         return lab_error(ERROR_INVALID, SAY_BAD_LANGUAGE);
     lab_set_language(language);
@@ -202,6 +207,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
                                     .check = flag_bool(&set, "check"),
                                     .wants_help = outcome == FLAG_HELP};
     if (options->wants_help) return NULL;
+
     if (options->export[0] != 0) options->exports = export_files_of(arena, options->export);
     options->page.is_recording = flag_bool(&set, "recording") || !page_can_be_live();
     options->page.has_language = flag_changed(&set, "language");

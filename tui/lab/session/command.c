@@ -680,6 +680,7 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
     while (start > 0 && before.data[start - 1] != ' ') start--;
     struct candidates candidates = {.partial = bytes_of(before.data + start, before.size - start),
                                     .choices = choices};
+
     if (start == 0) {
         for (size_t i = 0; i < COMMANDS; i++)
             if (i == 0 || strcmp(commands[i].name, commands[i - 1].name) != 0)
@@ -716,21 +717,25 @@ void lab_command_help(bool ascii, struct buf *out)
         if (strlen(line) >= HELP_INDENT - HELP_KEYS - 2) buf_printf(out, "\n%*s", HELP_INDENT, "");
         paragraph_append(out, HELP_INDENT, lab_text(commands[i].help));
     }
+
     lab_say(out, SAY_HEADING_RULES);
     for (enum lab_rule i = 0; i < LAB_RULES; i++) {
         buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_rule_name(i));
         paragraph_append(out, HELP_INDENT, lab_rule_text(i));
     }
+
     lab_say(out, SAY_HEADING_STEPS);
     for (enum lab_step i = 0; i < LAB_STEPS; i++) {
         buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_step_name(i));
         paragraph_append(out, HELP_INDENT, lab_step_text(i));
     }
+
     lab_say(out, SAY_HEADING_PROPERTIES);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) {
         buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_property_name(i));
         paragraph_append(out, HELP_INDENT, lab_property_text(i));
     }
+
     lab_say(out, SAY_HEADING_CONDITIONS);
     condition_help(out);
 }

@@ -128,10 +128,12 @@ void history_write(const struct history *history, uint64_t event, struct buf *ou
     if (is_etcd && !options->pre_vote) buf_append_string(out, "extensions off\n");
     if (options->holds_timers) buf_append_string(out, "timers off\n");
     if (is_etcd && options->log != LAB_LOG_FULL) buf_printf(out, "log %s\n", journal_logs[options->log]);
+
     if (history->task[0] != 0) buf_printf(out, "task %s\n", history->task);
     for (size_t page = 0; page < JOURNAL_PAGES_MAX; page++)
         if (history->predictions[page] != 0)
             buf_printf(out, "predicted %zu %u\n", page + 1, history->predictions[page]);
+
     for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++) {
         const struct journal_action *action = &journal->actions[i];
         if (action->event != at) buf_printf(out, "to %" PRIu64 "\n", action->event);

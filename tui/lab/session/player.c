@@ -235,6 +235,7 @@ struct error *player_do(struct player *player, const char *line)
     if (command->kind == LAB_SCREEN) return lab_error(ERROR_INVALID, SAY_FOR_THE_SCREEN, command->name);
     if (command->kind != LAB_TIME && player->journal->options.external != NULL)
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
+
     struct error *error = NULL;
     if (command->kind == LAB_CHANGE) {
         bool switches = command->needs_paper && player->journal->options.behaviour != LAB_PAPER;
@@ -243,6 +244,7 @@ struct error *player_do(struct player *player, const char *line)
         error = lab_command_act(player, line); /* time may advance even if this fails */
     }
     if (error != NULL && command->kind != LAB_TIME) return error;
+
     uint64_t event = stage_event(player_stage(player));
     if (event > player->journal->end) player->journal->end = event;
     return error;

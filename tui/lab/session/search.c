@@ -127,6 +127,7 @@ static bool make_move(struct player *player, const struct move *move, size_t *cu
         restart(player, move->member);
         return true;
     }
+
     set_network(player, move, cut);
     switch (move->kind) {
     case MOVE_ELECT:
@@ -241,6 +242,7 @@ static bool find(struct search_progress *search, struct player *player, struct s
     *state = (struct search_state){.count = 0};
     play(player, state, search->behaviour, search->rules_off);
     enqueue(search, player, state);
+
     for (int64_t looked = guard_clock(); search->followed < search->count; search->followed++) {
         if (search->is_stopped != NULL && guard_clock() > looked + POLL_INTERVAL) {
             search->was_stopped = search->is_stopped(search->context);
@@ -287,12 +289,14 @@ struct error *search_violation(struct player *player, unsigned rules_off)
     search->behaviour = behaviour;
     search->rules_off = rules_off;
     search->has_found = search->was_stopped = false;
+
     history_init(scratch);
     struct error *error = player_new(scratch, &job.player);
     if (error == NULL) error = guard_run(run_search, &job, SEARCH_TIMEOUT);
     player_free(job.player);
     free(scratch);
     if (!search->has_found) return error;
+
     if (history->journal.end > 0 ||
         (history->journal.options.behaviour == LAB_PAPER && history->journal.count > 0))
         history_branch(history);

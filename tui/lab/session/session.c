@@ -379,6 +379,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
     struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
     *first_warning = NULL;
     guard_set_budget(session->reading_limit);
+
     for (unsigned number = 1; *text != 0 && error == NULL; number++) {
         size_t size = strcspn(text, "\n"), start = strspn(text, " \t");
         char *line = mem_printf("%.*s", (int)strcspn(text + start, "\r\n"), text + start);
@@ -410,6 +411,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
         free(line);
         text += size + (text[size] == '\n');
     }
+
     guard_set_budget(0);
     /* A run that was saved may be unfinished. */
     if (error == NULL && *first_warning == NULL && first == NULL)

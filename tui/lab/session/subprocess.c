@@ -60,12 +60,14 @@ static struct error *start(struct subprocess *subprocess)
         close(channel[1]);
         return error;
     }
+
     fflush(stdout);
     pid_t process = fork();
     if (process == 0) {
         close(channel[0]);
         become_subprocess(subprocess, channel[1], errors[1]);
     }
+
     struct error *error = process < 0 ? error_system(errno, "fork") : NULL;
     close(channel[1]);
     close(errors[1]);
@@ -74,6 +76,7 @@ static struct error *start(struct subprocess *subprocess)
         close(errors[0]);
         return error;
     }
+
     subprocess->process = process;
     subprocess->channel = channel[0];
     subprocess->errors = errors[0];

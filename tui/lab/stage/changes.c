@@ -229,6 +229,7 @@ static bool compare_messages(struct stage *stage)
     }
     bool is_new = kept != stage->flight_count;
     stage->flight_count = kept;
+
     const struct sim_packet *packet;
     while ((packet = next_new(stage, network)) != NULL) {
         is_new = true;

@@ -170,6 +170,7 @@ static enum lab_verdict of_message(const struct step *step)
     if (step->outcome->raises_term && message->type != RAFT_READ_INDEX_RESP &&
         raft_message_type_is_response(message->type))
         return LAB_ONLY_TERM;
+
     switch (message->type) {
     case RAFT_VOTE:
     case RAFT_PRE_VOTE:
@@ -251,10 +252,12 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
         .rules_missed = decision->rules_missed,
         .term = before->term,
     };
+
     struct step step = {
         .seen = decision, .before = before, .raft = raft, .message = message, .outcome = &outcome};
     step.reply = first_for(&raft->messages_after_append, before->messages_after_append.count, message->from);
     if (step.reply == NULL) step.reply = first_for(&raft->messages, before->messages.count, message->from);
+
     if (result == RAFT_LOG_LOST || result == RAFT_LOG_DIVERGED)
         outcome.verdict = LAB_FENCES;
     else if (result == RAFT_STEP_PEER_NOT_FOUND)
@@ -264,6 +267,7 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
     else
         outcome.verdict = is_from_second_leader(before, message) ? LAB_SECOND_LEADER : LAB_CONTRADICTS;
     outcome.fired = steps_of(&step);
+
     /* If another rule has stopped the message, do not blame the outcome on a rule that is switched off. */
     bool is_refused = step.reply != NULL && step.reply->reject;
     if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_SECOND_LEADER ||

@@ -65,6 +65,7 @@ static enum lab_call_state describe_answer(struct stage *stage, struct stage_cal
         if (request->error == API_ERROR_STOPPED) return LAB_CALL_STOPPED;
         return strstr(buf_string(out), "timed out") != NULL ? LAB_CALL_TIMEOUT : LAB_CALL_FAILED;
     }
+
     if (request->operation == NODE_RANGE)
         return describe_range(request, call->arena, out) ? LAB_CALL_VALUE : LAB_CALL_NO_KEY;
     if (request->operation == NODE_PUT)
@@ -228,6 +229,7 @@ struct error *etcd_joint(struct stage *stage, size_t leader, const bool *voters)
     struct raft *raft = stage_raft(stage, leader);
     if (raft_members_is_joint(&raft->members) || raft->pending_conf_index > raft->log.applied)
         return lab_error(ERROR_INVALID, SAY_CHANGE_UNDER_WAY, lab_name((int)leader));
+
     uint64_t items[LAB_MEMBERS_MAX] = {0};
     struct raft_ids ids = {.items = items};
     for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) {
@@ -237,6 +239,7 @@ struct error *etcd_joint(struct stage *stage, size_t leader, const bool *voters)
             return lab_error(ERROR_INVALID, SAY_NOT_IN_CLUSTER, lab_name((int)i));
     }
     raft_ids_sort(&ids);
+
     if (joint_propose(raft, &ids) != RAFT_OK)
         return lab_error(ERROR_INVALID, SAY_CHANGE_UNDER_WAY, lab_name((int)leader));
     sim_member_wake(sim_cluster_member(stage->cluster, leader));

@@ -205,6 +205,7 @@ static void observe_keys(struct sim_member *member, struct lab_member *shown)
     node_status(node, &status);
     shown->key_count = (size_t)status.keys;
     if (status.keys == 0) return;
+
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     range.key = range.range_end = message_binary(bytes_of("\0", 1));
     range.limit = LAB_KEYS_MAX;
@@ -213,6 +214,7 @@ static void observe_keys(struct sim_member *member, struct lab_member *shown)
     enum api_error outcome;
     kv_init(&kv, node_store(node));
     struct error *error = kv_range(&kv, &range, &(const struct kv_header){0}, &response, NULL, &outcome);
+
     struct arena *arena = arena_new();
     const Etcdserverpb__RangeResponse *found =
         error != NULL || outcome != API_OK
@@ -224,6 +226,7 @@ static void observe_keys(struct sim_member *member, struct lab_member *shown)
         shown->keys[i] =
             lab_key_of(bytes_of(pair->key.data, pair->key.len), bytes_of(pair->value.data, pair->value.len));
     }
+
     arena_free(arena);
     buf_deinit(&response);
     error_free(error);
@@ -265,6 +268,7 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         if (shown->last > last) last = shown->last;
     }
     observe_configuration(stage, frame);
+
     uint64_t hidden = stage_hidden_entries(stage);
     frame->first_entry = (last > hidden + LAB_ENTRIES_MAX ? last - LAB_ENTRIES_MAX : hidden) + 1;
     for (size_t i = 0; i < frame->members; i++) {

@@ -183,6 +183,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .fired = stage->fired.steps,
         .fired_by = stage->fired.member,
     };
+
     stage->engine->observe(stage, frame);
     mark_committed(stage, frame);
     observe_older(stage, frame);
@@ -193,6 +194,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         frame->calls[i] = stage->shown_calls[(stage->call_count - 1 - i) % LAB_CALLS_MAX];
     if (frame->is_checked)
         memcpy(frame->violations, safety_violations(stage->safety), sizeof(frame->violations));
+
     renumber(frame, stage_hidden_entries(stage));
     for (size_t i = 0; i < frame->members; i++) observe_earlier_terms(stage, i, frame);
 }

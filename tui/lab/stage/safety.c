@@ -236,6 +236,7 @@ static void check_get(struct safety *safety, const struct call *get)
             first_seen = call->ended;
         }
     }
+
     if (puts == 1 && first_seen < stored_by) stored_by = first_seen;
     if (replaced_after <= stored_by) return;
     struct lab_violation violation = {.member = get->member};

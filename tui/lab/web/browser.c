@@ -80,6 +80,7 @@ static struct error *resume_text(const char *text, uint64_t events)
         session_free(session);
         return error;
     }
+
     show(session);
     const char *name =
         bookmark_read(text, &bookmark) != NULL ? bookmark.lesson : session_history(session)->task;
@@ -179,6 +180,7 @@ static void write_controls(struct buf *out)
     const struct history *history = session_history(controller->session);
     const struct lab_frame *frame = session_frame(controller->session);
     const struct lab_message *explained = controller_explained(controller);
+
     buf_printf(json_key(out, "clock"), "%.3f", (double)controller->clock / 1e6);
     json_add_uint(out, "position", frame->event);
     json_add_uint(out, "end", history->journal.end);
@@ -193,6 +195,7 @@ static void write_controls(struct buf *out)
     json_add_int(out, "isSolved", controller_is_solved(controller));
     json_add_int(out, "isBad", controller->status_is_error);
     json_add_hex(out, "trace", frame->trace);
+
     json_open(out, "timing", '{');
     buf_printf(json_key(out, "timeoutMin"), "%g", (double)frame->settings.timeout_min / 1e6);
     buf_printf(json_key(out, "timeoutMax"), "%g", (double)frame->settings.timeout_max / 1e6);
@@ -200,6 +203,7 @@ static void write_controls(struct buf *out)
     buf_printf(json_key(out, "latency"), "%g", (double)frame->settings.latency / 1e6);
     json_close(out, '}');
     json_add_int(out, "timersRun", !frame->holds_timers);
+
     json_add_go_string(out, "lesson", controller->lesson != NULL ? controller->lesson->name : "");
     json_add_go_string(out, "command", controller->command != NULL ? controller->command->name : "");
     json_add_go_string(out, "said", controller->status);
@@ -207,6 +211,7 @@ static void write_controls(struct buf *out)
     if (controller->has_prompt) json_add_go_string(out, "prompt", buf_string(&controller->prompt.text));
     menu_write_lesson_buttons(controller, out);
     menu_write_actions_left(controller, out);
+
     controller->overlay = OVERLAY_NONE; /* the page has dialogs and a command line of its own */
     controller->has_prompt = false;
 }
@@ -258,10 +263,12 @@ static void write_fixed(struct buf *out)
         lesson_free(lesson);
     }
     json_close(out, ']');
+
     json_open(out, "rules", '[');
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         scene_add_row(out, LAB_LIST(lab_rule_name(i), lab_rule_text(i)));
     json_close(out, ']');
+
     json_open(out, "commands", '[');
     for (size_t i = 0; i < lab_command_count(); i++) {
         const struct lab_command *command = lab_command_at(i);
@@ -272,6 +279,7 @@ static void write_fixed(struct buf *out)
                                         lab_text(command->help)));
     }
     json_close(out, ']');
+
     json_open(out, "columns", '[');
     for (enum grade_column i = 0; i < GRADE_COLUMNS; i++) json_add_go_string(out, NULL, grade_heading(i));
     json_close(out, ']');
@@ -399,6 +407,7 @@ const char *browser_call(const char *call)
         {"stop", stop_search, NULL},
         {"look", do_nothing, NULL},
     };
+
     static struct buf out;
     struct bytes verb = bytes_of(call, strcspn(call, " "));
     const char *argument = call + verb.size + (call[verb.size] == ' ');

@@ -207,6 +207,7 @@ void menu_write_lesson_buttons(const struct controller *controller, struct buf *
         add_item(controller, out, lab_text(SAY_WEB_NEXT_LESSON), "Enter", "go");
     else if (page != NULL && !waits && !controller_offers_choices(controller))
         add_item(controller, out, lab_text(controller_enter_label(controller)), "Enter", "go");
+
     if (page == NULL) add_item(controller, out, lab_text(SAY_KEY_LESSON), "L", "lesson");
     if (waits && controller->hints < page->hints.count)
         add_item(controller, out, lab_text(SAY_KEY_HINT), "i", "hint");

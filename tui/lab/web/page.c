@@ -79,6 +79,7 @@ static struct error *add_lessons(const struct words *named, struct buf *out)
         error = add_to_set(&set, word_string(named, i), true);
     for (size_t i = 0; error == NULL && i < installed.count; i++)
         error = add_to_set(&set, LAB_NUMBER(strtoul(installed.files[i], NULL, 10)), false);
+
     json_open(out, "files", '[');
     for (size_t i = 0; i < set.count; i++) {
         struct lesson *lesson = set.lessons[i];

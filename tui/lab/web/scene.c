@@ -213,6 +213,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
         json_close(out, '}');
     }
     json_close(out, ']');
+
     json_open(out, "broken", '[');
     for (enum lab_property i = 0; i < LAB_PROPERTIES && frame->is_checked; i++) {
         if (frame->violations[i].is_broken) lab_violation_text(frame, i, &writer->text);
@@ -221,6 +222,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
     json_close(out, ']');
     write_modes(writer, frame);
     write_figure_2(writer, frame);
+
     json_open(out, "notes", '[');
     size_t most = writer->share != NULL ? NOTES_RECORDED : LAB_NOTES_MAX; /* to keep recordings small */
     for (size_t i = 0; i < frame->note_count && i < most && frame->notes[i].event > 0; i++) {
@@ -290,6 +292,7 @@ void scene_write(struct controller *controller, scene_share *share, void *contex
     json_open(&writer.part, NULL, '{');
     write_page(&writer, &picture);
     write_rest(&writer, frame);
+
     json_open(out, NULL, '[');
     for (size_t i = 0; i < frame->members; i++) write_member(&writer, frame, i);
     json_close(out, ']');
@@ -300,6 +303,7 @@ void scene_write(struct controller *controller, scene_share *share, void *contex
     for (size_t i = 0; i < frame->members; i++)
         json_add_int(out, NULL, lab_time_left(frame, &frame->member[i]) / MILLISECOND);
     json_close(out, ']');
+
     buf_deinit(&writer.part);
     buf_deinit(&writer.text);
 }
