@@ -28,7 +28,8 @@ enum { MADE_MAX = 16 };
 
 /* ---- refusals ---- */
 
-/* They happen in signal handlers, in forked processes and under the log's lock, so they wait in shared memory. */
+/* A blocked system call and path, waiting to be logged. They are noticed where logging is unsafe: in signal
+ * handlers, in forked processes and under the log's lock. So they pass through shared memory. */
 static struct refusals {
     _Atomic(const char *) call;
     enum { PATH_FREE, PATH_BEING_WRITTEN, PATH_WAITING } _Atomic state;
@@ -41,7 +42,7 @@ static void note_call(const char *name)
     atomic_store(&refusals->call, name);
 }
 
-/* access() asks the file's permissions, but not Landlock. */
+/* Whether the file's permissions allow the access, which means that Landlock denied it. access() ignores Landlock. */
 static bool is_permitted(const char *path, bool is_write)
 {
     if (access(path, is_write ? W_OK : R_OK) == 0) return true;
@@ -63,7 +64,7 @@ static void note_path(const char *path, bool is_write)
     atomic_store(&refusals->state, PATH_WAITING);
 }
 
-/* The rules cover the member's data. They never depend on the broker, even if it has a folder around them. */
+/* The member's data directory. Its files are always opened directly, even if the broker covers a folder above them. */
 static struct datadir own_data;
 
 static bool is_within(const char *path, const char *folder)
@@ -72,7 +73,8 @@ static bool is_within(const char *path, const char *folder)
     return strncmp(path, folder, size) == 0 && (path[size] == '/' || path[size] == 0);
 }
 
-/* What the broker covers is not tried here first, because the kernel audits each access that Landlock denies. */
+/* Makes a file operation, either through the broker or directly. The broker comes first, because the kernel audits
+ * each access that Landlock denies. */
 static int route_call(const struct path_call *call)
 {
     int result;
@@ -97,12 +99,14 @@ void confinement_tell(const struct logger *logger)
 {
     static int64_t call_told, path_told;
     if (refusals == NULL) return;
+
     const char *call = atomic_exchange(&refusals->call, NULL);
     if (call != NULL && is_due(&call_told))
         log_error(logger,
                   "the sandbox (--confine) blocked a system call that this server never makes; unless a "
                   "preloaded library needs it, suspect an attack",
                   LOG_STRING("system-call", call), LOG_STRING("to-turn-off", "--confine=false"));
+
     if (atomic_load(&refusals->state) != PATH_WAITING) return;
     if (is_due(&path_told))
         log_error(logger,
@@ -116,7 +120,8 @@ void confinement_tell(const struct logger *logger)
 
 /* ---- what is read ---- */
 
-/* The modules that resolve names lie beside the C library, and a preloaded library may have files beside itself. */
+/* Allows reading the folder of a loaded library. Name resolution loads modules from beside the C library, and a
+ * preloaded library may have files of its own. */
 static int read_beside_library(struct dl_phdr_info *library, size_t size, void *rules)
 {
     (void)size;
@@ -165,6 +170,7 @@ static void read_system(struct file_rules *rules)
                                             "OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE",
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE",
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY"};
+
     for (size_t i = 0; i < COUNT(fixed); i++) file_rules_read(rules, fixed[i]);
     for (size_t i = 0; i < COUNT(linked); i++) file_rules_read_linked(rules, linked[i]);
     for (size_t i = 0; i < COUNT(variables); i++) {
@@ -202,7 +208,8 @@ static struct {
     size_t count;
 } made;
 
-/* A rule needs its folder. If that cannot be made, opening the member says why. */
+/* Creates a folder, because Landlock can allow only what exists. A failure is reported later, when the data are
+ * opened. */
 static void make_folder(struct file_rules *rules, const char *folder)
 {
     size_t first = made.count;
@@ -239,6 +246,7 @@ static void write_data(struct file_rules *rules, const struct server *server)
         free(parent);
         free(leftover);
     }
+
     const char *const folders[] = {own_data.root, own_data.member, own_data.snap, own_data.wal};
     for (size_t i = 0; i < COUNT(folders); i++) {
         file_rules_write_linked(rules, folders[i]);
@@ -251,7 +259,8 @@ static void allow_by_name(struct buf *writable, const char *beginning)
     buf_printf(writable, ",%s*", file_broker_allow(beginning));
 }
 
-/* Rotated files have the log's name, with a time before its extension. Other files than regular ones are never opened again. */
+/* Lets the broker open a log and its rotated copies, whose names have a time before the extension. Pipes and devices
+ * are never reopened, so they need no rule. */
 static void allow_log(struct buf *writable, const char *path)
 {
     struct stat status;
@@ -270,9 +279,11 @@ static struct error *start_broker(struct buf *writable, const struct server *ser
     for (const char *path; (path = strsep(&rest, ",")) != NULL;) allow_log(writable, path);
     free(list);
     allow_log(writable, options->audit_log_path);
+
     char *backups = mem_printf("%s/", options->backup_dir);
     if (options->backup_dir[0] != 0) allow_by_name(writable, backups);
     free(backups);
+
     for (size_t i = 0; i < server->bound_count; i++) {
         const char *socket_file = address_unix_path(server->bound[i].address);
         if (socket_file != NULL) allow_by_name(writable, socket_file);
@@ -280,7 +291,8 @@ static struct error *start_broker(struct buf *writable, const struct server *ser
     return file_broker_start();
 }
 
-/* The kernel writes a core with the rights of the process, unless it passes it to a program or a socket. */
+/* Allows writing core dumps, which the kernel does with the process's rights unless it pipes them to a program or
+ * socket. */
 static void write_cores(struct file_rules *rules)
 {
     char pattern[PATH_MAX] = "core";
@@ -291,6 +303,7 @@ static void write_cores(struct file_rules *rules)
         (void)!fgets(pattern, sizeof(pattern), file);
         (void)fclose(file);
     }
+
     if (pattern[0] == '|' || pattern[0] == '@') return;
     pattern[strcspn(pattern, "%\n")] = 0;
     char *slash = strrchr(pattern, '/');
@@ -314,6 +327,7 @@ void confinement_begin(const struct server *server)
     void *shared = mmap(NULL, sizeof(*refusals), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     static struct refusals unshared;
     refusals = shared != MAP_FAILED ? shared : &unshared;
+
     struct file_rules *rules = NULL;
     struct error *of_files = file_rules_new(&rules);
     struct buf writable = {0};
@@ -325,6 +339,7 @@ void confinement_begin(const struct server *server)
     if (of_files == NULL) of_files = start_broker(&writable, server);
     if (of_files == NULL) of_files = file_rules_enforce(rules);
     if (of_files == NULL) path_call_set_router(route_call);
+
     struct error *of_calls = call_filter_enforce(note_call);
     bool is_whole = of_files == NULL && of_calls == NULL;
     LOG_AT(server->logger, is_whole ? LOG_INFO : LOG_WARN,
@@ -332,6 +347,7 @@ void confinement_begin(const struct server *server)
            LOG_STRING("files", of_files == NULL ? "limited" : of_files->text),
            LOG_STRING("writable", of_files == NULL ? buf_string(&writable) : "/"),
            LOG_STRING("system-calls", of_calls == NULL ? "limited" : of_calls->text));
+
     if (rules != NULL) file_rules_free(rules);
     buf_deinit(&writable);
     error_free(of_files);

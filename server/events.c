@@ -1,5 +1,5 @@
-/* events: handles events of a running member: published, removed from the cluster, signals, and storage
- * failures. */
+/* Reacts to the events in a running member's life: it is ready for clients, it was removed from the cluster, a
+ * signal has arrived, or its storage has failed. Also connects the engine's outputs to the peers and the services. */
 #include "server/server_internal.h"
 
 #include "base/container.h"
@@ -123,12 +123,13 @@ static void on_failed(void *context, const struct error *error)
     struct server *server = context;
     if (error_is(error, ERROR_FENCED)) {
         struct error *refusal = past_fence(&server->member, error->text);
-        vitals_fail(server, refusal); /* first, so that the log ends with the reason */
+        vitals_fail(server, refusal); /* before logging, so that the log ends with the reason */
         LOG_AT(server->logger, LOG_FATAL,
                "this member's data do not belong to its cluster; stopping permanently",
                LOG_STRING("error", refusal->text));
         _exit(1);
     }
+
     if (error_is(error, ERROR_NO_SPACE) && strcasestr(error->text, "quota") == NULL)
         log_error(server->logger, "the disk is full; free space on it, then start this member again",
                   LOG_STRING("data-dir", server->options->data_dir),

@@ -43,9 +43,9 @@ static void on_alarm(int number)
     signals_end_by(state.number);
 }
 
-/* A signal from outside may interrupt the control loop itself, so only a thread that has failed waits here. That
- * thread then fails again, without a handler. Only so does the kernel log the fault, and dump the core of a
- * container's first process. */
+/* Wakes the control loop. Only a thread that has crashed waits for the report, because a signal from outside may
+ * have interrupted the control loop itself. That thread then faults again without a handler, which makes the kernel
+ * log the fault and dump core, even for process 1 of a container. */
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     int none = 0, cause = errno; /* base/memory.c aborts with ENOMEM */

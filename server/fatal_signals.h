@@ -1,15 +1,15 @@
-/* fatal_signals: a member that a crash, a lack of memory or a signal such as SIGHUP ends tells the other members and
- * its next run first (vitals_fail). It then ends by that signal, as it would have, so a core dump shows the fault.
+/* fatal_signals: reports a crash, a failed allocation or a signal such as SIGHUP to the other members and to the run
+ * history (vitals_fail). The process then dies by the same signal, so a core dump still shows the fault.
  *
- * The control loop does the telling, since a handler can do next to nothing. If that loop is the one that has crashed,
- * or hangs, the member ends without a word within a second.
- */
+ * The control loop sends the report, because a signal handler cannot do that safely. If that loop itself has crashed
+ * or hangs, the process dies within a second without a report. */
 #ifndef SERVER_FATAL_SIGNALS_H
 #define SERVER_FATAL_SIGNALS_H
 
 struct server;
 
-/* Both on the control loop. Signals that are ignored or have a handler, as a sanitizer's, are left alone. */
+/* Install and remove the handlers, on the control loop. Signals that are ignored or already handled, as by a
+ * sanitizer, are left alone. */
 void fatal_signals_catch(struct server *server);
 void fatal_signals_release(void);
 

@@ -1,4 +1,5 @@
-/* ports: the addresses that the member listens on, and the protocols of each. */
+/* Binds the addresses of the --listen-* options, and passes each accepted connection to the protocols of its
+ * address: peer traffic, gRPC, HTTP or metrics, with or without TLS. */
 #include "server/server_internal.h"
 
 #include "base/container.h"
@@ -12,7 +13,7 @@
 
 #define START_USUAL (2 * SECOND)
 
-/* Returns the limit for one address; 0: too few descriptors to serve clients. */
+/* Returns how many connections one address may have, or 0 if there are too few file descriptors to serve clients. */
 static size_t connection_limit(void)
 {
     uint64_t limit = descriptors_limit();
@@ -55,7 +56,7 @@ static bool is_wildcard(const char *address)
     return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
 }
 
-/* Whether one of the addresses that are bound already stands in the way of this one. */
+/* Whether this member has already bound the same port, on the same or a wildcard address. */
 static bool collides(const struct server *server, const char *address)
 {
     const char *port = strrchr(address, ':');
@@ -97,6 +98,7 @@ static struct error *listen_one(struct server *server, const char *url, enum tra
         free(address);
         return NULL;
     }
+
     if (server->bound_count == LISTENERS_MAX) {
         error = error_new(ERROR_LIMIT, "more than %d addresses to listen on", LISTENERS_MAX);
     } else {
@@ -115,6 +117,7 @@ static struct error *listen_one(struct server *server, const char *url, enum tra
             error = own;
         }
     }
+
     if (error == NULL)
         server->bound_count++;
     else
@@ -214,7 +217,8 @@ static void open_ports(struct loop *loop, struct loop_task *task)
 {
     struct io *io = CONTAINER(task, struct io, open);
     (void)loop;
-    io->early_router = io->client_router; /* a proxy may use an early connection again, for other clients */
+    /* A proxy may reuse a connection from before the member was ready, so such connections now get full service. */
+    io->early_router = io->client_router;
     for (size_t i = TRAFFIC_GRPC_HTTP; i < TRAFFIC_KINDS; i++)
         for (size_t j = 0; j < PROTECTIONS; j++) port_open(&io->ports[i][j]);
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Whether the text up to "=" names one of the options that are read, as a flag or as a variable does. All of them
+/* Whether a flag or variable, without its dashes or "ETCD_", is needed to reach the other members. All such options
  * take a value. */
 static bool is_needed(const char *text)
 {

@@ -5,8 +5,8 @@
 
 #include "base/error.h"
 
-/* Reads only the options that name the member and its peers. Does nothing unless they can be read, and the data
- * directory holds a member: a mistyped command for a new one reaches nobody. */
+/* Sends `error` to the other members, after parsing only the options needed to reach them. Does nothing if those are
+ * invalid too, or if the data directory holds no member, so a typo in a new member's command reaches nobody. */
 void refused_start_tell(int argc, char **argv, char **environment, const struct error *error);
 
 #endif

@@ -22,7 +22,8 @@ static void stamp_file(void *stamp, const char *path, int64_t expiry)
     *sum = *sum * 31 + status.st_ino + (uint64_t)(status.st_ctim.tv_sec * SECOND + status.st_ctim.tv_nsec);
 }
 
-/* A visit also loads changed certificates, and warns of those that cannot be used. */
+/* Returns a hash that changes when any of the files does. This also reloads changed certificates, and warns of
+ * unusable ones. */
 static uint64_t stamp_files(const struct options *options, const struct security *security)
 {
     const struct tls *const all[] = {security->client, security->client_http, security->metrics,
@@ -65,6 +66,7 @@ static void rehearse_peers(struct rehearsal *rehearsal, const struct options *op
                      LOG_STRING("address", urls.items[i]), LOG_STRING("error", error->text));
         error_free(error);
     }
+
     if (rehearsal->has_refusal && !has_refusal) log_info(logger, "the peer certificate is accepted again");
     rehearsal->has_refusal = has_refusal;
     cluster_urls_deinit(&urls);
@@ -72,8 +74,8 @@ static void rehearse_peers(struct rehearsal *rehearsal, const struct options *op
 
 /* ---- the configuration file ---- */
 
-/* A file that is gone may be made anew for each start, a pipe can be read only once, and a confined member may not read
- * all places. */
+/* Whether the configuration file can be checked. It is no error if not: the file may be generated for each start, be
+ * a pipe, or lie outside the sandbox. */
 static bool can_be_read_again(const char *path)
 {
     struct stat status;

@@ -1,10 +1,9 @@
-/* rehearsal: finds out what would fail at the next start of this member, or of another one, and warns of it while
- * nothing is broken yet. Open connections and parsed settings outlive the files that they came from.
+/* restart_check: warns if changed certificates or a changed configuration file would break the next restart of a
+ * member. A running member would not notice, because its connections and settings outlive those files.
  *
- * It tries the real thing on the files as they are now: it loads all certificates, shakes hands with itself as two
- * members do, and parses the configuration file. The other members are assumed to have the same TLS settings; so that
- * this raises no false alarm, only a handshake that has once worked counts.
- */
+ * The check loads all certificates, makes a peer TLS handshake with itself, and parses the configuration file. It
+ * assumes that the other members have the same TLS settings. To avoid false alarms, it reports a failed handshake
+ * only if that handshake has worked before. */
 #ifndef SERVER_REHEARSAL_H
 #define SERVER_REHEARSAL_H
 
@@ -13,15 +12,16 @@
 struct options;
 struct security;
 
-/* Zero-initialised means that none has taken place. */
+/* The result of the last check. All zeros means that none has run. */
 struct rehearsal {
-    uint64_t stamp; /* of all files, at the last one */
+    uint64_t stamp; /* a hash of the files' inodes and change times */
     int64_t at;
-    uint64_t worked; /* a bit for each advertised peer URL */
+    uint64_t worked; /* a bit for each advertised peer URL whose handshake has ever worked */
     bool has_refusal, has_bad_file;
 };
 
-/* Rehearses if a file has changed, or a minute has passed. It reads files, which may hang. One thread at a time. */
+/* Runs the check if a file has changed or a minute has passed. It reads files, so it may block. One thread at a
+ * time. */
 void rehearse_when_due(struct rehearsal *rehearsal, const struct options *options,
                        const struct security *security, const struct logger *logger);
 

@@ -19,10 +19,11 @@
 
 #define NEW(type, arena) ((void *)message_new(&type##__descriptor, arena))
 
-/* Counted in samples. The accounts give the rates of three to four seconds. */
+/* How many samples pass between refreshes of the lists and the gauges. A list of clients covers the last three to
+ * four seconds. */
 enum { LISTS_BUSY = 3, LISTS_IDLE = 15, GAUGES_PERIOD = 15 };
 enum {
-    NODE_SHARE = 1000, /* the lists take at most one part in so many of the node's time */
+    NODE_SHARE = 1000, /* building the lists may take 1/NODE_SHARE of the node's time */
     CLIENTS_KEPT = 5,
     CLIENT_DETAILS = 2,
     PEERS_MAX = 16,
@@ -30,29 +31,30 @@ enum {
     AGE_GRAIN = 16, /* milliseconds; without it, rounding would change half of all ages in each sample */
 };
 
-/* For what only the node knows. Its fields belong to the node from the post until is_answered. */
+/* A task that fetches the lists of members and clients from the node. The node's thread owns it until is_answered is
+ * set. */
 struct question {
     struct engine_task task;
-    struct arena *arena; /* NULL: none is under way */
+    struct arena *arena; /* NULL: the task is not under way */
     Cetcdpb__FlightLists *lists;
-    int64_t cost; /* of processor time */
+    int64_t cost; /* the processor time that the node spent on the lists */
     atomic_bool is_answered;
 };
 
 struct sampler {
     struct server *server;
     struct loop_timer timer;
-    int64_t due;          /* monotonic */
-    int64_t clock_offset; /* of the recorded time from the monotonic clock */
-    int64_t clock_ahead;  /* of this host's wall clock from the recorded time */
+    int64_t due;          /* monotonic time of the next sample */
+    int64_t clock_offset; /* the recorded time minus the monotonic clock */
+    int64_t clock_ahead;  /* this host's wall clock minus the recorded time */
     uint32_t count, clock_steps;
-    int memory_file; /* -1: there is no /proc */
+    int memory_file; /* /proc/self/statm, or -1 */
 
     struct question question;
-    int64_t asked_at, quiet_until; /* monotonic */
-    uint32_t asked, active;        /* the samples with the last question, and the last call or entry */
+    int64_t asked_at, quiet_until; /* monotonic times of the last question, and of the earliest next one */
+    uint32_t asked, active;        /* sample numbers of the last question, and of the last activity */
     uint64_t activity;
-    struct buf gauges; /* as text */
+    struct buf gauges; /* the maintenance metrics, in Prometheus's text format */
     uint32_t gauges_due;
 };
 
@@ -215,7 +217,8 @@ static void add_numbers(const struct sampler *sampler, Cetcdpb__FlightSample *sa
         sample->waits[sample->n_waits] = node->waited[sample->n_waits] / MICROSECOND;
 }
 
-/* In the order of FlightSample.methods. The first five, and LeaseGrant, are the calls of clients. */
+/* The methods that are recorded separately, in the stored order of FlightSample.methods. The first five and
+ * LeaseGrant also count toward FlightSample.calls. */
 static const enum api_method_id counted_methods[] = {API_METHOD_RANGE,        API_METHOD_PUT,
                                                      API_METHOD_DELETE_RANGE, API_METHOD_TXN,
                                                      API_METHOD_AUTHENTICATE, API_METHOD_COMPACT,
@@ -263,7 +266,7 @@ static void add_calls(const struct metrics_sources *sources, Cetcdpb__FlightSamp
     }
 }
 
-/* All that are added to one sum have the same bounds. */
+/* Adds a histogram to *sum, which is created if it is NULL. Both must have the same buckets. */
 static void add_histogram(Cetcdpb__FlightHistogram **sum, struct metric_histogram *histogram,
                           struct arena *arena)
 {
@@ -310,7 +313,7 @@ static void add_peer(void *context, struct peer_metrics *metrics)
     peer->sent_failures = metrics->sent_failures;
     peer->snapshots = (uint64_t)metrics->snapshots[PEER_SENT].in_flight;
 
-    /* Its own recorder may be lost with it, and has nothing of a start that has failed. */
+    /* Record the report of a peer in trouble: its own recording may be lost with it, and lacks failed starts. */
     Cetcdpb__Report *report =
         conditions_heard_of_trouble(peer->id) ? conditions_heard(peer->id, visit->arena) : NULL;
     if (report == NULL) return;
@@ -321,7 +324,7 @@ static void add_peer(void *context, struct peer_metrics *metrics)
 /* ---- The clock ---- */
 
 struct clocks {
-    int64_t offsets[PEERS_MAX]; /* as peer_metrics.clock */
+    int64_t offsets[PEERS_MAX]; /* the value of peer_metrics.clock for each peer */
     size_t count;
 };
 
@@ -331,7 +334,8 @@ static void add_clock(void *context, struct peer_metrics *metrics)
     if (metrics->known != 0 && clocks->count < PEERS_MAX) clocks->offsets[clocks->count++] = metrics->clock;
 }
 
-/* The clock on which other members agree that are a majority; 0: there is none. */
+/* Returns the clock offset on which a majority of the cluster agrees, not counting this member, or 0 if there is
+ * none. */
 static int64_t majority_clock(struct peers *peers)
 {
     struct clocks clocks = {.count = 0};
@@ -352,7 +356,7 @@ static int64_t read_clocks(struct sampler *sampler, int64_t now)
 {
     int64_t own = clock_wall() - now, agreed = majority_clock(sampler->server->peer.peers);
     if (sampler->clock_offset == 0) sampler->clock_offset = own;
-    /* A pause between the readings of the two clocks is no step. */
+    /* If the process was paused between reading the two clocks, their difference would look like a clock step. */
     if (clock_monotonic() - now > SECOND / 10) return now + sampler->clock_offset;
 
     int64_t step = own - sampler->clock_ahead - sampler->clock_offset;

@@ -27,10 +27,10 @@
 #define GROUP_INTERVAL   (3 * SECOND)
 #define WARN_INTERVAL    (30 * SECOND)
 #define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
-#define INODES_LOW       10000 /* if that is also less than a twentieth of all */
+#define INODES_LOW       10000 /* fewer free inodes cause a warning, if they are also below 5 % */
 #define INODES_LAST      10
 
-/* The number behind `name` at the start of a line of a file in /proc; 0: there is none. */
+/* Returns the number after `name` at the start of a line in a /proc file, or 0 if there is none. */
 static long long read_named_number(const char *path, const char *name)
 {
     char line[256];
@@ -45,7 +45,7 @@ static long long read_named_number(const char *path, const char *name)
 
 /* ---- Disks ---- */
 
-/* Returns whether the volume of this path has the fewest so far. */
+/* Updates *fewest and returns true if this path's volume has the fewest free inodes so far. */
 static bool count_inodes(const char *path, struct vitals_inodes *fewest)
 {
     struct statvfs disk;
@@ -55,7 +55,7 @@ static bool count_inodes(const char *path, struct vitals_inodes *fewest)
     return true;
 }
 
-/* 0: it cannot be found. */
+/* Returns the path's inode number, or 0 if it cannot be found. */
 static ino_t inode_of(const char *path)
 {
     struct stat status;
@@ -68,7 +68,8 @@ static struct error *error_replaced(const char *path)
                      "%s was replaced while the member was running; it still uses the old files", path);
 }
 
-/* After a restore into the directory of a member that runs, that member goes on writing to the old files. */
+/* Fails if the folder was replaced since startup, as by a restore. The member would still be writing to the old
+ * files. */
 static struct error *check_folder(const char *path, ino_t first)
 {
     ino_t now = inode_of(path);
@@ -90,8 +91,8 @@ static bool may_be_open(const struct stat *file)
     return is_open;
 }
 
-/* The member replaces its database itself when it defragments or gets a snapshot, but then opens the new file.
- * A look may fall in between, so it takes two. */
+/* Fails if the file at the database's path is not the open one in two checks in a row. A single check could fall
+ * into the moment when the member replaces the file itself, for a defragmentation or a snapshot. */
 static struct error *check_database(struct vitals *vitals, const char *path)
 {
     struct stat status;
@@ -102,7 +103,8 @@ static struct error *check_database(struct vitals *vitals, const char *path)
     return before != 0 && vitals->unopened == before ? error_replaced(path) : NULL;
 }
 
-/* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
+/* Warns of missing files, and of low space or inodes. The log, the snapshots and the database may be on different
+ * volumes. */
 static void look_at_disks(struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
@@ -111,6 +113,7 @@ static void look_at_disks(struct server *server)
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
+
     server->vitals.disks_seen = (struct vitals_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         if (count_inodes(paths[i], &server->vitals.disks_seen.inodes)) most_crowded = paths[i];
@@ -121,10 +124,12 @@ static void look_at_disks(struct server *server)
         if (error == NULL && paths[i] == directory->wal) error = housekeeping_check_files(server);
         if (error == NULL && paths[i] == directory->database)
             error = check_database(&server->vitals, paths[i]);
+
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
         }
+
         if (error == NULL && paths[i] == directory->database)
             server->vitals.disks_seen.database_space = space;
         bool is_fullest = error == NULL && space < least;
@@ -134,6 +139,7 @@ static void look_at_disks(struct server *server)
         fullest = paths[i];
     }
     metric_set(&server->metrics.disk_space, (int64_t)least);
+
     const struct vitals_inodes inodes = server->vitals.disks_seen.inodes;
     if (may_warn && most_crowded != NULL &&
         (inodes.available < INODES_LAST ||
@@ -143,6 +149,7 @@ static void look_at_disks(struct server *server)
                  LOG_STRING("path", most_crowded), LOG_UINT("available-inodes", inodes.available));
         server->vitals.warned_at = now;
     }
+
     if (least >= SPACE_LOW || !may_warn) return;
     log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
              LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));
@@ -189,8 +196,9 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
         {"max-range-bytes", options->max_range_bytes},
         {"max-client-bytes-per-second", options->max_client_bytes_per_second},
     };
+
     const size_t count = sizeof(rows) / sizeof(rows[0]);
-    const char *token = options->auth_token; /* only its kind is told, without the names of files */
+    const char *token = options->auth_token; /* only the kind is reported, not the key files */
     report->settings = arena_alloc(arena, (count + 4) * sizeof(Cetcdpb__Setting *));
     for (size_t i = 0; i < count; i++)
         add_setting(report, rows[i].name, arena_printf(arena, "%" PRIu64, rows[i].value), arena);
@@ -198,12 +206,12 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
     add_setting(report, "auth-token", arena_printf(arena, "%.*s", (int)strcspn(token, ","), token), arena);
     add_setting(report, "unsafe-no-fsync",
                 arena_printf(arena, "%s", options->unsafe_no_fsync ? "true" : "false"), arena);
-    /* The others lack this one, so it does not count as a difference. */
+    /* This setting is reported only if it is on, so that it does not count as a difference between members. */
     if (options->force_new_cluster)
         add_setting(report, "force-new-cluster", arena_printf(arena, "true"), arena);
 }
 
-/* Reports the limit instead, if the process is closer to it. */
+/* Reports this rlimit as the memory limit if the process is closer to it than to the one in the report. */
 static void consider_limit(Cetcdpb__Report *report, unsigned resource, const char *row)
 {
     struct rlimit limit;
@@ -215,7 +223,7 @@ static void consider_limit(Cetcdpb__Report *report, unsigned resource, const cha
     report->memory_limit = limit.rlim_cur;
 }
 
-/* Limits can change while the member runs. */
+/* Rereads the cgroup's memory limit and CPU throttling every few seconds, because limits can change at any time. */
 static void read_control_group(struct vitals *vitals, int64_t now)
 {
     if (vitals->group_read_at != 0 && now - vitals->group_read_at < GROUP_INTERVAL) return;
@@ -255,7 +263,8 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     }
 }
 
-/* A listener's drops include handshakes that the caller resets, as health checks do. The count of overflows does not, but is for all listeners. */
+/* Warns if a full listen queue has dropped connections. Two counters must both rise: the listener's drops, which
+ * include resets by health checks, and the overflows, which cover all listeners. */
 static void warn_of_drops(struct server *server)
 {
     const uint64_t before = server->vitals.overflows;
@@ -286,6 +295,7 @@ void vitals_measure(struct server *server)
     struct vitals *vitals = &server->vitals;
     struct arena *arena = arena_new();
     int64_t now = clock_monotonic(), space = metric_gauge_read(&server->metrics.disk_space);
+
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     report.member_id = server->member.id;
     report.name = arena_printf(arena, "%s", server->options->name);
@@ -302,17 +312,20 @@ void vitals_measure(struct server *server)
     report.inodes_available = vitals->disks.inodes.available;
     report.inodes_total = vitals->disks.inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
+
     runs_report(&vitals->runs, &report, arena);
     report_settings(server->options, &report, arena);
     read_control_group(vitals, now);
     report.throttled_percent = vitals->throttled_percent;
     report_memory(vitals, &report, now);
     report_descriptors(server, &report);
+
     warn_of_drops(server);
     warn_of_lost_lines(vitals);
     conditions_set_vitals(&report);
     arena_free(arena);
     vitals->measured_at = now;
+
     if (vitals->is_at_disks || server->is_stopping) return;
     vitals->disk_work.data = server;
     vitals->is_at_disks =
@@ -340,7 +353,7 @@ void vitals_start(struct server *server)
     vitals->folder = inode_of(server->member.directory.snap);
     runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                read_named_number("/proc/vmstat", "oom_kill "));
-    /* Not in the background: it must see the files that the member starts with, before anybody renews them. */
+    /* The first check runs at once, so that it sees the files that the member started with. */
     rehearse_when_due(&vitals->rehearsal, server->options, &server->security, server->logger);
     vitals_measure(server);
     vitals->pulse.run = on_pulse;
@@ -348,7 +361,8 @@ void vitals_start(struct server *server)
     loop_timer_set(server->control, &vitals->pulse, vitals->pulse_due);
 }
 
-/* A member that has not yet met the others knows them only from --initial-cluster. */
+/* Sends a final report to the other members. After a failure before any contact, their URLs come from
+ * --initial-cluster. */
 static void tell_others(const struct options *options, const struct tls *dial, uint64_t cluster_id,
                         bool has_failed)
 {

@@ -1,5 +1,6 @@
-/* vitals: measures what the member can run out of, for its report (server/conditions/conditions.h): processor time,
- * disk space, memory and descriptors. It also notes how a run ends. On the control loop, unless noted. */
+/* vitals: measures once a second the resources that the member can run out of: processor time, disk space, memory
+ * and file descriptors. The results go into its report of problems (server/conditions/conditions.h). It also tells
+ * the other members and the run history why the process ends. On the control loop, unless noted. */
 #ifndef SERVER_VITALS_H
 #define SERVER_VITALS_H
 
@@ -13,43 +14,43 @@ struct server;
 struct tls;
 
 struct vitals {
-    struct loop_timer pulse; /* how late it is shows how long the process did not run */
+    struct loop_timer pulse; /* fires every 100 ms; a delay shows that the process was stalled */
     int64_t pulse_due, measured_at, warned_at;
     long page_faults;
-    uint64_t overflows; /* of listeners' queues, as last read */
+    uint64_t overflows; /* overflows of listen queues, at the last reading */
     int64_t group_read_at;
-    uint64_t memory_limit, throttled; /* as base/cgroup.h gave them then */
+    uint64_t memory_limit, throttled; /* the cgroup's values at group_read_at */
     uint32_t throttled_percent;
-    uint64_t lost_lines; /* of the log, as last read */
+    uint64_t lost_lines; /* lines that the log has lost, at the last reading */
     struct runs runs;
-    struct rehearsal rehearsal; /* belongs to the pool while it looks at the disks */
-    ino_t folder;               /* of the database, at the start; 0: not known */
-    ino_t database;             /* the last file at its path that this process had open */
-    ino_t unopened;             /* the one there at the last look, if this process had not */
-    uv_work_t disk_work;        /* a disk may hang, so the pool looks at it */
+    struct rehearsal rehearsal; /* owned by libuv's pool during disk_work */
+    ino_t folder;               /* the database's folder at startup; 0: unknown */
+    ino_t database;             /* the last file at the database's path that this process had open */
+    ino_t unopened;             /* the file at that path at the last check, if it was not open here */
+    uv_work_t disk_work;        /* checks the disks on libuv's pool, because a disk may hang */
     bool is_at_disks;
     struct vitals_disks {
         struct vitals_inodes {
             uint64_t available, total;
         } inodes;
         uint64_t database_space;
-    } disks, disks_seen; /* disks_seen belongs to the pool while it looks */
+    } disks, disks_seen; /* the pool fills disks_seen, and the loop then copies it to disks */
     bool is_serving;
 };
 
-/* Call it once the data directory may be changed. */
+/* Records the start in the run history, and begins to measure. Call it once the data directory may be changed. */
 void vitals_start(struct server *server);
-/* Measures at once, since the member has begun to serve clients, or to stop. */
+/* Updates the report now. Call it when the member begins to serve clients, or to stop. */
 void vitals_measure(struct server *server);
 /* Tells the other members of an orderly stop. Call it before anything waits for a disk, which may hang. */
 void vitals_tell_stop(struct server *server);
-/* After an orderly stop: tells the next run. Waits for the pool. */
+/* Stops measuring, waits for a disk check in progress, and records an orderly stop in the run history. */
 void vitals_stop(struct server *server);
-/* The process is about to end on this error: tells the other members and the next run. Any thread. */
+/* Reports a fatal error to the other members, and records it in the run history. Any thread. */
 void vitals_fail(struct server *server, const struct error *error);
-/* Tells the other members why this one does not start. Without `dial`, only those with plain peer URLs. */
+/* Tells the other members why this one cannot start. If `dial` is NULL, only peers without TLS are reached. */
 void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error);
-/* The same for a start that waits for a lock, and may yet go on. */
+/* Tells the other members that the start is waiting for a file lock, and may still succeed. */
 void vitals_tell_wait(const struct options *options, const struct tls *dial, const struct error *error);
 
 #endif

@@ -1,4 +1,5 @@
-/* The node thread's part of the accounting: what the node observes, and the loops note, goes into the tables. */
+/* The node thread's half of the accounting. It enters finished requests, applied entries and the notes of the I/O
+ * loops into the ledger, the slow log and the audit log. */
 #include "server/accounting/accounting_internal.h"
 
 #include "accounting/summary.h"
@@ -12,7 +13,7 @@
 
 #define BESIDE_THE_NODE "beside the node"
 
-/* ---- who ---- */
+/* ---- identifying the caller ---- */
 
 static void rename_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
                               struct bytes agent)
@@ -24,16 +25,18 @@ static void rename_connection(struct accounting *accounting, struct connection *
         connection->account = ledger_connect(accounting->ledger, &names, connection);
     else
         ledger_rename(accounting->ledger, connection->account, &names);
+
     connection->caller = ledger_caller(connection->account);
     user = connection->caller->names.user;
     buf_clear(&connection->token);
+
     pthread_mutex_lock(&accounting->users);
     bytes_copy(connection->user, user);
     connection->user_size = user.size;
     pthread_mutex_unlock(&accounting->users);
 }
 
-/* The agent is cut off already. */
+/* Updates the connection's user and agent if they have changed. `agent` must be truncated already (caller_cut). */
 static inline void name_connection(struct accounting *accounting, struct connection *connection,
                                    struct bytes user, struct bytes agent)
 {
@@ -57,8 +60,8 @@ static void name_by_user(struct accounting *accounting, struct connection *conne
     buf_append_bytes(&connection->token, identity->text);
 }
 
-/* The connection remembers its token. That saves looking it up, and names the user even if the request has ended
- * the token. */
+/* Sets the connection's user from a request's identity. The last token is cached, which saves a lookup and still
+ * gives the user if the request itself has invalidated the token. */
 static inline void name_by_identity(struct accounting *accounting, struct node *node,
                                     struct connection *connection, const struct node_identity *identity,
                                     struct bytes agent)
@@ -71,7 +74,7 @@ static inline void name_by_identity(struct accounting *accounting, struct node *
         name_by_user(accounting, connection, identity, node_user(node, identity), agent);
 }
 
-/* NULL: the request is not a client's. */
+/* Returns the account of the request's connection, or NULL if the server made the request itself. */
 static struct ledger_connection *account_of(struct accounting *accounting, struct node *node,
                                             const struct node_identity *identity)
 {
@@ -90,7 +93,7 @@ static void name_caller(void *context, struct node *node, const struct node_requ
     arena_free(arena);
 }
 
-/* ---- which keys ---- */
+/* ---- the keys of a request ---- */
 
 struct keys {
     bool exist;
@@ -105,7 +108,7 @@ static struct keys keys_of_put(const Etcdserverpb__PutRequest *put)
     return (struct keys){.exist = true, .key = message_bytes(put->key)};
 }
 
-/* Those of its first operation, which is what the comparisons are about. */
+/* A transaction is attributed to the keys of its first operation, or else to those of its first comparison. */
 static struct keys keys_of_txn(const Etcdserverpb__TxnRequest *txn)
 {
     const Etcdserverpb__RequestOp *first = txn->n_success > 0   ? txn->success[0]
@@ -148,7 +151,7 @@ static struct kind kind_of(enum api_method_id method, const struct keys *keys)
 
 /* ---- requests ---- */
 
-/* A handshake or a login. `node` is NULL if it has stopped. */
+/* Charges the time of a TLS handshake or a login to the connection. `node` is NULL once the node has stopped. */
 static void charge_admission(struct node *node, struct connection *connection, int64_t took,
                              bool has_connected)
 {
@@ -160,7 +163,7 @@ static void charge_admission(struct node *node, struct connection *connection, i
     metric_add(has_connected ? &metrics->accounted_connections : &metrics->accounted_calls, 1);
 }
 
-/* A connection is charged to its first call, which says whose it is. */
+/* Charges a call. The connection's handshake is charged with its first call, because only then is the user known. */
 static inline void count(struct accounting *accounting, struct node *node, struct connection *connection,
                          const struct kind *kind, const struct common_cost *cost)
 {
@@ -182,7 +185,8 @@ bool accounting_ends_on_loop(enum api_method_id method)
     return methods[method];
 }
 
-/* After the other errors, nobody knows whether a write will be applied. */
+/* Whether this status proves that the request had no effect. After a timeout, for example, a write may still be
+ * applied. */
 static bool is_refusal(enum grpc_code code)
 {
     return code != GRPC_OK && code != GRPC_CANCELED && code != GRPC_DEADLINE_EXCEEDED &&
@@ -218,6 +222,7 @@ static void log_slow(struct accounting *accounting, const struct node_outcome *o
     slow->ended = ended;
     slow->took = ended - arrived;
     slow->node_time = clamp(outcome->worked, 0, ended - began);
+
     bool has_hashed = slow->method == API_METHOD_USER_ADD || slow->method == API_METHOD_USER_CHANGE_PASSWORD;
     slow->steps[0] = (struct slow_step){has_hashed ? BESIDE_THE_NODE : "queue", submitted - arrived};
     slow->steps[1] = (struct slow_step){name_of_agreement(outcome), began - submitted};
@@ -233,7 +238,7 @@ static struct bytes encode(struct accounting *accounting, const ProtobufCMessage
     return buf_bytes(&accounting->scratch);
 }
 
-/* For requests that have no entry. Of a range in parts, the first one stands for all. */
+/* Audits a request for which no log entry was applied: a read or a refusal. A streamed range is audited only once. */
 static void audit_request(struct accounting *accounting, const struct node_outcome *outcome,
                           const struct caller *caller, const char *error)
 {
@@ -242,6 +247,7 @@ static void audit_request(struct accounting *accounting, const struct node_outco
     enum api_method_id method = request->identity.origin.method;
     bool is_trial = request->is_trial || (method == API_METHOD_CLIENT_KILL && kill->dry_run);
     if (error != NULL ? !is_refusal(rpc_code(request)) : is_trial || request->part == NODE_LATER_PART) return;
+
     bool needs_encoding =
         request->raw.size == 0 && audit_wants(accounting->audit, error ? AUDIT_REFUSAL : AUDIT_READ);
     audit_add(accounting->audit,
@@ -262,6 +268,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
     ledger_advance(accounting->ledger, outcome->ended);
     struct ledger_connection *account = account_of(accounting, node, &request->identity);
     if (account == NULL || accounting_ends_on_loop(origin->method)) return;
+
     bool has_failed = (request->error != API_OK || request->error_text != NULL) && !request->for_leader;
     const struct keys keys = keys_of(request);
     const struct kind kind = kind_of(origin->method, &keys);
@@ -277,8 +284,10 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
     if (request->operation == NODE_LEASE_GRANT && !has_failed) ledger_charge(account, COST_LEASE_GRANTS, 1);
     if (request->operation == NODE_COMPACT && !has_failed) ledger_charge(account, COST_COMPACTIONS, 1);
     if (outcome->page_time > 0) ledger_charge(account, COST_PAGE_TIME, (uint64_t)outcome->page_time);
+
     if (outcome->proposal != 0 && !outcome->is_applied)
         expect_entry(accounting, outcome->proposal, origin->method, ledger_caller(account));
+
     int64_t arrived = origin->began != 0 ? origin->began : request->submitted_at;
     if (slow_log_wants(accounting->slow_log, outcome->ended, outcome->ended - arrived, outcome->worked))
         log_slow(accounting, outcome, arrived,
@@ -289,6 +298,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
                                         .bytes_in = cost.of[COST_BYTES_IN],
                                         .bytes_out = cost.of[COST_BYTES_OUT],
                                         .error = has_failed ? rpc_text(request) : NULL});
+
     if (accounting->audit != NULL && !outcome->is_applied && !request->for_leader)
         audit_request(accounting, outcome, ledger_caller(account), has_failed ? rpc_text(request) : NULL);
 }
@@ -300,7 +310,8 @@ static void on_expiry(void *context, uint64_t proposal)
     expect_entry(context, proposal, API_METHOD_LEASE_REVOKE, NULL);
 }
 
-/* Returns false if another member has proposed the entry, or this one for its own purposes. */
+/* Finds the call that caused an applied entry. Returns false if another member proposed it, or this one did
+ * internally. */
 static bool find_author(struct accounting *accounting, const struct node_effect *effect,
                         struct unawaited *author)
 {
@@ -312,6 +323,7 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
         place->proposal = 0;
         return true;
     }
+
     const struct node_origin *origin = &request->identity.origin;
     struct connection *connection = origin->connection;
     *author = (struct unawaited){.method = API_METHOD_COMPACT};
@@ -324,7 +336,7 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
     return true;
 }
 
-/* The calls whose entries change something. Others have API_METHOD_RANGE, which has no entry. */
+/* Returns the method whose calls propose this kind of entry, or API_METHOD_COUNT if there is none. */
 static enum api_method_id method_of_entry(enum node_apply_kind kind)
 {
     static const struct {
@@ -379,7 +391,8 @@ static void audit_effect(struct audit *audit, const struct node_effect *effect, 
               });
 }
 
-/* Of such an entry of this member, all that is known is in it. */
+/* Audits a change that this member proposed but whose call it no longer knows, as after a restart. The entry gives
+ * only the user. */
 static void audit_without_author(struct audit *audit, const struct node_effect *effect)
 {
     enum api_method_id method = method_of_entry(effect->kind);
@@ -389,8 +402,8 @@ static void audit_without_author(struct audit *audit, const struct node_effect *
     caller_unref(caller);
 }
 
-/* A write that finds the quota used up waits for an alarm's entry instead of its own. Each such write raises the same
- * alarm, which is a change only the first time. */
+/* Audits an alarm entry. A write that exceeds the quota proposes a NOSPACE alarm in its place, so that write is
+ * audited here as refused. Repeats of the same alarm get no line. */
 static void audit_alarm(struct accounting *accounting, const struct node_effect *effect,
                         const struct unawaited *author, bool is_due)
 {
@@ -416,8 +429,9 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     (void)node;
     ledger_advance(accounting->ledger, effect->at);
     if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
+
     bool has_author = find_author(accounting, effect, &author);
-    /* The entry of an expired lease names root, too. */
+    /* An expired lease is revoked in root's name, so such an entry does not prove that root asked for it. */
     bool is_doubtful =
         effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
     if (effect->change_count > 0 && has_author)
@@ -426,6 +440,7 @@ static void on_effect(void *context, struct node *node, const struct node_effect
         authors_add_user(accounting->authors, effect->revision, effect->user);
     if (effect->kind == NODE_APPLY_TXN || (effect->kind != NODE_APPLY_PUT && accounting->locks.keys != NULL))
         holders_take_changes(accounting, effect, has_author ? author.caller : NULL);
+
     if (accounting->audit == NULL) return;
     bool is_due = audit_take_entry(accounting->audit, effect->proposal, effect->index, effect->revision) !=
                   AUDIT_NOT_DUE;
@@ -437,7 +452,8 @@ static void on_effect(void *context, struct node *node, const struct node_effect
         audit_without_author(accounting->audit, effect);
 }
 
-/* Those of this run are recorded when their calls end, because only the call knows who has asked. */
+/* Audits membership changes that were proposed before the last restart. Newer ones are audited when their calls end,
+ * because only the call knows the client. */
 static void on_member_change(void *context, uint64_t proposal, uint64_t index,
                              const struct cluster_change *change)
 {
@@ -445,6 +461,7 @@ static void on_member_change(void *context, uint64_t proposal, uint64_t index,
     if (accounting->audit == NULL ||
         audit_take_entry(accounting->audit, proposal, index, 0) != AUDIT_DUE_FROM_BEFORE)
         return;
+
     const struct cluster_member *member = &change->member;
     Etcdserverpb__MemberAddRequest add = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
     Etcdserverpb__MemberUpdateRequest update = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
@@ -454,6 +471,7 @@ static void on_member_change(void *context, uint64_t proposal, uint64_t index,
     add.n_peerurls = member->peer_urls.count;
     update.n_peerurls = change->kind == CLUSTER_UPDATE ? member->peer_urls.count : 0;
     update.id = member->id; /* the only field of a removal and a promotion */
+
     audit_add(accounting->audit,
               &(struct audit_record){.method = adds                             ? API_METHOD_MEMBER_ADD
                                                : change->kind == CLUSTER_UPDATE ? API_METHOD_MEMBER_UPDATE
@@ -486,6 +504,7 @@ static void on_watch_request(void *context, struct node *node, const struct node
     ledger_advance(accounting->ledger, node_now(node));
     struct ledger_connection *account = account_of(accounting, node, identity);
     if (account == NULL) return;
+
     bool creates = request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     const struct keys keys = creates ? KEYS_OF(request->create_request) : (struct keys){0};
     const struct kind kind = kind_of(API_METHOD_WATCH, &keys);
@@ -495,9 +514,11 @@ static void on_watch_request(void *context, struct node *node, const struct node
         [COST_ERRORS] = refusal != NULL,
     }};
     count(accounting, node, identity->origin.connection, &kind, &cost);
+
     if (stream->account == NULL)
         stream->account = ledger_stream_open(accounting->ledger, account, stream->watches);
     if (creates && refusal == NULL) ledger_stream_watches(accounting->ledger, stream->account, &kind);
+
     if (creates && audit_wants(accounting->audit, refusal == NULL ? AUDIT_READ : AUDIT_REFUSAL))
         audit_add(accounting->audit, &(struct audit_record){
                                          .method = API_METHOD_WATCH,
@@ -510,7 +531,7 @@ static void on_watch_request(void *context, struct node *node, const struct node
 void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message)
 {
     if (stream->account == NULL) return;
-    /* The entry of a new event has just told the time. */
+    /* For a live event, applying its entry has just advanced the ledger's clock. */
     if (message->is_history) ledger_advance(stream->accounting->ledger, clock_monotonic());
     if (message->is_compacted) ledger_stream_failed(stream->accounting->ledger, stream->account);
     ledger_stream_sent(stream->accounting->ledger, stream->account, message->size);
@@ -538,7 +559,8 @@ bool accounting_end_is_refusal(const struct accounting_end *end)
            bytes_equal(end->text, bytes_from_string(api_error_text(API_ERROR_UNHEALTHY)));
 }
 
-/* A defragmentation or a change of members goes on when its call has timed out, and nothing tells how it ends. */
+/* Audits a call that an I/O loop has reported. A defragmentation or membership change may continue after its call
+ * has timed out, so it is then marked as unconfirmed. */
 static void audit_end(struct audit *audit, const struct accounting_end *end, const struct caller *caller)
 {
     bool is_refused = accounting_end_is_refusal(end);
@@ -558,11 +580,13 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         free_connection(accounting, connection);
         return;
     }
+
     ledger_advance(accounting->ledger, note->ended);
     if (end->identity != NULL && node != NULL)
         name_by_identity(accounting, node, connection, end->identity, note->agent);
     else
         name_connection(accounting, connection, latest_user(connection), note->agent);
+
     struct caller *caller = connection->caller;
     bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;
     const struct common_cost cost = {{
@@ -574,7 +598,9 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
     count(accounting, node, connection, &(struct kind){.method = end->method}, &cost);
     if (end->method == API_METHOD_AUTHENTICATE)
         charge_admission(node, connection, note->ended - note->began, false);
-    if (end->identity != NULL) /* the others were refused at once, or wait by design, as for a lock */
+
+    /* Calls without an identity were refused at once or wait by design, as for a lock, so they never count as slow. */
+    if (end->identity != NULL)
         slow_log_add(accounting->slow_log,
                      &(struct slow_request){.method = end->method,
                                             .caller = caller,
@@ -604,8 +630,8 @@ static void kill_connection(void *context, void *owner)
     if (!killing->request->dry_run) connection_kill(connection);
 }
 
-/* The client that asks, if it is etcdtop; else NULL. Its polling would top the lists of a quiet cluster. Nobody can
- * hide by that name, because all others see its requests. */
+/* Returns the caller if it is etcdtop, otherwise NULL. Its own polling is left out of the lists that it receives. A
+ * client cannot hide by posing as etcdtop, because all other clients still see it. */
 static const struct caller *dashboard_of(struct accounting *accounting, struct node *node,
                                          const struct node_request *request)
 {
@@ -622,6 +648,7 @@ static void answer(void *context, struct node *node, const struct node_request *
     void *response = message_new(api_method(origin->method)->response, arena);
     int64_t now = clock_monotonic();
     ledger_advance(accounting->ledger, now);
+
     const struct caller *left_out = dashboard_of(accounting, node, request);
     if (origin->method == API_METHOD_CLIENT_LIST) {
         ledger_list(accounting->ledger, request->message, left_out, arena, response);
@@ -637,6 +664,7 @@ static void answer(void *context, struct node *node, const struct node_request *
         killing.response->client =
             ledger_match(accounting->ledger, killing.request->target, kill_connection, &killing, arena);
     }
+
     message_pack(out, response);
     arena_free(arena);
 }
@@ -673,6 +701,7 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
         .name_caller = name_caller,
         .context = accounting,
     };
+
     pthread_mutex_init(&accounting->users, NULL);
     accounting->ledger = ledger_new(member_id);
     accounting->slow_log = slow_log_new(member_id);

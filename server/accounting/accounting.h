@@ -1,4 +1,6 @@
-/* accounting: finds out who asks what of this member, for src/accounting and the audit log.
+/* accounting: attributes each request to the client that made it. The results feed the statistics by client and the
+ * slow log (src/accounting), and the audit log. The node reports most requests; for the rest, the I/O loops send a
+ * note.
  *
  *     I/O loops (connections.c)                          node thread (accounting.c)
  *     a connection's first call ─▶ struct connection
@@ -25,33 +27,32 @@ struct engine;
 struct ledger_stream;
 struct watch_message;
 
-/* `audit` is borrowed, and may be NULL. It has been told its member. */
+/* `audit` is borrowed, and may be NULL. Call audit_set_member on it first. */
 struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
     __attribute__((returns_nonnull, warn_unused_result));
 /* The engine must have stopped, and all connections must be closed. */
 void accounting_free(struct accounting *accounting);
-/* For node_config. */
+/* Returns the callbacks to put in node_config.observer. */
 const struct node_observer *accounting_observer(struct accounting *accounting)
     __attribute__((returns_nonnull));
-/* Call it for each I/O loop before it runs. */
+/* Registers an I/O loop. Call it before the loop runs. */
 void accounting_add_loop(struct accounting *accounting, struct loop *loop, struct engine *engine);
 
-/* What ClientList answers with this limit, without the header. Node thread. */
+/* Returns the `count` heaviest clients, as a ClientList response without a header. Node thread. */
 Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, size_t count,
                                                  struct arena *arena) __attribute__((returns_nonnull));
 
 /* ---- loop thread ---- */
 
-/* Call it before the engine stops. The loop's further notes wait for accounting_free. */
+/* Stops the loop from posting to the node; accounting_free handles later notes. Call it before the engine stops. */
 void accounting_close_loop(struct accounting *accounting, struct loop *loop);
 
-/* Call it first for every call. */
+/* Links a new call to its connection. Call it before any other function here sees the call. */
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call);
-/* For a request of the call to the node. The agent lies in the call's arena. */
+/* Describes the caller, for the requests that this call sends to the node. The user agent is in the call's arena. */
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method);
 
-/* Whether the node does not see how calls of this method end, because they go on after its answer or are
- * forwarded to the leader. */
+/* Whether the I/O loop, and not the node, reports how calls of this method end. */
 bool accounting_ends_on_loop(enum api_method_id method);
 
 struct accounting_end {
@@ -61,7 +62,7 @@ struct accounting_end {
     struct bytes request;                 /* encoded, without secrets; may be empty */
     const struct node_identity *identity; /* NULL: the connection's latest user */
 };
-/* Call it at the end of a call that had no origin, or that ends on the loop. Copies what it needs. */
+/* Records a finished call that never reached the node, or whose method is accounted on the loop. Copies `end`. */
 void accounting_end_call(struct grpc_call *call, const struct accounting_end *end);
 
 /* Appends the latest user of the call's connection. It takes a lock. */
@@ -69,19 +70,19 @@ void accounting_write_user(const struct grpc_call *call, struct buf *out);
 
 /* ---- watch streams, which outlive their calls ---- */
 
-/* For node_origin.stream. Zero-initialised is valid. */
+/* The accounting state of one watch stream, to which node_origin.stream points. All zeros is a valid state. */
 struct accounting_stream {
     struct accounting *accounting;
-    struct grpc_caller *connection; /* a reference; NULL: it is not accounted for */
+    struct grpc_caller *connection; /* holds a reference; NULL: the stream is not accounted */
     struct watch_stream *watches;   /* node thread; to be set by the owner */
     struct ledger_stream *account;  /* node thread; NULL until its first request */
 };
 
-/* Loop thread. */
+/* Begin and end the stream's reference to its connection. Loop thread. */
 void accounting_stream_init(struct accounting_stream *stream, struct accounting *accounting,
                             const struct grpc_call *call);
 void accounting_stream_deinit(struct accounting_stream *stream);
-/* Node thread. Close it before `watches`. */
+/* Charge a response to the stream, and close its account, which must happen before `watches` closes. Node thread. */
 void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message);
 void accounting_stream_close(struct accounting_stream *stream);
 

@@ -14,33 +14,34 @@
 
 struct accounting_loop;
 
-/* The loop makes it, and the node's thread frees it when a note says that nothing refers to it any more. */
+/* A client's connection. Its I/O loop creates it, and the node's thread frees it on receiving its last note. */
 struct connection {
-    /* Loop thread. */
+    /* Used only by the connection's I/O loop. */
     struct grpc_caller shared; /* the transport, each call and each watch stream hold a reference */
     struct transport_watcher watcher;
     struct transport *transport; /* NULL: closed */
     LIST_ENTRY(connection) link;
-    struct tcp_counters counters; /* as last read */
+    struct tcp_counters counters; /* the kernel's counters at the last sample */
 
-    /* Under accounting.users. It also keeps the two threads' fields in different cache lines. */
+    /* The latest user, guarded by accounting.users. This array also keeps the two threads' fields in different cache
+     * lines. */
     uint8_t user[CALLER_TEXT_MAX];
     size_t user_size;
 
-    /* Node thread. */
+    /* Used only by the node's thread. */
     struct ledger_connection *account; /* NULL until its first request */
-    struct caller *caller;             /* the account's */
+    struct caller *caller;             /* the client to which `account` belongs */
     struct buf token;                  /* the simple token that stands for the account's user; or empty */
-    bool is_counted;                   /* its opening is in the ledger */
+    bool is_counted;                   /* the handshake has been charged */
 
     atomic_bool is_killed;
-    /* These never change. */
+    /* Set at creation, so any thread may read them. */
     struct accounting_loop *loop;
-    struct caller *names; /* without user and agent */
+    struct caller *names; /* address and certificate, but no user or agent */
     int64_t handshake_time;
 };
 
-/* What a loop tells the node's thread. */
+/* A message from an I/O loop to the node's thread: a call has ended, or a connection is no longer used. */
 struct note {
     struct note *next;
     struct connection *connection;
@@ -51,11 +52,12 @@ struct note {
     uint64_t bytes_in, bytes_out;
 };
 
-/* Who has asked for an entry for which no request waits. If it is overwritten, only the user in the entry is known. */
+/* The author of a proposal for which no request waits, as after a timeout. If the slot is reused before the entry is
+ * applied, only the user named in the entry is known. */
 struct unawaited {
-    uint64_t proposal; /* 0: none */
+    uint64_t proposal; /* the proposal's id; 0: the slot is free */
     enum api_method_id method;
-    struct caller *caller; /* NULL: it revokes an expired lease */
+    struct caller *caller; /* NULL: the member itself is revoking an expired lease */
 };
 
 enum { UNAWAITED_MAX = 1 << 15 };
@@ -65,41 +67,41 @@ struct accounting {
     struct accounting_loop *loops; /* a list that does not change once the loops run */
     atomic_uint_least64_t socket_count;
     pthread_mutex_t users;
-    struct audit *audit; /* or NULL */
+    struct audit *audit; /* NULL: there is no audit log */
 
-    /* Node thread. */
+    /* Used only by the node's thread. */
     struct ledger *ledger;
     struct slow_log *slow_log;
     struct authors *authors;
     struct locks locks;
-    size_t slow_streams; /* as last counted */
+    size_t slow_streams; /* watch streams whose clients do not keep up, at the last count */
     int64_t ticked_at;
     struct buf scratch;
-    struct buf last_alarm;       /* the message of the last such entry */
-    struct unawaited *unawaited; /* by the last bits of the proposal, because their ids are consecutive */
+    struct buf last_alarm;       /* the encoded request of the last alarm entry */
+    struct unawaited *unawaited; /* indexed by the low bits of the proposal's id */
 };
 
 /* ---- accounting.c ---- */
 
 /* Whether the call has certainly had no effect. Any thread. */
 bool accounting_end_is_refusal(const struct accounting_end *end);
-/* `node` is NULL if it has stopped. */
+/* Enters a note from an I/O loop into the tables. `node` is NULL once the node has stopped. */
 void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note);
 
 /* ---- holders.c ---- */
 
-/* `author` is NULL unless it is this member's client. */
+/* Updates the lock queues from an applied entry. `author` is NULL unless a client of this member wrote it. */
 void holders_take_changes(struct accounting *accounting, const struct node_effect *effect,
                           struct caller *author);
-/* Finds the locks in a state that no entries have led to. */
+/* Rebuilds the lock queues from the store, after a start or after installing a snapshot. */
 void holders_find(struct accounting *accounting, struct node *node);
 void holders_on_tick(void *context, struct node *node);
 
 /* ---- connections.c ---- */
 
-/* Has its loop close the connection. Node thread. */
+/* Asks the connection's loop to close it. Node thread. */
 void connection_kill(struct connection *connection);
-/* Takes the last notes, and frees the loops' parts. */
+/* Processes the remaining notes, and frees the state of all loops. */
 void accounting_free_loops(struct accounting *accounting);
 
 #endif

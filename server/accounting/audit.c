@@ -16,7 +16,7 @@
 
 #include "rpc.pb-c.h"
 
-/* A line lists so many keys, and counts the others. */
+/* A line lists at most KEYS_MAX keys or KEY_BYTES_MAX bytes of them, and only counts the rest. */
 enum { KEYS_MAX = 1000, KEY_BYTES_MAX = 256 << 10, SCRATCH_KEPT = 1 << 20 };
 
 static const char *const event_names[AUDIT_EVENTS] = {"change", "read", "refusal"};
@@ -26,7 +26,7 @@ struct prefix {
     bool is_excluded;
 };
 
-/* The lists of a line. */
+/* The JSON arrays and objects of a line. They are filled side by side while the request is read. */
 enum list {
     LIST_KEYS,
     LIST_KEYS_BASE64,
@@ -48,13 +48,13 @@ struct audit {
     bool has_included_prefix;
     const char *member;
 
-    uint64_t member_id, first_proposal; /* of this run */
+    uint64_t member_id, first_proposal; /* first_proposal: the first id used since the start */
     struct audit_past past;
     struct audit_mark now;
     bool is_stopping, is_forced;
 
-    int64_t second;  /* of `time` */
-    struct buf time; /* a time in that second */
+    int64_t second;  /* the second since 1970 for which `time` was formatted */
+    struct buf time; /* the cached timestamp */
     struct buf line;
     struct buf lists[LISTS]; /* each item is preceded by a comma */
     size_t key_count, listed_count, listed_bytes;
@@ -71,7 +71,7 @@ static struct bytes next_item(const char **list)
     return bytes_of(item, size);
 }
 
-/* In the singular or the plural. */
+/* Whether `item` is the event's name, in the singular or the plural. */
 static bool names_event(struct bytes item, enum audit_event event)
 {
     if (item.size > 0 && item.data[item.size - 1] == 's') item.size--;
@@ -114,6 +114,7 @@ struct error *audit_open(const struct audit_options *options, const struct logge
     if (*options->path == '\0' && is_configured)
         log_warn(logger, "there is no audit log, because --audit-log-path is not set");
     if (*options->path == '\0') return NULL;
+
     struct audit *audit = mem_zalloc(1, sizeof(*audit));
     audit->arena = arena_new();
     audit->is_forced = options->force_new_cluster;
@@ -126,6 +127,7 @@ struct error *audit_open(const struct audit_options *options, const struct logge
                      "an audit log prefix is not a pattern: it matches only keys that contain a literal *",
                      LOG_STRING("prefix", arena_string(audit->arena, from)));
     }
+
     struct error *error = parse_events(audit, options->events);
     if (error == NULL) error = audit_file_open(options->path, options->rotation, logger, &audit->file);
     if (error == NULL)
@@ -170,9 +172,9 @@ bool audit_wants(const struct audit *audit, enum audit_event event)
     return audit != NULL && audit->events[event];
 }
 
-/* ---- what is wanted ---- */
+/* ---- filtering ---- */
 
-/* The longest prefix of the key decides. */
+/* Whether the options include this key. The longest matching prefix decides. */
 static bool wants_key(const struct audit *audit, struct bytes key)
 {
     const struct prefix *longest = NULL;
@@ -185,7 +187,8 @@ static bool wants_key(const struct audit *audit, struct bytes key)
     return longest == NULL ? !audit->has_included_prefix : !longest->is_excluded;
 }
 
-/* Whether any key of the range is wanted. That can only change where a prefix begins or ends. */
+/* Whether the options include any key of the range. It is enough to test its first key and the borders of the
+ * prefixes. */
 static bool wants_range(const struct audit *audit, struct bytes key, struct bytes range_end)
 {
     for (size_t i = 0; i < audit->prefix_count; i++) {
@@ -247,7 +250,8 @@ static bool has_first_field(struct bytes request)
     return wire_next(&reader, &field) && field.number == 1 && field.value != 0;
 }
 
-/* AUDIT_EVENTS: it is none. A write beyond the quota changes keys although it fails. */
+/* Classifies a record; AUDIT_EVENTS means that it gets no line. A write that changes keys is a change even if it
+ * also fails, as one beyond the quota does. */
 static enum audit_event event_of(const struct audit_record *record)
 {
     enum nature nature = natures[record->method];
@@ -295,7 +299,7 @@ static void write_quoted(struct buf *out, struct bytes bytes, enum quoting quoti
     buf_append_byte(out, '"');
 }
 
-/* `"name":"text"`, or `"name_base64":"…"` if the bytes are no text. */
+/* Writes `"name":"text"`, or `"name_base64":"…"` if the bytes are not UTF-8. */
 static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
 {
     enum quoting quoting = quoting_of(bytes);
@@ -314,7 +318,7 @@ static bool has_room(struct audit *audit, size_t size)
     return true;
 }
 
-/* Bytes that are no text go into the list after `list`. */
+/* Adds a key to `list`. A key that is not UTF-8 goes into the base64 list that follows it in the enum. */
 static void list_key(struct audit *audit, enum list list, struct bytes key)
 {
     enum quoting quoting = quoting_of(key);
@@ -352,7 +356,7 @@ static void list_changes(struct audit *audit, const struct audit_record *record)
     }
 }
 
-/* The fields that a line may show, with their names there. */
+/* The request fields that a line may show: the name in the .proto file, and the name in the line. */
 static const struct {
     const char *field, *name;
     bool is_id;
@@ -380,7 +384,8 @@ static const struct {
     {"targetID", "id", true},
 };
 
-/* Anybody can be refused, so only those who may change something decide how long a line is. */
+/* Adds a request field to the line if it is allowed. Strings are truncated except in changes, so that a client
+ * without permissions cannot produce huge lines. */
 static void list_field(struct audit *audit, const struct audit_record *record,
                        const ProtobufCFieldDescriptor *descriptor, const struct wire_field *field)
 {
@@ -407,8 +412,8 @@ static void list_field(struct audit *audit, const struct audit_record *record,
     }
 }
 
-/* Lists the keys in a message and in those within it, which the check of requests has limited in depth. Of a
- * transaction only the keys and leases are shown. */
+/* Adds the keys and allowed fields of a message and its nested messages to the line. Decoding has already limited
+ * the depth. A transaction shows only its keys and leases. */
 static void list_request(struct audit *audit, const struct audit_record *record,
                          const ProtobufCMessageDescriptor *descriptor, struct bytes message)
 {
@@ -434,8 +439,11 @@ static void list_request(struct audit *audit, const struct audit_record *record,
             write_quoted(&audit->lists[LIST_PEER_URLS], field.bytes, QUOTING_ESCAPED);
         }
     }
+
     if (descriptor == &authpb__permission__descriptor && !has_first_field(message))
-        buf_append_string(&audit->lists[LIST_FIELDS], ",\"permission\":\"READ\""); /* it is 0, and not sent */
+        /* READ is the default value, which protobuf does not encode. */
+        buf_append_string(&audit->lists[LIST_FIELDS], ",\"permission\":\"READ\"");
+
     if (key.size + range_end.size == 0) return;
     if (record->change_count > 0) { /* the keys that have changed are listed already */
         bool deletes = descriptor == &etcdserverpb__delete_range_request__descriptor;
@@ -530,6 +538,7 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     buf_append_string(line, "\",\"operation\":\"");
     buf_append_string(line, has_expired ? "LeaseExpire" : api_method(record->method)->name);
     buf_append_byte(line, '"');
+
     if (record->revision != 0) buf_printf(line, ",\"revision\":%" PRId64, record->revision);
     if (record->caller != NULL) {
         const struct caller_names *names = &record->caller->names;
@@ -538,11 +547,13 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
         write_text(line, "address", names->address);
         write_text(line, "agent", names->agent);
     }
+
     if (record->lease != 0) buf_printf(line, ",\"lease\":\"%016" PRIx64 "\"", (uint64_t)record->lease);
     write_lists(audit);
     if (record->is_unconfirmed) buf_append_string(line, ",\"unconfirmed\":true");
     write_text(line, "error", record->error);
     buf_append_string(line, "}\n");
+
     int64_t revision = event == AUDIT_CHANGE ? audit->now.revision : 0;
     audit_file_add(audit->file, buf_bytes(line), (struct audit_span){revision, revision});
     if (line->capacity > SCRATCH_KEPT) buf_deinit(line);
@@ -554,7 +565,7 @@ static void clear_lists(struct audit *audit)
     audit->key_count = audit->listed_count = audit->listed_bytes = 0;
 }
 
-/* Otherwise a write in the same transaction would hide a read. */
+/* Logs the reads of a transaction that also wrote in a line of their own, so that a write cannot hide a read. */
 static void add_reads_of_change(struct audit *audit, const struct audit_record *record)
 {
     Etcdserverpb__TxnRequest *txn =
@@ -573,10 +584,12 @@ void audit_add(struct audit *audit, const struct audit_record *record)
     if (event == AUDIT_CHANGE && record->method == API_METHOD_TXN && audit_wants(audit, AUDIT_READ))
         add_reads_of_change(audit, record);
     if (event == AUDIT_EVENTS || !audit_wants(audit, event)) return;
+
     clear_lists(audit);
     list_changes(audit, record);
     if (record->change_count == 0 || nature == NATURE_KEYS)
         list_request(audit, record, api_method(record->method)->request, record->request);
+
     bool had_keys = record->change_count > 0 || (nature == NATURE_KEYS && record->request.size > 0);
     bool needs_key =
         had_keys ? audit->prefix_count > 0 : nature == NATURE_LEASE && audit->has_included_prefix;
@@ -590,7 +603,8 @@ void audit_drop_refusal(struct audit *audit)
 
 /* ---- completeness ---- */
 
-/* Changes of leases, users and members leave the revision as it is, so both ends belong to the gap. */
+/* Logs that changes between two revisions may be missing. Both ends are included, because changes to leases, users
+ * and members do not raise the revision. */
 static void mark_gap(struct audit *audit, int64_t from, int64_t to, const char *reason)
 {
     const struct audit_span gap = {from < 1 ? 1 : from < to ? from : to, to};
@@ -608,8 +622,9 @@ void audit_take_position(struct audit *audit, const struct node_position *positi
     const struct audit_past *past = &audit->past;
     int64_t recorded =
         past->whole.revision > past->last_revision ? past->whole.revision : past->last_revision;
-    /* Nobody can have asked anything of a member that joins. */
+    /* A member that is just joining has served no client, so its first snapshot leaves no gap. */
     bool joins = !past->is_known && audit->now.index == 0;
+
     if (position->event == NODE_STARTED) audit->first_proposal = position->next_proposal;
     if (position->event == NODE_STARTED && position->index > past->whole.index &&
         position->revision >= past->last_revision)
@@ -618,6 +633,7 @@ void audit_take_position(struct audit *audit, const struct node_position *positi
         mark_gap(audit, position->revision, position->revision, "force-new-cluster");
     if (position->event == NODE_INSTALLED && !joins)
         mark_gap(audit, audit->now.revision, position->revision, "snapshot");
+
     audit->is_stopping = position->event == NODE_STOPPING;
     audit->now = (struct audit_mark){position->index, position->revision};
 }

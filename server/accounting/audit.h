@@ -1,13 +1,13 @@
-/* audit: the lines of the audit log, and which are wanted. doc/audit.md describes them for users.
+/* audit: decides which requests go into the audit log, and formats their lines of JSON. The audit column of
+ * api/methods.def classifies each method, audit_file.h writes the lines, and doc/audit.md describes them for users.
+ * Node thread only, unless noted.
  *
- * Nothing of a request is written but its keys and the fields that a list in audit.c allows, so neither a value nor
- * a password can get into a line, whatever fields requests may gain. Only the node's thread may use it.
+ * A line shows only a request's keys and the fields that allowed_fields in audit.c lists. So no value or password
+ * can get into it, whatever fields requests may gain.
  *
- * A member answers for the entries that it has proposed, in whichever run. It knows them by their ids, so no table
- * can overflow and lose one. Each gets a line when it is applied here. Where the member's state moves without that, by
- * a snapshot or by a run whose last lines are lost, a line marks the revisions in between as a gap.
- * tests/sim/test_sim_audit.c checks this.
- */
+ * Each member logs the entries that it proposed, even before a restart, when it applies them. It recognizes them by
+ * their ids. If its state skips entries, through a snapshot or because a crash lost the last lines, a line marks
+ * those revisions as a gap. tests/sim/test_sim_audit.c checks this. */
 #ifndef SERVER_ACCOUNTING_AUDIT_H
 #define SERVER_ACCOUNTING_AUDIT_H
 
@@ -29,43 +29,44 @@ struct audit_options {
     bool force_new_cluster; /* members are removed without a request */
 };
 
-/* *audit is NULL if there is no path. */
+/* Checks the options and opens the file. Sets *audit to NULL if no path is configured. */
 struct error *audit_open(const struct audit_options *options, const struct logger *logger,
                          struct audit **audit) __attribute__((warn_unused_result));
-/* Starts the thread that writes. Both allow NULL. */
+/* Start and stop the thread that writes the file. `audit` may be NULL. */
 struct error *audit_start(struct audit *audit) __attribute__((warn_unused_result));
 void audit_close(struct audit *audit);
-/* `folder` is the data directory's folder "member". */
+/* Sets the member's id, and reads how far earlier runs have logged. `folder` is DATA-DIR/member. */
 void audit_set_member(struct audit *audit, uint64_t id, const char *folder);
-/* Any thread. */
+/* Writes the counters of written and dropped lines. Any thread. */
 void audit_write_metrics(struct metrics_writer *writer, struct audit *audit);
 
 enum audit_event { AUDIT_CHANGE, AUDIT_READ, AUDIT_REFUSAL, AUDIT_EVENTS };
 
 struct audit_record {
     enum api_method_id method;
-    const struct caller *caller; /* NULL: the member itself; if it revokes a lease, that has expired */
+    const struct caller *caller; /* NULL: the member itself, as when a lease expires */
     struct bytes request;        /* the method's request, encoded and checked */
-    struct bytes error;          /* empty: it has succeeded */
+    struct bytes error;          /* empty: the request succeeded */
     bool is_unconfirmed;         /* the call has failed, but may take effect all the same */
-    int64_t revision;            /* 0: none */
-    int64_t lease;               /* 0: none */
+    int64_t revision;            /* the store's revision afterwards; 0: not shown */
+    int64_t lease;               /* the lease that was granted or revoked; 0: none */
     const struct mvcc_change *changes;
     size_t change_count;
 };
 
-/* Marks the gap before the position, if there is one. */
+/* Reports that the node has started, installed a snapshot or is stopping. Logs a gap if entries were skipped. */
 void audit_take_position(struct audit *audit, const struct node_position *position);
 
 enum audit_duty {
     AUDIT_NOT_DUE, /* another member has proposed the entry, or an earlier run has recorded it */
     AUDIT_DUE,
-    AUDIT_DUE_FROM_BEFORE, /* an earlier run has proposed it */
+    AUDIT_DUE_FROM_BEFORE, /* this member proposed the entry before its last restart */
 };
-/* Call it for each entry that is applied. `revision` is that afterwards; 0: unchanged. */
+/* Returns whether this member must log an entry. Call it for every applied entry, with the store's revision
+ * afterwards, or 0 if that is unchanged. */
 enum audit_duty audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index, int64_t revision);
 
-/* Whether any record of this event can be wanted. `audit` may be NULL. */
+/* Whether --audit-log-events includes this event. `audit` may be NULL. */
 bool audit_wants(const struct audit *audit, enum audit_event event);
 /* Writes a line, if the options ask for it. */
 void audit_add(struct audit *audit, const struct audit_record *record);

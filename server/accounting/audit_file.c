@@ -29,32 +29,31 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3, TAIL_MAX = 1 << 20, MARK_SIZE = 
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
-    char *path;       /* NULL: it is no regular file */
-    char *mark_path;  /* NULL: not known yet */
+    char *path;       /* NULL: the output is not a regular file */
+    char *mark_path;  /* the path of member/audit; NULL before audit_file_recall */
     uint32_t foreign; /* checksum of the file's last line from before this data directory */
-    size_t piece_max; /* bytes of a write, unless a line is longer */
+    size_t piece_max; /* the most bytes in one write, unless a single line is longer */
     pthread_t thread;
     bool is_started;
-    metric_counter written, dropped; /* lines */
+    metric_counter written, dropped; /* numbers of lines */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct buf waiting;
     struct audit_span waiting_span, lost_span;
-    struct audit_mark end; /* index 0: not known */
+    struct audit_mark end; /* the position at closing; index 0: unknown */
     uint64_t lost;         /* lines since the last batch that are not in `waiting` */
-    bool is_full;          /* it takes no more lines, so that the gap is at its end */
+    bool is_full;          /* `waiting` takes no more lines, so all lost ones come after it */
     bool is_idle, is_closing;
-    int64_t
-        stuck_at; /* monotonic; when to say that the batch which is being written is stuck; 0: there is none */
+    int64_t stuck_at; /* monotonic time at which the current write counts as stuck; 0: no write */
 
-    /* The writing thread's own. */
+    /* Used only by the writer thread. */
     struct buf batch;
     uint64_t unreported; /* lines that were lost after the file's last one */
     struct audit_span unreported_span;
     bool is_torn; /* the file ends within a line */
     bool is_failing;
-    int64_t complained; /* of that, for the last time; monotonic */
+    int64_t complained; /* monotonic time at which the failure was last logged */
 };
 
 static void widen(struct audit_span *span, struct audit_span other)
@@ -72,7 +71,7 @@ static uint64_t count_lines(struct bytes text)
     return count;
 }
 
-/* A failure is described by errno. While it lasts, it is logged every minute. */
+/* Records whether the last write failed. A lasting failure is logged once a minute, with errno. */
 static void set_failing(struct audit_file *file, bool is_failing)
 {
     if (is_failing && (!file->is_failing || clock_monotonic() - file->complained >= MINUTE)) {
@@ -109,6 +108,7 @@ static void report_loss(struct audit_file *file)
         buf_printf(&line, ",\"from_revision\":%" PRId64 ",\"to_revision\":%" PRId64,
                    file->unreported_span.from, file->unreported_span.to);
     buf_append_string(&line, "}\n");
+
     if (write_text(file, buf_bytes(&line)) == line.size) {
         log_warn(file->logger, "dropped lines of the audit log", LOG_UINT("dropped-lines", file->unreported));
         file->unreported = 0;
@@ -117,7 +117,7 @@ static void report_loss(struct audit_file *file)
     buf_deinit(&line);
 }
 
-/* In pieces of whole lines, because the file is only rotated between two writes. */
+/* Writes a batch in pieces of whole lines, so that a rotation between two writes never splits a line. */
 static void write_lines(struct audit_file *file, struct bytes lines, struct audit_span span)
 {
     report_loss(file);
@@ -129,6 +129,7 @@ static void write_lines(struct audit_file *file, struct bytes lines, struct audi
         metric_add(&file->written, count_lines(bytes_of(lines.data, size)));
         lines = bytes_of(lines.data + size, lines.size - size);
     }
+
     if (lines.size > 0) widen(&file->unreported_span, span);
     file->unreported += count_lines(lines);
     metric_add(&file->dropped, count_lines(lines));
@@ -136,7 +137,8 @@ static void write_lines(struct audit_file *file, struct bytes lines, struct audi
 
 /* ---- from one run to the next ---- */
 
-/* Of one size, so that it can be written on a full disk. A failure only makes the next run mark a wider gap. */
+/* Saves in member/audit how far the log is complete. The size is fixed, so this works on a full disk. If it fails,
+ * the next run only reports a wider gap. */
 static void write_mark(const struct audit_file *file, struct audit_mark mark)
 {
     char text[MARK_SIZE];
@@ -162,7 +164,8 @@ static bool read_mark(struct audit_file *file, struct audit_mark *mark)
     return true;
 }
 
-/* Lines that are still in a pipe may never be read. */
+/* Waits up to a second for a pipe's reader. Lines that stay in the pipe may never be read, so they do not count as
+ * logged. */
 static bool is_drained(const struct audit_file *file)
 {
     for (int i = 0; i < DRAIN_TRIES && log_rotation_is_unread(file->output); i++)
@@ -179,7 +182,7 @@ static void finish(const struct audit_file *file)
     if (is_durable) write_mark(file, file->end);
 }
 
-/* 0: the line is not this member's, or tells of no revision that has changed. */
+/* Returns the revision in a line for a change or a gap. Returns 0 for other lines, and for those of other members. */
 static int64_t revision_of_line(struct bytes text, const char *member)
 {
     json_t *line = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
@@ -198,11 +201,13 @@ static int64_t read_last_revision(const char *path, uint64_t member_id, uint32_t
     char member[MARK_SIZE];
     int descriptor = path_open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
     if (descriptor < 0) return 0;
+
     snprintf(member, sizeof(member), "%" PRIx64, member_id);
     off_t size = lseek(descriptor, 0, SEEK_END);
     uint8_t *tail = mem_alloc(TAIL_MAX);
     ssize_t end = pread(descriptor, tail, TAIL_MAX, size > TAIL_MAX ? size - TAIL_MAX : 0);
     close(descriptor);
+
     int64_t revision = 0;
     while (end > 0 && revision <= 0) {
         const uint8_t *before = memrchr(tail, '\n', (size_t)end);
@@ -215,8 +220,8 @@ static int64_t read_last_revision(const char *path, uint64_t member_id, uint32_t
     return revision > 0 ? revision : 0;
 }
 
-/* Whether the log was written after the first start on this data directory, as by a release that kept no mark there. That
- * start writes member/origin (member/past.h). */
+/* Whether the log is newer than member/origin, which the first start on this data directory wrote (member/past.h).
+ * The log then belongs to this directory, even if an older release left no member/audit. */
 static bool is_written_since_origin(const struct audit_file *file, const char *folder)
 {
     char *path = mem_printf("%s/origin", folder);
@@ -232,18 +237,20 @@ struct audit_past audit_file_recall(struct audit_file *file, const char *folder,
     struct audit_past past = {0};
     file->mark_path = mem_printf("%s/audit", folder);
     past.is_known = read_mark(file, &past.whole);
+
     uint32_t checksum = 0;
     int64_t last = file->path == NULL ? 0 : read_last_revision(file->path, member_id, &checksum);
-    /* A file that is older than the data directory tells of other data, such as those before a restore. */
+    /* A log that is older than the data directory describes other data, as after a restore. */
     if (!past.is_known && !is_written_since_origin(file, folder)) file->foreign = checksum;
     if (checksum != file->foreign) past.last_revision = last;
+
     if (!past.is_known) write_mark(file, past.whole);
     return past;
 }
 
 /* ---- the thread ---- */
 
-/* The lock is held. */
+/* Sleeps until there are lines, or a failed write is due for a retry. The caller holds the lock. */
 static void wait_for_lines(struct audit_file *file)
 {
     struct timespec retry = {.tv_sec = (clock_monotonic() + RETRY_TIME) / SECOND + 1};
@@ -274,6 +281,7 @@ static void *run(void *context)
         file->lost = 0;
         file->is_full = false;
         pthread_mutex_unlock(&file->lock);
+
         write_lines(file, buf_bytes(&lines), span);
         widen(&file->unreported_span, lost_span);
         file->unreported += lost;
@@ -283,11 +291,12 @@ static void *run(void *context)
         if (is_last) break;
         nanosleep(&(struct timespec){.tv_nsec = BATCH_TIME}, NULL);
     }
+
     finish(file);
     return NULL;
 }
 
-/* An empty line stands for one that is lost. */
+/* An empty `line` is counted as dropped. */
 void audit_file_add(struct audit_file *file, struct bytes line, struct audit_span revisions)
 {
     pthread_mutex_lock(&file->lock);
@@ -301,11 +310,13 @@ void audit_file_add(struct audit_file *file, struct bytes line, struct audit_spa
         widen(&file->lost_span, revisions);
         metric_add(&file->dropped, 1);
     }
+
     bool wakes = file->is_idle;
     file->is_idle = false;
     bool is_stuck = file->stuck_at != 0 && clock_monotonic() >= file->stuck_at;
     if (is_stuck) file->stuck_at = clock_monotonic() + MINUTE / 2;
     pthread_mutex_unlock(&file->lock);
+
     if (is_stuck)
         log_warn(file->logger,
                  "the audit log takes no lines; they wait in memory, and are dropped when that is full");
@@ -328,7 +339,8 @@ static bool ends_within_line(const char *path, off_t size)
     return last != '\n';
 }
 
-/* -1: it is a file. /dev/stdout cannot be opened if it is a socket, as under systemd. */
+/* Returns the descriptor of the standard stream that `path` names, or -1. Opening /dev/stdout instead would fail for
+ * a socket, as under systemd. */
 static int stream_of(const char *path)
 {
     static const struct {
@@ -341,7 +353,8 @@ static int stream_of(const char *path)
     return -1;
 }
 
-/* Opening a named pipe would wait until it has a reader, so this is one for a moment. */
+/* Opens the file or stream. A named pipe is briefly opened for reading too, because opening it would otherwise
+ * block. */
 static struct error *open_output(const char *path, const struct log_rotation_options *options,
                                  struct log_rotation **output)
 {
@@ -366,13 +379,16 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     if (error != NULL) return error_wrap(error, "--audit-log-rotation-config-json");
     error = open_output(path, &options, &output);
     if (error != NULL) return error_wrap(error, "--audit-log-path");
+
     struct audit_file *file = mem_zalloc(1, sizeof(*file));
     file->logger = logger;
     file->output = output;
     bool is_file = stream_of(path) < 0 && lstat(path, &status) == 0 && S_ISREG(status.st_mode);
     file->is_torn = is_file && ends_within_line(path, status.st_size);
-    file->piece_max = is_file ? PIECE_MAX : PIPE_BUF; /* so that no line of the log gets into a piece */
+    /* Writes of up to PIPE_BUF are atomic, so the server's log cannot cut into a line on a shared pipe. */
+    file->piece_max = is_file ? PIECE_MAX : PIPE_BUF;
     if (!is_file) log_rotation_set_limit(output, UINT64_MAX); /* a link or a device must not be renamed */
+
     pthread_mutex_init(&file->lock, NULL);
     pthread_cond_init(&file->wake, NULL);
     file->path = is_file ? mem_strdup(path) : NULL;
@@ -395,13 +411,15 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end)
     if (end != NULL) file->end = *end;
     pthread_cond_signal(&file->wake);
     pthread_mutex_unlock(&file->lock);
+
     const struct timespec limit = {.tv_sec = clock_wall() / SECOND + CLOSE_SECONDS + 1};
     if (file->is_started && pthread_timedjoin_np(file->thread, NULL, &limit) != 0) {
         log_error(file->logger,
                   "writes to the audit log are blocked; stopping without writing its last lines");
-        pthread_detach(file->thread); /* it keeps the memory until the process ends */
+        pthread_detach(file->thread); /* the thread still uses `file`, so that is not freed */
         return;
     }
+
     log_rotation_close(file->output);
     pthread_cond_destroy(&file->wake);
     pthread_mutex_destroy(&file->lock);

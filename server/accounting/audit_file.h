@@ -23,12 +23,12 @@ enum { AUDIT_FILE_WAITING_MAX = 8 << 20 };
 struct audit_file;
 struct metrics_writer;
 
-/* Both ends belong to it. Zero is empty. */
+/* An inclusive range of revisions. All zeros is the empty range. */
 struct audit_span {
     int64_t from, to;
 };
 
-/* A place in the member's history. */
+/* A position in the member's history: a log index and the store's revision there. */
 struct audit_mark {
     uint64_t index;
     int64_t revision;
@@ -37,26 +37,29 @@ struct audit_mark {
 struct audit_past {
     bool is_known;           /* an earlier run on this data directory has had an audit log */
     struct audit_mark whole; /* nothing is missing up to here, unless a line says so */
-    int64_t last_revision;   /* of the last change or gap in the file; 0: it cannot be read, or has none */
+    int64_t last_revision;   /* the last revision that the file mentions; 0: unknown */
 };
 
 /* `path` may also be "stdout", "-" or "stderr". `rotation` is the JSON of log_rotation_parse. */
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **file) __attribute__((warn_unused_result));
-/* Starts the thread. It is a step of its own, because a thread that is older than the confinement escapes it. */
+/* Starts the writer thread. Call it after the process is sandboxed: Landlock does not apply to threads that already
+ * exist. */
 struct error *audit_file_start(struct audit_file *file) __attribute__((warn_unused_result));
-/* Writes what waits, but gives up after a few seconds. `end`: all lines up to there were added; NULL: that is not
- * known. `file` may be NULL. */
+/* Writes the queued lines and closes the file, but gives up after a few seconds. `end` is the position up to which
+ * all lines were added, or NULL if that is unknown. `file` may be NULL. */
 void audit_file_close(struct audit_file *file, const struct audit_mark *end);
 
-/* What earlier runs of the member have written. `folder` is that of member/audit. Call it once, before any line. */
+/* Reads how far earlier runs of the member have logged. `folder` is DATA-DIR/member. Call it once, before adding a
+ * line. */
 struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id);
 
-/* The line ends with a newline, and is copied. `revisions` are those that it tells of. Any thread. */
+/* Queues a copy of the line, which must end with a newline. `revisions` are reported if the line is lost. Any
+ * thread. */
 void audit_file_add(struct audit_file *file, struct bytes line, struct audit_span revisions);
-/* Counts a line that was lost before it came here, and that tells of no change. Any thread. */
+/* Counts a line that the caller had to drop. It must not be the line of a change. Any thread. */
 void audit_file_drop(struct audit_file *file);
-/* Any thread. */
+/* Writes the counters of written and dropped lines. Any thread. */
 void audit_file_write_metrics(struct metrics_writer *writer, struct audit_file *file);
 
 #endif

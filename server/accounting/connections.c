@@ -1,4 +1,5 @@
-/* The I/O loops' part of the accounting: their connections, and their notes to the node's thread. */
+/* The I/O loops' half of the accounting. It tracks client connections, samples their TCP counters, and sends notes
+ * about finished calls to the node's thread in batches. */
 #include "server/accounting/accounting_internal.h"
 
 #include "base/container.h"
@@ -11,7 +12,8 @@
 
 enum {
     BATCH_NOTES = 256,
-    BATCHES_MAX = 64,  /* that wait for the node; beyond that, calls that have not asked it are not noted */
+    /* With this many batches waiting for the node, calls that never reached it go unrecorded. */
+    BATCHES_MAX = 64,
     SAMPLED_MAX = 128, /* connections whose counters a loop reads in a second */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
@@ -19,7 +21,7 @@ enum {
 
 #define BATCH_TIME (100 * MILLISECOND)
 
-/* Lies in its own arena, with its notes. */
+/* Notes that go to the node's thread together. The batch and its notes are allocated in `arena`. */
 struct batch {
     struct engine_task task;
     struct accounting_loop *loop;
@@ -33,10 +35,10 @@ struct accounting_loop {
     struct accounting_loop *next;
     struct loop *loop;
     struct engine *engine;
-    LIST_HEAD(, connection) connections; /* the open ones */
+    LIST_HEAD(, connection) connections; /* this loop's open connections */
     struct batch *batch;                 /* NULL: there are no notes */
     struct loop_timer flush, sample;
-    struct connection *next_sampled; /* NULL: the first */
+    struct connection *next_sampled; /* where sampling continues; NULL: at the head of the list */
     bool is_sampling;
     bool is_closed;
     atomic_uint batches_posted;
@@ -82,6 +84,7 @@ static struct note *add_note(struct connection *connection)
             (struct batch){.task.run = take_batch, .loop = loop, .arena = arena, .end = &loop->batch->first};
         if (!loop->is_closed) loop_timer_set(loop->loop, &loop->flush, loop_now(loop->loop) + BATCH_TIME);
     }
+
     struct note *note = arena_zalloc(loop->batch->arena, sizeof(*note));
     note->connection = connection;
     *loop->batch->end = note;
@@ -113,13 +116,15 @@ static void on_closed(struct transport_watcher *watcher)
     grpc_caller_unref(&connection->shared);
 }
 
-/* The clients of a unix socket have no addresses, so their connections are numbered. */
+/* Returns the connection's address and certificate name. Clients of a unix socket have no address, so they are
+ * numbered. */
 static struct caller *names_of(struct accounting *accounting, struct transport *transport)
 {
     const char *peer = transport_peer_address(transport), *local = transport_local_address(transport);
     const char *port = strrchr(peer, ':'), *certificate = transport_peer_common_name(transport);
     struct caller_names names = {.certificate =
                                      certificate == NULL ? BYTES_EMPTY : bytes_from_string(certificate)};
+
     struct buf address = {0};
     if (port != NULL && port[1] != '\0' && strchr(peer, '/') == NULL && *peer != '@') {
         buf_append_string(&address, peer);
@@ -129,6 +134,7 @@ static struct caller *names_of(struct accounting *accounting, struct transport *
         names.host.size = address.size;
         buf_printf(&address, "#%" PRIu64, atomic_fetch_add(&accounting->socket_count, 1) + 1);
     }
+
     names.address = buf_bytes(&address);
     names.host.data = address.data;
     struct caller *caller = caller_new(&names);
@@ -245,7 +251,7 @@ void accounting_free_loops(struct accounting *accounting)
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call)
 {
     struct transport *transport = grpc_call_transport(call);
-    if (transport == NULL) return; /* a call for another one has the caller of that one */
+    if (transport == NULL) return; /* an internal call, as from Lock, inherits its parent's caller */
     struct transport_watcher *watcher = transport_watcher(transport);
     struct connection *connection = watcher != NULL ? CONTAINER(watcher, struct connection, watcher)
                                                     : connection_new(accounting, transport);
@@ -273,6 +279,7 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
         if (accounting_end_is_refusal(end)) audit_drop_refusal(connection->loop->accounting->audit);
         return;
     }
+
     struct note *note = add_note(connection);
     struct arena *arena = connection->loop->batch->arena;
     note->end = (struct accounting_end){.method = end->method, .code = end->code};
@@ -284,12 +291,14 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
     note->began = grpc_call_started(call);
     note->ended = clock_monotonic();
     grpc_call_traffic(call, &note->bytes_in, &note->bytes_out);
+
     if (end->identity == NULL) return;
     struct node_identity *identity = arena_alloc(arena, sizeof(*identity));
     *identity =
         (struct node_identity){.kind = end->identity->kind, .text = arena_copy(arena, end->identity->text)};
     note->end.identity = identity;
-    flush(connection->loop); /* while its token is valid, and in order with the client's next request */
+    /* Send the note now, while the token is still valid and before the client's next request. */
+    flush(connection->loop);
 }
 
 void accounting_write_user(const struct grpc_call *call, struct buf *out)

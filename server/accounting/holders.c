@@ -1,4 +1,5 @@
-/* The waits that are up to clients: for the holder of a lock, and for a client that does not read. Node thread. */
+/* Measures the waits that clients cause themselves: time spent queuing for a lock, and time that watch events wait
+ * for a slow reader. Lock queues are recognized by their keys, which end in a lease id. Node thread. */
 #include "server/accounting/accounting_internal.h"
 
 #include "mvcc/store.h"
@@ -8,7 +9,8 @@
 
 /* ---- locks ---- */
 
-/* Most keys are told from those of locks without parsing their rows. */
+/* Whether the key ends in a separator and hex digits. This cheap test rules out most keys without parsing their
+ * rows. */
 static bool ends_like_a_lease(struct bytes key)
 {
     size_t at = key.size;
@@ -55,7 +57,8 @@ static void find_contender(void *context, struct bytes key, int64_t lease)
     struct bytes encoded;
     bool exists = false;
     if (!ends_like_a_lease(key) || !locks_key_is_of(key, lease)) return;
-    /* A row that cannot be read is left to the first request for it. */
+
+    /* A read error is ignored here; the first request for that key reports it. */
     struct error *error =
         mvcc_get(search->store, key, mvcc_revision(search->store), &exists, &entry, &encoded);
     if (error == NULL && exists && is_contender(encoded, &row))
@@ -76,13 +79,14 @@ void holders_find(struct accounting *accounting, struct node *node)
     struct contender *found = (void *)search.found.data;
     size_t count = search.found.size / sizeof(*found);
     if (count > 0) qsort(found, count, sizeof(*found), by_creation);
+
     locks_clear(&accounting->locks);
     for (size_t i = 0; i < count; i++)
         locks_add(&accounting->locks, found[i].key, found[i].lease, NULL, node_now(node));
     buf_deinit(&search.found);
 }
 
-/* ---- the time that they cost ---- */
+/* ---- time spent waiting ---- */
 
 void holders_on_tick(void *context, struct node *node)
 {

@@ -10,10 +10,11 @@
 
 enum {
     ROUND_TRIP_SLOW_US = 250000, /* above the longest delay of an acknowledgement */
-    GONE_MS = 2000, /* of silence. A client that is gone loses all packets, but does not suffer */
+    GONE_MS = 2000,              /* a client that is silent for this long is gone; its losses do not count */
     STUCK_TIMEOUTS = 3,
     FORGOTTEN_MS = 300000,
-    BULK_PACKETS = 1000, /* between two readings. Such a transfer finds its rate by losing some */
+    /* More packets between two samples are a bulk transfer, where some loss is normal congestion control. */
+    BULK_PACKETS = 1000,
 };
 
 static struct client_link faded(struct client_link link, int64_t now)
@@ -32,7 +33,7 @@ static double trouble_of(const struct client_link *link, int64_t now)
     return current.lost + current.slow;
 }
 
-/* NULL: the host has no row, and needs none. */
+/* Returns the host's row. A missing row is added only if `has_trouble`; otherwise the result is NULL. */
 static struct client_link *row_of(struct client_links *links, struct bytes host, bool has_trouble,
                                   int64_t now)
 {
@@ -40,6 +41,7 @@ static struct client_link *row_of(struct client_links *links, struct bytes host,
     for (struct client_link *row = links->rows; row < end; row++)
         if (bytes_equal(host, bytes_from_string(row->host))) return row;
     if (!has_trouble) return NULL;
+
     for (struct client_link *row = links->rows; row < end; row++)
         if (trouble_of(row, now) < trouble_of(best, now)) best = row;
     *best = (struct client_link){.at = now};
@@ -53,20 +55,24 @@ static void note_stuck(struct client_link *row, bool is_heard, int64_t now)
     if (is_heard) row->heard_at = now;
 }
 
-/* The kernel also sends a packet again when its acknowledgement is merely late. It then learns of a duplicate. */
+/* A retransmission that the client reports as a duplicate is not counted as a loss: the acknowledgement was only
+ * late. */
 void client_links_add(struct client_links *links, struct bytes host, const struct tcp_counters *before,
                       const struct tcp_counters *after, int64_t now)
 {
     double packets = (double)(after->packets - before->packets) + (after->received - before->received);
     double lost = (double)(after->packets_lost - before->packets_lost) -
                   (after->duplicates - before->duplicates) + (after->received_early - before->received_early);
+
     if (after->timeouts >= STUCK_TIMEOUTS && after->silence_ms < FORGOTTEN_MS)
         note_stuck(row_of(links, host, true, now), before->timeouts > 0 && after->arrived != before->arrived,
                    now);
     if (after->silence_ms >= GONE_MS || packets > BULK_PACKETS) return;
+
     bool is_slow = after->round_trip_us > ROUND_TRIP_SLOW_US;
     struct client_link *row = row_of(links, host, lost > 0 || is_slow, now);
     if (row == NULL) return;
+
     *row = faded(*row, now);
     row->packets += packets;
     row->lost = fmax(0, row->lost + lost);
@@ -74,6 +80,7 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
         row->slow += packets;
         row->round_trip_us = after->round_trip_us;
     }
+
     if (lost <= 0 && !is_slow) return;
     if (row->troubled_at == 0 || (double)(now - row->troubled_at) > MEMORY) row->troubled_since = now;
     row->troubled_at = now;
@@ -89,6 +96,7 @@ void client_links_report(const struct client_links *links, int64_t now, Cetcdpb_
         bool has_lasted =
             row.troubled_at - row.troubled_since > GONE_MS * MILLISECOND && now - row.troubled_at < MINUTE;
         if (!is_stuck && !has_lasted) continue;
+
         Cetcdpb__ClientLink *told =
             (Cetcdpb__ClientLink *)message_new(&cetcdpb__client_link__descriptor, arena);
         told->host = arena_printf(arena, "%s", row.host);

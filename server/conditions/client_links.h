@@ -1,6 +1,6 @@
-/* client_links: the hosts of clients to which the network is lossy or slow, by the kernel's counters. A member
- * answers such clients quickly, and a tool on another host has another way, so nothing else shows that they suffer.
- * A plain table without a lock. */
+/* client_links: a small table of the client hosts that have a lossy or slow network path to this member, judged by
+ * the kernel's TCP counters. Nothing else shows this problem: the member answers quickly, and a diagnosis from
+ * another host takes another path. Not thread-safe. */
 #ifndef SERVER_CONDITIONS_CLIENT_LINKS_H
 #define SERVER_CONDITIONS_CLIENT_LINKS_H
 
@@ -9,17 +9,17 @@
 
 #include "conditions.pb-c.h"
 
-enum { CLIENT_LINKS_MAX = 8 }; /* a new one replaces the one with the least trouble */
+enum { CLIENT_LINKS_MAX = 8 }; /* a new host replaces the one with the least trouble */
 
-/* All zeros is an empty one. */
+/* All zeros is an empty table. */
 struct client_links {
     struct client_link {
         char host[64];
-        double packets, lost, slow; /* they fade; as of `at` */
+        double packets, lost, slow; /* packet counts that decay exponentially; as of `at` */
         uint32_t round_trip_us;
         int64_t at, troubled_since, troubled_at;
         int64_t stuck_at,
-            heard_at; /* when a connection last got no acknowledgements; and yet other packets */
+            heard_at; /* when packets last went unacknowledged; when others arrived despite that */
     } rows[CLIENT_LINKS_MAX];
 };
 

@@ -25,7 +25,8 @@ struct occurrences {
     uint64_t count;
 };
 
-/* One place in the source that logs, one row of warnings.def, and one peer. */
+/* A recurring warning. Log records belong to the same condition if source line, row of warnings.def and peer are
+ * equal. */
 struct condition {
     const char *file; /* NULL: the row is free */
     int line;
@@ -38,13 +39,13 @@ struct condition {
 struct refusal {
     const char *method, *error; /* NULL: the row is free */
     unsigned code;
-    double weight; /* at that time */
+    double weight; /* a count that decays exponentially; as of `at` */
     int64_t at, since;
 };
 
 /* A report with the memory that holds it. */
 struct kept {
-    struct arena *arena; /* NULL: there is none */
+    struct arena *arena; /* NULL: no report is stored */
     Cetcdpb__Report *report;
     int64_t at;
 };
@@ -85,7 +86,7 @@ static int64_t last_time(const struct occurrences *occurrences)
 
 static const struct warning {
     const char *text, *error; /* parts of the message, and of its error if not NULL */
-    const char *ended;        /* not NULL: the message is no warning, and ends those with this part */
+    const char *ended;        /* if set, the message ends the conditions that contain this text */
     Cetcdpb__Resource resource;
     Cetcdpb__Condition__Kind kind;
     bool is_effect, is_ignored;
@@ -142,7 +143,8 @@ static uint64_t peer_of(const struct log_record *record)
     return strtoull(hex, NULL, 16);
 }
 
-/* A write is logged as "header:<ID:7 > lease_revoke:<...>". Only its kind is taken, since the rest has keys. */
+/* Sets an empty `out` to the kind of the logged request, such as "lease_revoke" in "header:<ID:7 >
+ * lease_revoke:<...>". The rest may contain keys. */
 static void append_request_kind(char *out, size_t size, const struct log_record *record)
 {
     static const char *const keys[] = {"request", NULL};
@@ -180,22 +182,27 @@ static struct condition *condition_of(const struct log_record *record, const str
     return quietest;
 }
 
-/* Any user may read a report, so it takes no field that can hold a key or a user's name. */
+/* Records a warning as a condition. Any user may read a report, so no field that can hold a key or a user name is
+ * copied. */
 static void raise_condition(const struct log_record *record)
 {
     static const char *const places[] = {"remote-addr", "remote", "address", "host", NULL};
     static const char *const files[] = {"path", NULL};
     static const char *const reasons[] = {"error", "response type", "too-many", NULL};
     static const char *const times[] = {"took", "time spent", "exceeded-duration", NULL};
+
     const struct warning *warning = warning_of(record);
     if (warning->is_ignored) return;
     const struct log_field *took = find_field(record, times);
     uint64_t peer = peer_of(record);
+
     pthread_mutex_lock(&state.mutex);
     bool is_serving = state.vitals.arena != NULL && state.vitals.report->is_serving;
     if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
     struct condition *condition = condition_of(record, warning, peer);
-    bool is_stats = strcmp(record->message, "request stats") == 0; /* etcd's words do not say what is wrong */
+
+    /* This message, taken from etcd, does not say what is wrong. */
+    bool is_stats = strcmp(record->message, "request stats") == 0;
     snprintf(condition->message, sizeof(condition->message), "%s%s", record->message,
              is_stats ? " of a slow call" : "");
     condition->detail[0] = 0;
@@ -203,13 +210,14 @@ static void raise_condition(const struct log_record *record)
                  warning->resource == CETCDPB__RESOURCE__DISK ? files : places);
     append_field(condition->detail, sizeof(condition->detail), record, reasons);
     append_request_kind(condition->detail, sizeof(condition->detail), record);
+
     occur(&condition->occurrences, took != NULL && took->kind == LOG_FIELD_DURATION ? took->integer : 0);
     pthread_mutex_unlock(&state.mutex);
 }
 
 static void end_conditions(const struct log_record *record)
 {
-    /* These rows come first. */
+    /* The ENDS rows come first in warnings.def. */
     for (const struct warning *row = warnings; row->ended != NULL; row++) {
         if (strstr(record->message, row->text) == NULL) continue;
         pthread_mutex_lock(&state.mutex);
@@ -248,7 +256,7 @@ const struct logger *conditions_open(const struct logger *log)
 
 /* ---- From measurements and other members ---- */
 
-/* `report` may be NULL. The mutex must be held. */
+/* Replaces a stored report by a copy of `report`, or clears it if that is NULL. The caller holds the mutex. */
 static void keep(struct kept *kept, const Cetcdpb__Report *report)
 {
     arena_free(kept->arena);
@@ -280,7 +288,7 @@ void conditions_add_stall(int64_t took)
     pthread_mutex_lock(&state.mutex);
     occur(&state.stalls, took);
     pthread_mutex_unlock(&state.mutex);
-    /* It has not seen the calls arrive, so it takes them for quick. */
+    /* Calls that arrived during the stall are timed only from its end, so record the delay that they saw. */
     if (took >= SECOND) conditions_add_slow_call(took);
 }
 
@@ -310,7 +318,7 @@ static double weight_of(const struct refusal *refusal, int64_t now)
     return refusal->weight * exp((double)(refusal->at - now) / REFUSALS_MEMORY);
 }
 
-/* A new kind replaces the lightest. A loop does not wait for the mutex: in a storm of errors, a sample will do. */
+/* A new kind of refusal replaces the rarest. If the mutex is busy, the refusal is skipped so that no I/O loop waits. */
 void conditions_add_refusal(const char *method, unsigned code, const char *error)
 {
     if (pthread_mutex_trylock(&state.mutex) != 0) return;
@@ -323,6 +331,7 @@ void conditions_add_refusal(const char *method, unsigned code, const char *error
             if (weight_of(other, now) < weight_of(row, now)) row = other;
         row->weight = 0;
     }
+
     int64_t since = row->weight > 0 && (double)(now - row->at) < REFUSALS_MEMORY ? row->since : now;
     *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now, since};
     pthread_mutex_unlock(&state.mutex);
@@ -359,7 +368,7 @@ void conditions_set_last_words(const char *error)
     pthread_mutex_unlock(&state.mutex);
 }
 
-/* NULL: there is none. */
+/* Returns the stored report of another member, or NULL. */
 static struct kept *heard_from(uint64_t member_id)
 {
     for (struct kept *kept = state.heard; kept < state.heard + HEARD_MAX; kept++)
@@ -373,7 +382,7 @@ void conditions_hear(const Cetcdpb__Report *report)
     struct kept *known = heard_from(report->member_id), *oldest = state.heard;
     for (size_t i = 1; i < HEARD_MAX; i++)
         if (state.heard[i].at < oldest->at) oldest = &state.heard[i];
-    /* A regular report may be overtaken by the last words of its run. */
+    /* A periodic report that arrives late must not replace the report of that member's fatal error. */
     bool is_late = known != NULL && known->report->last_words[0] != 0 && report->last_words[0] == 0 &&
                    known->report->started == report->started && report->uptime <= known->report->uptime;
     if (!is_late) keep(known != NULL ? known : oldest, report);

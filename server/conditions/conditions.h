@@ -1,5 +1,5 @@
-/* conditions: what this member knows about its own troubles, and what the others have told it about theirs
- * (proto/conditions.proto). `etcdctl diagnose` and etcdtop read it, so that they need not guess what the log says.
+/* conditions: collects this member's current problems into a report (proto/conditions.proto), and stores the latest
+ * reports of the other members. `etcdctl diagnose` and etcdtop fetch these reports, so they need no access to logs.
  *
  * Every warning and error of the log raises a condition, unless warnings.def says why not. The rest of a report
  * is measured by server/vitals.c and server/peer/peer_conditions.c. All of it is bounded. A process has one set
@@ -16,8 +16,8 @@
 struct tcp_counters;
 
 enum {
-    CONDITIONS_MAX = 32,           /* a new one replaces the one that has been quiet for longest */
-    CONDITIONS_RECENT_MAX = 16,    /* occurrences that are kept of each */
+    CONDITIONS_MAX = 32,           /* a new condition replaces the one that has been quiet for longest */
+    CONDITIONS_RECENT_MAX = 16,    /* occurrences that are stored for each condition */
     CONDITIONS_REPORT_MAX = 65536, /* bytes of an encoded report */
 };
 
@@ -28,26 +28,28 @@ extern const struct logger conditions_unlogged;
 /* Forgets everything. The logger stays usable. */
 void conditions_close(void);
 
-/* The process should have run during the last `took` nanoseconds, and did not. */
+/* Records that the process was not scheduled during the last `took` nanoseconds. */
 void conditions_add_stall(int64_t took);
-/* A read or write of a client has ended after this long. */
+/* Records a client's read or write that has just ended after `took` nanoseconds. */
 void conditions_add_slow_call(int64_t took);
-/* Two readings of a connection with a client on this host. */
+/* Records the change in the TCP counters of a connection from the client at `host`. */
 void conditions_add_client_packets(struct bytes host, const struct tcp_counters *before,
                                    const struct tcp_counters *after);
-/* A call of a client has ended with this error. `method` and `error` must be static strings. */
+/* Records that a client's call was refused. `method` and `error` must be static strings. */
 void conditions_add_refusal(const char *method, unsigned code, const char *error);
-/* The same for an HTTP request to the API that has not become a call. */
+/* Records that an HTTP request was refused before it became a gRPC call. `why` must be a static string. */
 void conditions_add_http_refusal(const char *why);
-/* Sets the fields of the report that no other function here sets. Copied. */
+/* Stores a copy of the measurements from server/vitals.c, which form the base of each report. */
 void conditions_set_vitals(const Cetcdpb__Report *vitals);
-/* `listeners` are the peer URLs of the members that take reports, separated by commas. Both are copied. */
+/* Stores a copy of the state of the links to other members. `listeners` lists the peer URLs of those that accept
+ * reports, separated by commas. */
 void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners);
 void conditions_set_last_words(const char *error);
-/* Keeps another member's report until its next one. Copied. */
+/* Stores a copy of another member's report, in place of its previous one. */
 void conditions_hear(const Cetcdpb__Report *report);
 
-/* These return their results in `arena`. conditions_heard returns NULL if the member has told nothing. */
+/* Return this member's report, another member's (NULL if none has arrived), and the URLs that accept reports, in
+ * `arena`. */
 Cetcdpb__Report *conditions_report(struct arena *arena) __attribute__((returns_nonnull));
 Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena);
 const char *conditions_listeners(struct arena *arena) __attribute__((returns_nonnull));
@@ -55,7 +57,7 @@ const char *conditions_listeners(struct arena *arena) __attribute__((returns_non
 /* Whether that member's last report is overdue, or says that it does not serve or that its disk hangs. */
 bool conditions_heard_of_trouble(uint64_t member_id);
 
-/* For the fields of a report. Too long a time becomes the longest. */
+/* Converts a duration for a field of a report, clamped to the field's range. */
 uint32_t conditions_milliseconds(int64_t nanoseconds);
 
 #endif

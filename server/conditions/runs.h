@@ -1,4 +1,4 @@
-/* runs: when this member has started lately, and how each run has ended.
+/* run_history: records the member's last few starts and how each run ended, so that a diagnosis can see crash loops.
  *
  * The file member/runs is ours alone, and only serves diagnosis: it may be missing or damaged, is not synced, and
  * errors are ignored. Its size is fixed, so that the end of a run can be noted on a full disk. The first line is
@@ -24,13 +24,13 @@ struct runs {
         long long started, oom_kills;
         Cetcdpb__Run__End end;
         char error[200];
-    } rows[RUNS_MAX]; /* [0] is this one */
+    } rows[RUNS_MAX]; /* newest first, so [0] is the current run */
     size_t count;
 };
 
 /* Reads the file in the folder, and adds this run. */
 void runs_begin(struct runs *runs, const char *folder, int64_t started, long long oom_kills);
-/* `error` is NULL after an orderly stop. */
+/* Records how this run ends. `error` is NULL after an orderly stop. */
 void runs_end(const struct runs *runs, const char *error);
 /* Adds the earlier runs to the report. */
 void runs_report(const struct runs *runs, Cetcdpb__Report *report, struct arena *arena);

@@ -27,7 +27,7 @@ bool tcp_counters_read(int socket, struct tcp_counters *counters)
     return true;
 }
 
-/* The first line has the names of the counters, and the second their values. */
+/* In /proc/net/netstat, the first line has the names of the counters and the second their values. */
 uint64_t tcp_counters_overflows(void)
 {
     char *names = NULL, *values = NULL;

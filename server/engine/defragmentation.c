@@ -38,7 +38,7 @@ static void reads_have_moved(struct loop *loop, struct loop_task *task)
     assert(failure == 0);
 }
 
-/* Runs on the node thread. */
+/* Switches the node to the new file. Runs on the node thread. */
 static void move_reads(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct defragmentation *defragmentation = CONTAINER(task, struct defragmentation, replaced);
@@ -47,7 +47,7 @@ static void move_reads(struct engine *engine, struct node *node, struct engine_t
     loop_post(defragmentation->loop, &defragmentation->moved);
 }
 
-/* Runs on a helper thread. */
+/* Copies the live data into a new file. Runs on a helper thread. */
 static void copy(uv_work_t *work)
 {
     struct defragmentation *defragmentation = CONTAINER(work, struct defragmentation, work);

@@ -13,9 +13,9 @@
 #include "rpc.pb-c.h"
 
 #define LOOK_INTERVAL (200 * MILLISECOND)
-/* If the timer has not run for this long, the process has not either. */
+/* A longer gap between two runs of the timer means that the process was paused. */
 #define PAUSE_MIN (1500 * MILLISECOND)
-/* If there are no new revisions, only known_until is saved. */
+/* How often the file is saved while there are no new revisions, to advance its known_until. */
 #define IDLE_SAVE_INTERVAL (10 * SECOND)
 
 /* One write to the file, on libuv's pool. */
@@ -23,9 +23,9 @@ struct saving {
     uv_work_t work;
     bool is_under_way, has_failed;
     struct buf header, periods;
-    uint64_t offset;  /* of the periods; 0: the file is replaced */
-    int64_t revision; /* the newest in the file */
-    int64_t at;       /* monotonic */
+    uint64_t offset;  /* where the periods go in the file; 0: the file is replaced */
+    int64_t revision; /* the newest revision in the file */
+    int64_t at;       /* monotonic time of the last save */
     struct error *error;
 };
 
@@ -35,23 +35,23 @@ struct revision_clock {
     struct node_metrics *node;
     struct revision_listener listener;
     struct changes_mark start;
-    int64_t revision; /* node thread */
+    int64_t revision; /* the newest revision seen; node thread only */
 
     struct loop_timer timer;
     struct rpc read;
     Etcdserverpb__MemberListRequest read_request;
-    int64_t read_at; /* 0: none is under way */
+    int64_t read_at; /* when the linearizable read began; 0: none is under way */
     struct saving saving;
 
-    pthread_mutex_t mutex; /* for the rest */
+    pthread_mutex_t mutex; /* guards the fields below */
     struct revision_times times;
     enum { STARTING, CURRENT, LEADERLESS, BEHIND } state;
     int64_t looked_at;
     int64_t stamped; /* the revision that was applied last */
-    bool is_cut;     /* the file has periods that the map no longer has */
+    bool is_cut;     /* periods were removed from `times`, so the file must be rewritten */
 };
 
-/* ---- being current; these require the mutex ---- */
+/* ---- whether the member is current; the caller holds the mutex ---- */
 
 static void fall_behind(struct revision_clock *clock, bool is_leaderless)
 {
@@ -65,7 +65,7 @@ static void fall_behind(struct revision_clock *clock, bool is_leaderless)
     if (clock->state != STARTING) clock->state = is_leaderless ? LEADERLESS : BEHIND;
 }
 
-/* A member that wins the election had all changes, so it has missed none. */
+/* Returns whether the member is current. One that has just won an election is, because it has all committed entries. */
 static bool update_state(struct revision_clock *clock, int64_t now)
 {
     struct node_metrics *node = clock->node;
@@ -75,6 +75,7 @@ static bool update_state(struct revision_clock *clock, int64_t now)
         clock->state = CURRENT;
         clock->looked_at = now;
     }
+
     if (revision_times_read_clock(&clock->times, now)) clock->is_cut = true;
     if (now - clock->looked_at > PAUSE_MIN) fall_behind(clock, false);
     if (clock->state == CURRENT && metric_gauge_read(&node->has_leader) == 0) fall_behind(clock, true);
@@ -83,7 +84,8 @@ static bool update_state(struct revision_clock *clock, int64_t now)
     return clock->state == CURRENT;
 }
 
-/* The times of what is being applied. After a start, that may be in the map already. */
+/* Records and returns the period of a revision that is being applied. One that is replayed after a restart keeps its
+ * period. */
 static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
 {
     struct revision_times *times = &clock->times;
@@ -128,6 +130,7 @@ static struct error *begin_anew(void *context)
     struct error *error = rows_read_mark(&reader, &clock->start, &compacted);
     backend_read_end(&reader);
     if (error != NULL) return error;
+
     clock->revision = clock->start.position.revision;
     pthread_mutex_lock(&clock->mutex);
     fall_behind(clock, false);
@@ -139,13 +142,14 @@ static struct error *begin_anew(void *context)
 
 /* ---- the file ---- */
 
-/* Returns false if there is nothing to save. */
+/* Encodes the next write to the file. Returns false if none is due. */
 static bool prepare_saving(struct revision_clock *clock, bool is_last)
 {
     struct saving *saving = &clock->saving;
     pthread_mutex_lock(&clock->mutex);
     if (clock->is_cut || saving->offset > REVISION_TIMES_FILE_SIZE) saving->offset = 0;
     if (saving->offset == 0 && !saving->has_failed) saving->revision = 0;
+
     bool is_due = is_last || clock_monotonic() - saving->at >= IDLE_SAVE_INTERVAL ||
                   (revision_times_newest(&clock->times) > saving->revision && !saving->has_failed);
     if (is_due) {
@@ -161,7 +165,7 @@ static bool prepare_saving(struct revision_clock *clock, bool is_last)
     return is_due;
 }
 
-/* The header comes last, because it says that no later period exists. */
+/* Writes the periods before the header, because the header claims that they are complete up to its time. */
 static struct error *write_file(struct saving *saving, const char *path)
 {
     struct fs_file *file;
@@ -234,6 +238,7 @@ static void look(struct loop *loop, struct loop_timer *timer)
     bool must_read = !update_state(clock, now) && clock->state != STARTING;
     clock->looked_at = now;
     pthread_mutex_unlock(&clock->mutex);
+
     if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
         begin_read(clock);
     if (!clock->saving.is_under_way && prepare_saving(clock, false))
@@ -255,6 +260,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     clock->read_request.linearizable = true;
     pthread_mutex_init(&clock->mutex, NULL);
     *out = clock;
+
     revision_times_load(&clock->times, config->cluster_id, fs_real(), clock->path);
     TRY(begin_anew(clock));
     backend_observe(config->backend,

@@ -1,10 +1,10 @@
-/* revision_clock: notes when this member applies each revision, and keeps these times in member/times
- * (archive/format/revision_times.h). The node knows nothing of it: it observes the node's backend.
+/* revision_clock: records when each revision was written, so that tools can ask for the data at a given time. It
+ * observes the node's backend, and saves the times in member/times (see revision_times.h).
  *
- * The time of applying is that of the change only while the member is *current*: it runs, has a leader, and has
- * caught up. After a start, a pause or an election, it is current again when it has been published or a
- * linearizable read has been answered. What it applies until then gets a period that begins when it last was.
- */
+ * A revision is applied at about the time of its write only while the member is *current*: it runs, has a leader and
+ * has caught up. After a start, a pause or an election, the member is current again once it has published itself or
+ * completed a linearizable read. A revision applied before then gets a period that begins when the member last was
+ * current. */
 #ifndef SERVER_ENGINE_REVISION_CLOCK_H
 #define SERVER_ENGINE_REVISION_CLOCK_H
 
@@ -18,29 +18,29 @@ struct revision_clock_config {
     struct loop *loop;
     struct engine *engine;
     struct backend *backend;
-    const char *directory; /* the folder `member` */
+    const char *directory; /* DATA-DIR/member */
     uint64_t cluster_id;
     int64_t election_timeout;
     const struct logger *logger;
 };
 
-/* Is told what the node does to the database. Node thread. */
+/* Callbacks that receive the node's changes to the database, with their times. They run on the node thread. */
 struct revision_listener {
     void (*row_changed)(void *context, const struct changes_operation *operation);
-    /* Only position and times are set. */
+    /* All rows of an entry have been reported. Only the position and the times of `entry` are set. */
     void (*entry_applied)(void *context, const struct changes_entry *entry);
-    /* The database is at this mark, and the listener was not told how: at the start, and after a snapshot. */
+    /* The database has jumped to `mark` without reported changes: at the start, and after a snapshot. */
     void (*begins_at)(void *context, const struct changes_mark *mark);
     void *context;
 };
 
-/* Call these two before engine_start. */
+/* Create the clock and set its listener, both before engine_start. */
 struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **clock)
     __attribute__((warn_unused_result));
 void revision_clock_listen(struct revision_clock *clock, const struct revision_listener *listener);
-/* On the loop's thread, before engine_stop. */
+/* Stops the timer and waits for a save in progress. Call it on the loop's thread, before engine_stop. */
 void revision_clock_stop(struct revision_clock *clock);
-/* After engine_stop and one more turn of the loop, when nobody asks any more. Saves the last times. */
+/* Saves the last times and frees the clock. Call it after engine_stop and one more turn of the loop. */
 void revision_clock_free(struct revision_clock *clock);
 
 /* ---- any thread ---- */

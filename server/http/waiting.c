@@ -5,7 +5,7 @@
 #include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 
-/* Lies in the exchange's arena. */
+/* A request to the node for the member list, allocated in the exchange's arena. */
 struct inquiry {
     struct rpc rpc;
     Etcdserverpb__MemberListRequest list;
@@ -34,7 +34,8 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
             waiting.n_others += waiting.others[waiting.n_others] != NULL;
         }
     }
-    /* This member may have missed that it was enabled. */
+
+    /* Reveal nothing if another member has authentication: this one may have missed that it was enabled. */
     for (size_t i = 0; i < waiting.n_others; i++)
         if (waiting.others[i]->has_authentication) cetcdpb__waiting__init(&waiting);
     respond(exchange, &waiting);
@@ -48,7 +49,7 @@ static void on_listed(struct rpc *rpc)
     http_exchange_unref(exchange);
 }
 
-/* The node is asked as by a client without a login, so it decides what may be told. */
+/* Requests the member list as an anonymous client, so the node's permission check decides what may be revealed. */
 static void serve_waiting(struct http_exchange *exchange)
 {
     const struct http_endpoints *endpoints = http_request(exchange)->context;
@@ -58,6 +59,7 @@ static void serve_waiting(struct http_exchange *exchange)
         http_error(exchange, 503, "the member waits for a quorum");
         return;
     }
+
     struct inquiry *inquiry = arena_zalloc(http_exchange_arena(exchange), sizeof(*inquiry));
     etcdserverpb__member_list_request__init(&inquiry->list);
     inquiry->rpc.request.operation = NODE_MEMBER_LIST;

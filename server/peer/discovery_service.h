@@ -1,5 +1,5 @@
-/* discovery_service: the two protocols in which a discovery service is asked. discovery.c decides what to ask
- * and what the answers mean.
+/* discovery_service: the interface to a service where the members of a new cluster register to find each other.
+ * discovery_v2.c and discovery_v3.c implement it for etcd's two protocols, and discovery.c uses it.
  *
  * All functions block. Errors of kind ERROR_UNAVAILABLE may be temporary.
  */
@@ -9,7 +9,7 @@
 #include "server/peer/discovery.h"
 
 struct discovery_service {
-    const char *own_key; /* of this member in the registry */
+    const char *own_key; /* the key under which this member registers */
     bool enrolls_once;   /* a member that has registered at an earlier start is refused */
     /* Reads the size of the cluster, unparsed, into `memory`. Sets *size to NULL if there is none. */
     struct error *(*read_size)(struct discovery_service *service, struct arena *memory, const char **size);
@@ -27,8 +27,8 @@ struct discovery_service {
 struct error *discovery_duplicate_id(const struct discovery_service *service)
     __attribute__((returns_nonnull));
 
-/* The service at --discovery, and the one at --discovery-endpoints, for the member with this ID. They are
- * allocated in `memory` and must be closed, unless there is an error. */
+/* Open the service at --discovery (v2) or --discovery-endpoints (v3) for the member with this ID. The service is
+ * allocated in `memory`; on success, the caller must close it. */
 struct error *discovery_v2_open(const struct options *options, uint64_t id, const struct logger *logger,
                                 struct arena *memory, struct discovery_service **service)
     __attribute__((warn_unused_result));

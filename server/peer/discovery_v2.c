@@ -44,7 +44,7 @@ struct service_v2 {
     struct tls *tls;
     struct loop *loop;
     int64_t request_timeout;
-    uint64_t index;       /* at which the members were last read */
+    uint64_t index;       /* the service's index when the members were last read */
     bool may_be_enrolled; /* an attempt to register has failed, perhaps after it took effect */
 };
 
@@ -62,6 +62,7 @@ static bool place_parse(const char *url, struct arena *memory, struct place *pla
     if (!is_secure && strncasecmp(url, "http://", strlen("http://")) != 0) return false;
     for (const char *at = url; *at != '\0'; at++)
         if (!isgraph((unsigned char)*at)) return false;
+
     const char *start = strchr(url, '/') + 2, *target = start + strcspn(start, "/?#");
     const char *user_end = memrchr(start, '@', (size_t)(target - start));
     if (user_end != NULL) start = user_end + 1;
@@ -70,6 +71,7 @@ static bool place_parse(const char *url, struct arena *memory, struct place *pla
     bool has_port = colon != NULL && strchr(colon, ']') == NULL;
     uint64_t port = is_secure ? 443 : 80;
     if (has_port && (!text_parse_uint64(colon + 1, 10, &port, NULL) || port > UINT16_MAX)) return false;
+
     *place = (struct place){
         .is_secure = is_secure,
         .host = host,
@@ -79,7 +81,7 @@ static bool place_parse(const char *url, struct arena *memory, struct place *pla
     return *host != '\0' && *host != ':';
 }
 
-/* The place of `key` below the service's URL; "": the URL itself. `query` is added to that of the URL. */
+/* Returns the URL of `key` below the service's URL, with `query` appended. An empty key gives the service's URL. */
 static struct place place_of_key(struct place place, const char *key, const char *query, struct arena *memory)
 {
     size_t path = strcspn(place.target, "?");
@@ -166,6 +168,7 @@ static void send_to(struct service_v2 *v2, const struct place *place, struct exc
         .handler = &handler,
         .context = exchange,
     };
+
     struct http1_client *client = http1_client_new(v2->loop, &config);
     exchange->is_done = false;
     exchange->location = "";
@@ -202,6 +205,7 @@ static struct error *ask_for_node(struct service_v2 *v2, struct exchange *exchan
     json_t *answer = json_loadb((const char *)exchange->body.data, exchange->body.size, 0, NULL);
     json_int_t code = json_integer_value(json_object_get(answer, "errorCode"));
     const char *message = json_string_value(json_object_get(answer, "message"));
+
     *node = NULL;
     if (exchange->status / 100 == 2 && json_is_object(json_object_get(answer, "node")))
         *node = json_incref(json_object_get(answer, "node"));
@@ -219,7 +223,7 @@ static struct error *ask_for_node(struct service_v2 *v2, struct exchange *exchan
 
 /* ---- the service ---- */
 
-/* Empty if the node has no such text. */
+/* Returns a string field of a JSON object, or no bytes if it is missing. */
 static struct bytes text_of(const json_t *node, const char *name)
 {
     const char *text = json_string_value(json_object_get(node, name));
@@ -305,7 +309,7 @@ static void wait_for_change(struct discovery_service *service)
         .query = arena_printf(memory, "recursive=true&wait=true&waitIndex=%" PRIu64, v2->index + 1),
         .timeout = WAIT_TIMEOUT,
     };
-    error_free(ask(v2, &exchange)); /* the next read meets a failure that lasts */
+    error_free(ask(v2, &exchange)); /* the next read reports a lasting failure */
     arena_free(memory);
 }
 
@@ -331,6 +335,7 @@ struct error *discovery_v2_open(const struct options *options, uint64_t id, cons
                     .close = close_service},
         .request_timeout = options->discovery_request_timeout,
     };
+
     if (!place_parse(options->discovery_url, memory, &v2->place))
         return error_new(
             ERROR_INVALID,
@@ -343,6 +348,7 @@ struct error *discovery_v2_open(const struct options *options, uint64_t id, cons
                                             "with http://, https:// or socks5://");
         log_info(logger, "running proxy with discovery", LOG_STRING("proxy-url", v2->proxy.address));
     }
+
     v2->loop = loop_new();
     *service = &v2->service;
     struct error *error = tls_new(&(struct tls_config){.role = TLS_CLIENT, .logger = logger}, &v2->tls);

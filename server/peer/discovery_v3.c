@@ -20,7 +20,7 @@ struct service_v3 {
     int64_t request_timeout;
     struct bytes size_key;
     struct bytes members, members_end; /* the range of the members' keys */
-    int64_t revision;                  /* at which the members were last read */
+    int64_t revision;                  /* the service's revision when the members were last read */
 };
 
 static struct service_v3 *of(struct discovery_service *service)
@@ -28,7 +28,7 @@ static struct service_v3 *of(struct discovery_service *service)
     return CONTAINER(service, struct service_v3, service);
 }
 
-/* Frees `error`, which may be NULL. */
+/* Converts a client error into a temporary discovery error, and frees it. NULL gives NULL. */
 static struct error *failure_of(const char *what, struct client_error *error)
 {
     if (error == NULL) return NULL;
@@ -121,6 +121,7 @@ static struct error *connect_client(struct service_v3 *v3, const struct options 
     char *rest = arena_string(memory, bytes_from_string(options->discovery_endpoints));
     for (char *one; count < ENDPOINTS_MAX && (one = strsep(&rest, ",")) != NULL;)
         if (*one != '\0') endpoints[count++] = one;
+
     bool has_user = *options->discovery_user != '\0';
     struct client_options client = {
         .endpoints = endpoints,
@@ -141,6 +142,7 @@ static struct error *connect_client(struct service_v3 *v3, const struct options 
         .key_file = *options->discovery_key != '\0' ? options->discovery_key : NULL,
         .ca_file = *options->discovery_cacert != '\0' ? options->discovery_cacert : NULL,
     };
+
     struct client_error *login = NULL;
     struct error *error = blocking_new(&client, &v3->client, &login);
     return error != NULL ? error_wrap(error, "discovery") : failure_of("logging in", login);
@@ -164,6 +166,7 @@ struct error *discovery_v3_open(const struct options *options, uint64_t id, cons
         .members = bytes_from_string(members),
         .members_end = key_prefix_end(bytes_from_string(members), memory),
     };
+
     *service = &v3->service;
     struct error *error = connect_client(v3, options, logger, memory);
     if (error != NULL) close_service(*service);

@@ -1,5 +1,6 @@
-/* Measures the links to the other members, and exchanges reports with those that are ours
- * (server/conditions/conditions.h). So a member that takes no more clients, or has stopped, is still heard. */
+/* Measures the network links to the other members, and exchanges reports of problems
+ * (server/conditions/conditions.h) once a second with those that run cetcd. So a diagnosis can get the last report
+ * of a member that it cannot reach. */
 #include "server/peer/peer_internal.h"
 
 #include "api/message.h"
@@ -17,13 +18,13 @@
 #define CHANGE_DELAY    (20 * MILLISECOND) /* the streams of a link open and close together */
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
-#define CUT             (4 * SECOND)    /* of silence */
-#define MEMORY          (10.0 * SECOND) /* of packets and losses */
+#define CUT             (4 * SECOND)    /* a link that is silent for this long counts as cut */
+#define MEMORY          (10.0 * SECOND) /* time constant with which packet counts decay */
 
 /* ---- Links ---- */
 
-/* The kernel's view tells the network from the other process: a host acknowledges packets for one that does not
- * run. */
+/* Adds the TCP counters of one stream to the link. They distinguish a bad network from a stuck process, because a
+ * host still acknowledges packets for a process that does not run. */
 static void read_socket(struct peer_link *link, const struct peer_writer *writer, int64_t now,
                         Cetcdpb__Link *told)
 {
@@ -41,7 +42,7 @@ static void read_socket(struct peer_link *link, const struct peer_writer *writer
     if (writer->stream == PEER_STREAM_MESSAGE) told->round_trip_us = info.round_trip_us;
 }
 
-/* "": the member is called directly. */
+/* Returns the address of the proxy through which the peer is reached, or "" if there is none. */
 static char *proxy_to(const struct peer *peer, struct arena *arena)
 {
     struct cluster_url url;
@@ -66,19 +67,23 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     link->packets *= kept;
     link->packets_lost *= kept;
     link->measured_at = now;
+
     for (size_t i = 0; i < PEER_STREAMS; i++) read_socket(link, &peer->writers[i], now, told);
-    /* The kernel's time includes delayed acknowledgements, and a request's the wait for the other process. */
+    /* Take the lower round trip: the kernel's includes delayed acknowledgements, and a request's includes the peer's
+     * work. */
     int64_t request = link->round_trip != 0 ? link->round_trip : peer->prober.smoothed;
     if (request != 0 && request / MICROSECOND < told->round_trip_us)
         told->round_trip_us = (uint32_t)(request / MICROSECOND);
+
     told->peer = peer->id;
     told->age = conditions_milliseconds(now - link->begun);
     told->silence =
         conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
-    /* What a cut has cost says nothing about the link once it is back. */
+    /* Forget the losses during an outage: they say nothing about the link once it is back. */
     if (told->silence * MILLISECOND >= CUT) link->packets = link->packets_lost = 0;
     told->packets = (uint32_t)(link->packets + 0.5);
     told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
+
     told->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
     if (told->dial_error[0] != 0) told->proxy = proxy_to(peer, arena);
     if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
@@ -87,7 +92,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     return told;
 }
 
-/* ---- Telling ---- */
+/* ---- Sending reports ---- */
 
 static void post_report(struct http1_client *client, const char *cluster_id, struct bytes report,
                         int64_t deadline, const struct http1_client_handler *handler, void *context)
@@ -139,6 +144,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     struct peer *peer;
     size_t count = 0;
     int64_t now = clock_monotonic();
+
     LIST_FOREACH (peer, &peers->list, link) {
         if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
         if (takes_reports(peer))
@@ -146,9 +152,11 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
                        peer->urls.items[peer->url % peer->urls.count]);
     }
     conditions_set_links(links, count, buf_string(&listeners));
+
     if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
     LIST_FOREACH (peer, &peers->list, link)
         if (takes_reports(peer)) tell(peer, buf_bytes(&report), now);
+
     buf_deinit(&report);
     buf_deinit(&listeners);
     arena_free(arena);
@@ -176,7 +184,8 @@ static void on_last_words_told(struct http1_client_request *request, const struc
     --*(size_t *)http1_client_request_context(request);
 }
 
-/* A loop cannot be made without some, and their lack may be the very error. */
+/* Whether enough file descriptors are free to create a loop. Running out of them may be the error that is being
+ * reported. */
 static bool has_descriptors(void)
 {
     int spare[8];
@@ -186,12 +195,13 @@ static bool has_descriptors(void)
     return count == 8;
 }
 
-/* A failure may be on the peer loop's thread, so this has a loop of its own. If it runs out of time after a
- * failure, it does not free that loop: a lookup that hangs must not delay the end. */
+/* Uses a loop of its own, because the peer loop may be what has failed. After a failure and a timeout, that loop is
+ * leaked, so that a hanging DNS lookup cannot delay the exit. */
 void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id)
 {
     static const struct http1_client_handler handler = {.on_done = on_last_words_told};
     if (*urls == '\0' || !has_descriptors()) return;
+
     struct http1_client *clients[CLUSTER_MEMBERS_MAX];
     struct loop *loop = loop_new();
     struct arena *arena = arena_new();
@@ -202,12 +212,14 @@ void peers_tell_last_words(const char *urls, const struct transport_security *se
     int64_t deadline = clock_monotonic() + LAST_WORDS_TIME;
     snprintf(cluster, sizeof(cluster), "%" PRIx64, cluster_id);
     message_pack(&packed, &report->base);
+
     while (rest != NULL && count < CLUSTER_MEMBERS_MAX) {
         clients[count] = peer_client_for(loop, strsep(&rest, ","), security, LAST_WORDS_TIME);
         if (clients[count] == NULL) continue;
         waiting++;
         post_report(clients[count++], cluster, buf_bytes(&packed), deadline, &handler, &waiting);
     }
+
     while (waiting > 0 && clock_monotonic() < deadline) loop_run_once(loop, 10 * MILLISECOND);
     while (count > 0) http1_client_free(clients[--count]);
     if (report->last_words[0] == 0 || clock_monotonic() < deadline) loop_free(loop);
@@ -215,15 +227,17 @@ void peers_tell_last_words(const char *urls, const struct transport_security *se
     arena_free(arena);
 }
 
-/* ---- Hearing ---- */
+/* ---- Receiving reports ---- */
 
-/* A member that cannot open its data knows no ids, and one that runs on another's data has the wrong one. So last
- * words go by the name, unless the id agrees with it. A member that was added has no name until it serves. */
+/* Returns the id of the member that sent a report, or 0. A report of a fatal error is matched by name, because its
+ * sender may not know its id, or may run on another member's data. Failing that, it is attributed to the only member
+ * that has never started, which has no name yet. */
 static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *report, struct bytes cluster_id)
 {
     uint64_t sender = report->member_id;
     if (sender != 0 && !bytes_equal(cluster_id, bytes_from_string(peers->cluster_id_text))) return 0;
     if (report->last_words[0] == 0 || peers->cluster == NULL) return sender;
+
     size_t unnamed = 0;
     uint64_t added = 0;
     for (size_t i = 0; i < cluster_member_count(peers->cluster); i++) {
@@ -248,12 +262,13 @@ static void serve_report(struct http_exchange *exchange)
         (Cetcdpb__Report *)message_unpack(&cetcdpb__report__descriptor, http_body(exchange),
                                           http_exchange_arena(exchange), NULL);
     if (report != NULL) report->member_id = sender_of(peers, report, cluster_id);
+
     if (report == NULL || !http_method_is(exchange, "POST")) {
         http_error(exchange, 400, "error unmarshalling request");
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
-        /* With authentication, a member that waits for a quorum tells no reports, so only its log has this. */
+        /* Log the error too: with authentication, a member without a quorum gives out no reports. */
         if (report->last_words[0] != 0)
             log_warn(peers->logger, "another member has stopped on an error",
                      LOG_HEX("remote-peer-id", report->member_id),

@@ -1,8 +1,9 @@
-/* Tells a leader that has died from one whose proxy restarts. At the peer port both look the same: the streams break,
- * and new ones are rejected. But a process that runs still accepts connections at its client port.
+/* Checks whether the leader's process is still alive after its streams have broken. At the peer port, a dead leader
+ * looks like a restarting proxy: new connections are rejected. But a live process still accepts connections at its
+ * client port.
  *
- * Only an accepted connection is a pulse. Silence is none, because a firewall may hide that port from the members. A
- * process that is ending may accept one more connection, so that is kept open, and tried again if it closes,
+ * Only an accepted connection counts as a sign of life. A timeout does not, because a firewall may hide that port.
+ * An exiting process may accept one last connection, so the connection is kept open and dialed again if it closes,
  * until two in a row have closed at once. */
 #include "server/peer/peer_internal.h"
 
@@ -68,7 +69,8 @@ static bool is_also_of_another(const struct cluster *cluster, uint64_t id, const
     return false;
 }
 
-/* A URL that several members advertise, such as localhost or a load balancer, says nothing about one of them. */
+/* Returns a client address that only this member advertises, or NULL. A shared one, such as localhost or a load
+ * balancer, says nothing about one member. */
 static char *own_address(const struct cluster *cluster, uint64_t id)
 {
     const struct cluster_member *member = cluster == NULL ? NULL : cluster_member(cluster, id);

@@ -40,6 +40,7 @@ static void renewal_done(struct rpc *rpc)
 {
     struct renewals *renewals = rpc->context;
     if (++renewals->done < renewals->count) return;
+
     struct arena *arena = http_exchange_arena(renewals->exchange);
     uint8_t *body = arena_alloc(arena, renewals->count * NUMBER_SIZE);
     for (size_t i = 0; i < renewals->count; i++) {
@@ -47,6 +48,7 @@ static void renewal_done(struct rpc *rpc)
         be64_put(body + i * NUMBER_SIZE, (uint64_t)ttl_of(request, arena));
         blob_unref(request->response);
     }
+
     loop_timer_clear(rpc->loop, &renewals->patience);
     http_exchange_set_context(renewals->exchange, NULL);
     http_respond(renewals->exchange, 200, "application/octet-stream",
@@ -63,8 +65,8 @@ static void cancel_rest(struct renewals *renewals)
     }
 }
 
-/* A renewal that waits for its lease to be revoked must not hold up the answers to the others. But if all wait,
- * the node is slow, and they keep their leases from ending only while they stay with it. */
+/* Cancels the renewals that lag behind the others: one that waits for its lease's revocation must not delay the
+ * response. If none has finished, the node is just slow, and they stay queued because that keeps their leases alive. */
 static void on_patience(struct loop *loop, struct loop_timer *timer)
 {
     struct renewals *renewals = CONTAINER(timer, struct renewals, patience);
@@ -89,6 +91,7 @@ static void renew_all(struct peers *peers, struct http_exchange *exchange, struc
     http_exchange_set_context(exchange, renewals);
     loop_timer_set(http_exchange_loop(exchange), &renewals->patience,
                    clock_monotonic() + PEER_LEASE_PATIENCE);
+
     for (size_t i = 0; i < count; i++) {
         struct renewal *renewal = &renewals->items[i];
         etcdserverpb__lease_keep_alive_request__init(&renewal->request);

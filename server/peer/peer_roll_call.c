@@ -1,4 +1,5 @@
-/* The roll call before a change of members (struct node_roll_call). A member counts if it answers two requests:
+/* Checks which members are reachable and up to date, so that a membership change cannot destroy the quorum (struct
+ * node_roll_call). A member counts if it answers two requests:
  *
  *     GET /raft/probing        it runs, and can be reached
  *     GET /downgrade/enabled   its log advances. This is a linearizable read: the answer comes when the member has
@@ -16,9 +17,9 @@
 
 struct roll_call {
     struct peers *peers;
-    struct rpc *rpc; /* NULL: it has been returned */
+    struct rpc *rpc; /* the membership change; NULL once it is back with the node */
     struct raft_ids answered, current;
-    int rounds; /* that have not ended */
+    int rounds; /* how many of the two requests are still under way */
 };
 
 static bool counts(const struct roll_call *call, uint64_t id)
@@ -26,13 +27,14 @@ static bool counts(const struct roll_call *call, uint64_t id)
     return raft_ids_contain(&call->answered, id) && raft_ids_contain(&call->current, id);
 }
 
-/* The node judges the age of connections. */
+/* The callback of cluster_check_strict. A member that counts is reported as connected forever, because the node has
+ * already checked the age of connections. */
 static int64_t connected_for(void *context, uint64_t id)
 {
     return counts(context, id) ? INT64_MAX : -1;
 }
 
-/* Names the members that the change needs in vain. */
+/* Logs each member that the change needs but that did not pass the check. */
 static void log_refusal(const struct roll_call *call, const struct node_roll_call *asked)
 {
     const struct peers *peers = call->peers;
@@ -59,13 +61,15 @@ static void judge(struct roll_call *call, bool is_over)
         rpc_returned(rpc);
         return;
     }
+
     const struct cluster *cluster = call->peers->cluster;
     struct node_roll_call *asked = &rpc->request.roll_call;
-    /* An update needs no URLs here: it comes only if it keeps none of the old ones. */
+    /* An update needs no URLs here: it is checked only if it replaces all of the member's URLs. */
     struct cluster_change change = {.kind = asked->kind, .member.id = asked->member};
     asked->verdict =
         cluster == NULL ? API_ERROR_UNHEALTHY : cluster_check_strict(cluster, &change, connected_for, call);
     if (asked->verdict != API_OK && !is_over) return;
+
     if (asked->verdict != API_OK && cluster != NULL) log_refusal(call, asked);
     asked->state = NODE_ROLL_CALL_DONE;
     call->rpc = NULL;
@@ -110,7 +114,7 @@ void peer_roll_call(struct peers *peers, struct node_request *request)
     call->peers = peers;
     call->rpc = CONTAINER(request, struct rpc, request);
     call->rounds = 2;
-    /* Several election timeouts, and yet a refusal reaches a client that waits for the usual 5 s. */
+    /* This allows several election timeouts, yet a refusal still reaches a client that waits the usual 5 s. */
     int64_t deadline = clock_monotonic() + peers->config.request_timeout / 2;
     peer_round_begin(peers, &probe, BYTES_EMPTY, deadline, call);
     peer_round_begin(peers, &read, BYTES_EMPTY, deadline, call);

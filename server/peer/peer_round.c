@@ -86,6 +86,7 @@ static void ask(struct round_question *question)
         question->client = peer_client(peer, question->url);
         if (question->client == NULL) question->url++;
     }
+
     if (question->client != NULL) {
         send_question(question, peer);
     } else {
@@ -104,10 +105,12 @@ void peer_round_begin(struct peers *peers, const struct peer_round_kind *kind, s
     round->context = context;
     round->deadline = deadline;
     buf_append(&round->body, body.data, body.size);
+
     LIST_FOREACH (peer, &peers->list, link)
         if (peers->cluster != NULL && cluster_member(peers->cluster, peer->id) != NULL)
             round->questions[round->count++] = (struct round_question){.round = round, .member_id = peer->id};
     LIST_INSERT_HEAD(&peers->rounds, round, link);
+
     round->waiting = round->count + 1;
     for (size_t i = 0; i < round->count; i++) ask(&round->questions[i]);
     finish_one(round);

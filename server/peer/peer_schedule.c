@@ -1,5 +1,5 @@
-/* Asks all members whose turn it is to defragment or back up (cluster/schedule.h), with GET /members/turns and
- * numbers in JSON. */
+/* Coordinates automatic defragmentation and backups, so that members take turns (cluster/schedule.h). The leader
+ * sends GET /members/turns to all members; question and answer are JSON objects of numbers. */
 #include "server/peer/peer_internal.h"
 
 #include "cluster/json_reader.h"
@@ -106,6 +106,7 @@ static bool take(void *context, uint64_t member_id, int status, struct bytes bod
         answer.reply = SCHEDULE_UNSUPPORTED;
     else if (status != 0 && status != 409)
         return false;
+
     round->answers[round->count++] = answer;
     return true;
 }
@@ -154,6 +155,7 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers)
         http_error(exchange, 409, "a newer leader has already made this request");
         return;
     }
+
     struct schedule_numbers numbers = {
         .defragmenting = answer.is_defragmenting,
         .backing_up = answer.is_backing_up,

@@ -1,9 +1,9 @@
-/* Asks another member what it knows of this one's past (node/fence.c), with GET /members. Any etcd answers with
- * its members; ours add their origin in a header. The node wants this whenever messages of that member wait, so
- * a question that fails is not repeated here.
+/* Asks a peer whether it has seen this member run before, which reveals that this member has lost its data
+ * (node/fence.c). The request is GET /members; cetcd adds its origin in a header. The node asks again while that
+ * peer's messages are waiting, so a failed request is not retried here.
  *
- * etcd's protocol also works if only one of two members can open connections. So a member that goes on sending,
- * but cannot be asked, counts after a while as one that knows nothing. */
+ * etcd's protocol also works if only one of two members can open connections. So a peer that keeps sending but
+ * cannot be reached is eventually treated as knowing nothing. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
@@ -15,7 +15,7 @@
 
 enum { FAILURES_MAX = 3 };
 
-/* The answer on its way to the node. */
+/* A task that carries the peer's answer to the node. */
 struct answer {
     struct engine_task task;
     uint64_t id;
@@ -31,7 +31,7 @@ static void tell_node(struct engine *engine, struct node *node, struct engine_ta
     free(answer);
 }
 
-/* `view` is NULL if the member did not answer. */
+/* Passes the peer's answer to the node. `view` is NULL if the peer did not answer. */
 static void report(const struct peer *peer, const struct node_peer_view *view)
 {
     if (peer->peers->closed) return;
@@ -90,7 +90,7 @@ static void succeed(struct peer *peer, struct bytes body)
             view.has_started = cluster_member_is_published(&members[i]);
         if (!members[i].is_learner && view.voter_count < CLUSTER_MEMBERS_MAX)
             view.voters[view.voter_count++] = members[i].id;
-        /* It must be heard by all voters, and its log may name none of them. */
+        /* A healing member must reach all voters, and its own log may name none of them. */
         if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);
     }
@@ -99,7 +99,7 @@ static void succeed(struct peer *peer, struct bytes body)
     report(peer, &view);
 }
 
-/* A proxy between the members that does not pass on this path will never tell more. */
+/* A status below 500 counts as an answer: a proxy that blocks this path would never give a better one. */
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer *peer = http1_client_request_context(request);

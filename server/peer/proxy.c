@@ -74,6 +74,7 @@ static bool is_excepted(char *item, const char *host, const char *port, const st
     char *item_host = NULL, *item_port = NULL;
     bool is_network, matches = is_in_network(item, ip, &is_network);
     if (is_network) return matches;
+
     struct error *error = address_split(item, &item_host, &item_port);
     const char *name = error == NULL ? item_host : item;
     struct ip item_ip = ip_of(name);
@@ -82,13 +83,14 @@ static bool is_excepted(char *item, const char *host, const char *port, const st
         matches = matches && ip->is_valid && same_bits(ip, &item_ip, 128);
     else
         matches = matches && *name != '\0' && is_in_domain(name, host);
+
     error_free(error);
     free(item_host);
     free(item_port);
     return matches;
 }
 
-/* An item "*" matches every host. */
+/* Whether any item of the NO_PROXY list matches the host and port. "*" matches every host. */
 static bool is_in_list(const char *list, const char *host, const char *port, const struct ip *ip)
 {
     char *copy = mem_strdup(list), *rest = copy, *item;
@@ -169,6 +171,7 @@ struct tunnel_proxy proxy_of_url(const char *url)
     const char *host = strstr(url, "://");
     struct tunnel_proxy proxy = {0};
     if (scheme == NULL) return proxy;
+
     proxy.kind = scheme->kind;
     host = host == NULL ? url : host + 3;
     size_t size = strcspn(host, "/?#");
@@ -178,6 +181,7 @@ struct tunnel_proxy proxy_of_url(const char *url)
         size -= (size_t)(at + 1 - host);
         host = at + 1;
     }
+
     const char *colon = memrchr(host, ':', size), *bracket = memrchr(host, ']', size);
     bool has_port = colon != NULL && (bracket == NULL || colon > bracket);
     proxy.address =

@@ -13,7 +13,8 @@
 
 /* Returns the proxy for a member at "host:port". Free it with tunnel_proxy_deinit. */
 struct tunnel_proxy proxy_for(const char *address, bool is_secure);
-/* The same for the proxy at a URL, which may lack its scheme. Its kind is TUNNEL_NONE if the scheme is unknown. */
+/* Parses the URL of a proxy, which may lack its scheme. The result has the kind TUNNEL_NONE if the scheme is
+ * unknown. */
 struct tunnel_proxy proxy_of_url(const char *url);
 /* Returns the name of a variable whose proxy is ignored because its URL is of an unknown kind, or NULL. */
 const char *proxy_passed_over(void);

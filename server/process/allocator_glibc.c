@@ -15,7 +15,7 @@ void allocator_start(void)
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
 }
 
-/* Large blocks are unmapped, which a lock does not prevent. */
+/* Nothing to do: glibc unmaps large blocks, which also works for locked memory. */
 void allocator_memory_is_locked(void) {}
 
 struct mem_usage allocator_usage(void)

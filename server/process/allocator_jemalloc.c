@@ -11,14 +11,15 @@ const char *malloc_conf =
     "oversize_threshold:0," /* large blocks, too, are returned in the background */
     "thp:never";            /* huge pages waste memory, and a page fault may wait until one is found */
 
-/* Without the thread, memory is only returned during later allocations, so an idle server would keep it. */
+/* Starts jemalloc's background thread. Without it, an idle server would never return free memory. */
 void allocator_start(void)
 {
     bool enabled = true;
     (void)mallctl("background_thread", NULL, NULL, &enabled, sizeof(enabled));
 }
 
-/* The kernel does not discard pages while they are locked. Returns true if they are kept. */
+/* Returns pages to the kernel, unlocking them meanwhile because locked pages cannot be discarded. Returns true on
+ * failure. */
 static bool purge_locked(extent_hooks_t *hooks, void *extent, size_t size, size_t offset, size_t length,
                          unsigned arena)
 {
@@ -43,7 +44,7 @@ void allocator_memory_is_locked(void)
     for (unsigned arena = 0;; arena++) {
         char name[40];
         snprintf(name, sizeof(name), "arena.%u.extent_hooks", arena);
-        if (mallctl(name, NULL, NULL, &hooks, size) != 0) return; /* there are no more */
+        if (mallctl(name, NULL, NULL, &hooks, size) != 0) return; /* past the last arena */
     }
 }
 
@@ -70,5 +71,5 @@ static void append(void *out, const char *text)
 
 void allocator_report(struct buf *out)
 {
-    malloc_stats_print(append, out, "ax"); /* without single arenas and locks */
+    malloc_stats_print(append, out, "ax"); /* "ax" omits the details of each arena and mutex */
 }

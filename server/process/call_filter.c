@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-/* A sanitizer stops the threads with ptrace to search for leaks. gcc and clang tell of it in different ways. */
+/* AddressSanitizer needs ptrace to search for leaks. gcc and clang announce it with different macros. */
 #if defined(__SANITIZE_ADDRESS__)
 #define NEEDS_PTRACE
 #elif defined(__has_feature)
@@ -23,14 +23,14 @@
 #endif
 #endif
 
-/* With the variants of other processors and of other versions of glibc, libuv, OpenSSL and the modules that resolve
- * names. Names that this processor or this libseccomp lacks are passed over. */
+/* The allowed system calls, including the variants of other architectures and library versions. Names that this
+ * architecture or libseccomp does not know are skipped. */
 static const char allowed[] =
     /* memory */
     "brk madvise membarrier mincore mlock mlock2 mlockall mmap mmap2 mprotect mremap msync munlock "
     "munlockall munmap "
     "get_mempolicy map_shadow_stack "
-    /* threads, signals and the end */
+    /* threads, signals and exiting */
     "exit exit_group futex futex_time64 futex_waitv get_robust_list set_robust_list set_tid_address rseq "
     "arch_prctl prctl "
     "set_thread_area set_tls cacheflush sched_yield sched_getaffinity sched_setaffinity sched_getparam "
@@ -114,7 +114,8 @@ enum {
     BINARY_TREE = 2
 };
 
-/* The handler has to put the call's result into a register. Elsewhere such a call only fails. */
+/* To report a call, the SIGSYS handler must set its result register. On other architectures the call fails
+ * unreported. */
 #if defined(__x86_64__)
 #define SET_RESULT(context, result) ((context)->uc_mcontext.gregs[REG_RAX] = (result))
 #define ALARM                       SCMP_ACT_TRAP
@@ -144,7 +145,7 @@ static void on_trap(int number, siginfo_t *info, void *context)
         SET_RESULT((ucontext_t *)context, -EPERM);
         return;
     }
-    /* Somebody has sent it, or it is another filter's. */
+    /* This SIGSYS came from another process or another filter, so take the default action. */
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -159,6 +160,7 @@ static int add_names(scmp_filter_ctx filter)
         if (number != __NR_SCMP_ERROR) failure = seccomp_rule_add(filter, SCMP_ACT_ALLOW, number, 0);
     }
     free(names);
+
     for (size_t i = 0; i < ALARMING && failure == 0; i++) {
         alarming_numbers[i] = seccomp_syscall_resolve_name(alarming[i]);
         if (alarming_numbers[i] != __NR_SCMP_ERROR)
@@ -167,8 +169,8 @@ static int add_names(scmp_filter_ctx filter)
     return failure;
 }
 
-/* clone3 has its flags where no filter sees them, so glibc is made to fall back on clone. A child of vfork has no signal
- * handlers, and would die at its execve. Of ioctl, only questions about a socket, a link or a terminal are allowed. */
+/* Allows clone without namespaces or vfork, and a few harmless ioctls. clone3 stays refused because a filter cannot
+ * read its flags; glibc then uses clone. A child of vfork has no signal handlers, and would die at its execve. */
 static int add_arguments(scmp_filter_ctx filter)
 {
     static const scmp_datum_t requests[] = {FIONBIO, FIONREAD,     FIOCLEX,    TIOCOUTQ,
@@ -205,12 +207,14 @@ struct error *call_filter_enforce(void (*on_alarming)(const char *name))
         return error_new(ERROR_INVALID, "the service's system call filter blocks seccomp");
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
     if (filter == NULL) return error_system(ENOSYS, "seccomp");
+
     tell = on_alarming;
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, BINARY_TREE);
     /* Before Linux 5.16, a filter would also turn on a costly defence against speculation. */
     if (seccomp_api_get() >= LEVEL_WITH_SSB) (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
+
     int failure = add_names(filter);
     if (failure == 0) failure = add_arguments(filter);
     if (failure == 0)

@@ -5,12 +5,12 @@
 
 #include "base/error.h"
 
-/* Call this before the first event loop is made. libuv 1.45 and later give each loop an io_uring, and abort if its calls
- * are refused later. The filter cannot allow these, because a ring would bypass it. So no ring is made at all. */
+/* Keeps libuv from using io_uring, which would bypass the filter. Call it before creating the first event loop:
+ * libuv 1.45 and later give each loop a ring, and abort if its calls are refused later. */
 void call_filter_prepare(bool will_enforce);
 
-/* `on_alarming` runs in a signal handler, perhaps in a forked process, for the calls that no library makes in good faith,
- * such as execve. The name is static. Fails if the kernel has no seccomp. */
+/* Installs the filter; fails if the kernel has no seccomp. Calls that suggest an attack, such as execve, are
+ * reported to `on_alarming` with a static name. It runs in a signal handler, perhaps in a forked process. */
 struct error *call_filter_enforce(void (*on_alarming)(const char *name)) __attribute__((warn_unused_result));
 
 #endif

@@ -15,9 +15,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A request comes with a socket for its answer. That is an errno, 0 or NOT_ALLOWED, and comes with the file that was opened. */
+/* A message to the broker. It carries a socket on which the broker answers with 0, an errno or NOT_ALLOWED, and with
+ * the descriptor of the file if it opened one. */
 struct request {
-    struct path_call call; /* its pointers are void */
+    struct path_call call; /* its pointers are not valid in the other process */
     char path[PATH_MAX], to[PATH_MAX];
     int answer;
 };
@@ -34,7 +35,7 @@ static struct {
 
 /* ---- names ---- */
 
-/* From the root, without "//" and "/./". No file system is asked. */
+/* Returns the absolute path without "//" and "/./", as a new string. It does not touch the file system. */
 static char *normalize(const char *path)
 {
     char *whole = mem_printf("%s/%s", path[0] == '/' ? "" : broker.working_folder, path), *end = whole;
@@ -82,7 +83,7 @@ union attachment {
     char room[CMSG_SPACE(sizeof(int))];
 };
 
-/* With a descriptor, unless that is -1. */
+/* Sends a message, and attaches `descriptor` unless that is -1. */
 static bool send_with(int socket, void *data, size_t size, int descriptor)
 {
     union attachment attachment = {.room = {0}};
@@ -122,12 +123,14 @@ static void *answer(void *context)
     call.to = request->to;
     call.flags |= O_NOCTTY;
     call.mode &= ACCESSPERMS;
+
     int status = NOT_ALLOWED, file = -1;
     if (file_broker_covers(&call)) {
         int result = path_call_make(&call);
         status = result < 0 ? errno : 0;
         if (call.operation == PATH_OPEN) file = result;
     }
+
     send_with(request->answer, &status, sizeof(status), file);
     if (file >= 0) close(file);
     close(request->answer);
@@ -155,7 +158,7 @@ struct error *file_broker_start(void)
 
 /* ---- the member ---- */
 
-/* Waits until the broker has closed the file, too, because a lock on it lasts until then. */
+/* Receives the answer, then waits until the broker has closed its copy of the file, which would keep a lock alive. */
 static bool await_answer(int socket, int *status, int *file)
 {
     char nothing;
@@ -170,17 +173,19 @@ bool file_broker_ask(const struct path_call *call, int *result)
     if (broker.socket < 0 || strlen(call->path) >= PATH_MAX || strlen(call->to) >= PATH_MAX) return false;
     memcpy(request.path, call->path, strlen(call->path));
     memcpy(request.to, call->to, strlen(call->to));
+
     *result = -1;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return true;
     bool is_sent = send_with(broker.socket, &request, sizeof(request), ends[1]);
     close(ends[1]);
     bool is_answered = is_sent && await_answer(ends[0], &status, &file);
     close(ends[0]);
-    waitpid(broker.process, NULL, WNOHANG); /* if it was killed, its spare has answered */
+    waitpid(broker.process, NULL, WNOHANG); /* reap a killed broker; its spare takes over */
 
-    /* It was killed during this call, which may have taken effect. */
+    /* The broker was killed during this call, which may have taken effect. */
     if (is_sent && !is_answered && status == NOT_ALLOWED) status = EIO;
     if (status == 0) *result = call->operation == PATH_OPEN ? file : 0;
-    errno = status > 0 ? status : EMFILE; /* if no descriptor was free for the file */
+    /* EMFILE applies if the file was opened, but no descriptor was free to receive it. */
+    errno = status > 0 ? status : EMFILE;
     return status != NOT_ALLOWED;
 }

@@ -1,10 +1,11 @@
-/* file_broker: a process outside the confinement, etcd-files, that opens, renames and removes files in a few places.
+/* file_broker: a helper process outside the sandbox, etcd-files, that opens, renames and removes files for the
+ * member under a few path prefixes. Requests and open files pass over a unix socket.
  *
- * A rule of Landlock holds for an inode. But volumes for backups and logs are mounted late, mounted again or replaced under a
- * member that runs, at any level of their path. The broker goes by names, so it follows all that, and the member needs no right
- * to the folders above. The member cannot make symbolic links, so it cannot lead a name elsewhere.
+ * Landlock's rules apply to inodes, but volumes for backups and logs may be mounted or replaced while the member
+ * runs. The broker checks names instead, so it follows such changes, and the member needs no rights to the folders
+ * above. The member cannot create symbolic links there, so it cannot redirect a name.
  *
- * Each call has a thread of its own there: a volume that hangs delays no other. The broker ends with the member. */
+ * The broker uses a thread for each request, so a hung volume delays no other. It exits with the member. */
 #ifndef SERVER_PROCESS_FILE_BROKER_H
 #define SERVER_PROCESS_FILE_BROKER_H
 
@@ -13,15 +14,15 @@
 
 #include <stdbool.h>
 
-/* Allows the paths that begin with this text, and making the folders on the way. End it with '/' for a folder. Returns the text
- * as a path from the root. */
+/* Allows the paths with this prefix, and creating their parent folders. End it with '/' to name a folder. Returns
+ * the prefix as an absolute path. */
 const char *file_broker_allow(const char *beginning);
-/* Call it after those, and before any thread. Does nothing if nothing is allowed. */
+/* Forks the broker, unless no path is allowed. Call it after file_broker_allow, and before starting any thread. */
 struct error *file_broker_start(void) __attribute__((warn_unused_result));
 /* Whether the paths of this call are allowed. Asks neither the broker nor a file system. Any thread. */
 bool file_broker_covers(const struct path_call *call);
-/* Returns false if the broker may not make the call, or was killed together with its spare (base/child.h).
- * Otherwise sets the result and errno. Any thread. */
+/* Has the broker make the call, and sets *result and errno. Returns false if the path is not allowed, or if the
+ * broker and its spare (base/child.h) were both killed. Any thread. */
 bool file_broker_ask(const struct path_call *call, int *result);
 
 #endif

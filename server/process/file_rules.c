@@ -16,7 +16,7 @@
 #include <sys/statfs.h>
 #include <unistd.h>
 
-/* The kernel's interface. A release is built with the headers of a kernel that is older than Landlock. */
+/* Landlock's constants, repeated here because releases are built with kernel headers that lack them. */
 enum { ASK_VERSION = 1, RULE_PATH_BENEATH = 1, VERSION_WITH_REFER = 2, VERSION_WITH_TRUNCATE = 3 };
 enum {
     EXECUTE = 1 << 0,
@@ -46,7 +46,7 @@ struct __attribute__((packed)) path_beneath {
 /* A file that the rules are meant to allow. */
 struct sample {
     char *path;
-    bool is_created; /* otherwise it is only read */
+    bool is_created; /* the trial creates the file; otherwise it only reads it */
     bool is_refused;
 };
 
@@ -99,7 +99,7 @@ struct error *file_rules_enforce(struct file_rules *rules)
 
 /* ---- the trial ---- */
 
-/* Takes over `path`. */
+/* Adds a file for the trial to open, and takes ownership of `path`. */
 static void add_sample(struct file_rules *rules, char *path, bool is_created)
 {
     rules->samples = mem_realloc(rules->samples, (rules->sample_count + 1) * sizeof(*rules->samples));
@@ -108,7 +108,7 @@ static void add_sample(struct file_rules *rules, char *path, bool is_created)
     sample->path = path;
 }
 
-/* Opening a pipe or a device could have an effect. */
+/* Adds a file for the trial to read, but only a regular one: opening a pipe or a device could have side effects. */
 static void add_sample_to_read(struct file_rules *rules, const char *path)
 {
     struct stat status;
@@ -125,7 +125,7 @@ static bool is_refused(const struct sample *sample)
     return sample->is_created && unlink(sample->path) != 0 && errno == EACCES;
 }
 
-/* The rules hold only for this thread, and end with it. Returns a struct error. */
+/* The trial's thread, to which alone the rules apply. Returns a struct error, or NULL. */
 static void *run_trial(void *context)
 {
     struct file_rules *rules = context;
@@ -154,7 +154,7 @@ struct error *file_rules_try(struct file_rules *rules)
 
 /* ---- paths ---- */
 
-/* These file systems may make a new inode whenever a name is looked up, and a rule for the old one no longer matches. */
+/* Whether the path is on a file system that may create a new inode at each lookup, so that a rule stops matching. */
 static bool has_passing_inodes(const char *path)
 {
     static const uint32_t types[] = {
@@ -172,7 +172,8 @@ static bool has_passing_inodes(const char *path)
     return false;
 }
 
-/* Where a rule for `path` must be put to last: there, or on the root of its mount, which keeps its inode. */
+/* Returns where to attach the rule for `path`: the path itself, or the root of its mount if only that has a stable
+ * inode. */
 static char *find_anchor(const char *path)
 {
     char *anchor = has_passing_inodes(path) ? realpath(path, NULL) : NULL;
@@ -189,7 +190,7 @@ static char *find_anchor(const char *path)
     return anchor;
 }
 
-/* Returns whether the path exists. */
+/* Adds a rule. Returns false if the path does not exist. */
 static bool allow(struct file_rules *rules, const char *path, uint64_t rights)
 {
     struct stat status;
@@ -207,7 +208,7 @@ static bool allow(struct file_rules *rules, const char *path, uint64_t rights)
     return true;
 }
 
-/* The path from the root, without links; what does not exist is kept as it is written. */
+/* Returns the absolute path with symbolic links resolved. Parts that do not exist stay as written. */
 static char *resolve(const char *path)
 {
     char *target = fs_follow_links(fs_real(), path), *real = realpath(target, NULL),
@@ -254,7 +255,7 @@ void file_rules_read_linked(struct file_rules *rules, const char *path)
     free(target);
 }
 
-/* Such as /opt, /var/lib or /home/USER: nobody replaces these under a service. */
+/* Allows reading the top-level folder above `folder`, such as /opt, /var/lib or /home/USER, which nobody replaces. */
 static void read_top_folder(struct file_rules *rules, const char *folder)
 {
     char *top = resolve(folder), *end = strchrnul(top + 1, '/');
@@ -285,13 +286,13 @@ void file_rules_write(struct file_rules *rules, const char *folder)
     allow_nearest(rules, folder, WRITING);
 }
 
-/* etcd checks a folder with a file of the same name. */
+/* The file is named .touch, like the one with which etcd tests a folder. */
 void file_rules_expect_writing(struct file_rules *rules, const char *folder)
 {
     add_sample(rules, mem_printf("%s/.touch", folder), true);
 }
 
-/* A file is replaced by a copy beside it. */
+/* For a link to a file, the file's whole folder is allowed, because files are replaced by renaming a copy. */
 void file_rules_write_linked(struct file_rules *rules, const char *folder)
 {
     DIR *listing = opendir(folder);

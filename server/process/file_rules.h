@@ -1,10 +1,11 @@
-/* file_rules: limits which files the process may read and write, with Landlock. No file may be executed. Folders may be
- * listed everywhere, and files that are open stay usable.
+/* file_rules: limits which files the process may read and write, with Landlock. Create a rule set, add paths, try
+ * it, then enforce it. No file may be executed. All folders may be listed, and files that are already open stay
+ * usable.
  *
- * A rule holds for an inode and all below it, not for a name. file_broker.h is for places that must be found by name.
- * On file systems whose inodes do not last, such as 9p and FUSE, it holds for the whole mount.
+ * A rule applies to an inode and everything below it, not to a name; file_broker.h handles paths whose inodes
+ * change. On file systems without stable inodes, such as 9p and FUSE, a rule covers the whole mount.
  *
- * None of them fails: what cannot be allowed cannot be opened either. */
+ * Adding a rule never fails: a path that cannot be allowed could not be opened anyway. */
 #ifndef SERVER_PROCESS_FILE_RULES_H
 #define SERVER_PROCESS_FILE_RULES_H
 
@@ -12,32 +13,34 @@
 
 struct file_rules;
 
-/* Fails if the kernel has no Landlock, or that of Linux 5.13 to 5.18, which forbids moving a file to another folder. */
+/* Creates an empty rule set. Fails without Landlock, and on Linux 5.13 to 5.18, where it forbids moving files
+ * between folders. */
 struct error *file_rules_new(struct file_rules **rules) __attribute__((warn_unused_result));
 void file_rules_free(struct file_rules *rules);
 
-/* A file or a whole folder that stays where it is. Nothing is allowed if it does not exist. */
+/* Allows reading a file or a whole folder. Does nothing if the path does not exist. */
 void file_rules_read(struct file_rules *rules, const char *path);
-/* The folder of the file to which this path leads. */
+/* Allows reading the folder that holds the file, after following symbolic links. */
 void file_rules_read_linked(struct file_rules *rules, const char *path);
-/* A file that may be replaced, as may any folder or link on its way: all below the system's folder that holds it. */
+/* Allows reading a file that may be replaced, even with its folders, as certificates are. The rule covers the
+ * top-level folder above it, such as /opt. */
 void file_rules_read_renewed(struct file_rules *rules, const char *path);
 
-/* A folder that stays where it is. If it does not exist, the nearest one above it that does. */
+/* Allows writing in a folder, or in its nearest existing ancestor if it does not exist. */
 void file_rules_write(struct file_rules *rules, const char *folder);
-/* The places to which the symbolic links in this folder lead. */
+/* Allows writing to the targets of the symbolic links in this folder. */
 void file_rules_write_linked(struct file_rules *rules, const char *folder);
-/* Only to remove it, and other empty folders in and below the folder above it. */
+/* Allows removing this folder, and with it any empty folder below its parent. */
 void file_rules_remove_folder(struct file_rules *rules, const char *path);
 
 /* The folders that may be written, separated by commas. */
 const char *file_rules_writable(struct file_rules *rules);
 /* Adds a folder in which file_rules_try creates and removes a file. */
 void file_rules_expect_writing(struct file_rules *rules, const char *folder);
-/* Enforces the rules on a thread of its own, which uses those folders and reads the files that rules were made for. Fails
- * if the rules refuse what works without them. */
+/* Tests the rules on a temporary thread, which writes in the expected folders and reads the allowed files. Fails if
+ * the rules refuse an access that works without them. */
 struct error *file_rules_try(struct file_rules *rules) __attribute__((warn_unused_result));
-/* For this thread and all that it starts later, for ever. */
+/* Applies the rules irreversibly to this thread and to all that it starts later. */
 struct error *file_rules_enforce(struct file_rules *rules) __attribute__((warn_unused_result));
 
 #endif

@@ -26,7 +26,7 @@ static void act_by_default(int number, siginfo_t *info, void *context)
 {
     (void)context;
     if (!signals_is_own_fault(number, info)) signals_end_by(number);
-    (void)signal(number, SIG_DFL); /* it fails again, and the kernel dumps the core */
+    (void)signal(number, SIG_DFL); /* the fault repeats, and the kernel dumps core */
 }
 
 /* Process 1 ignores SIGXCPU, as etcd does. */

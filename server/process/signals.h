@@ -13,9 +13,9 @@ void signals_prepare(void);
 /* Sets a handler, unless the signal is ignored or has one already, such as a sanitizer's. */
 void signals_catch(int number, void (*handler)(int number, siginfo_t *info, void *context));
 
-/* The following are safe in a handler. */
+/* ---- safe in a signal handler ---- */
 
-/* Whether the process has failed, rather than been sent the signal. */
+/* Whether the signal comes from a fault or an abort in this process, and not from outside. */
 bool signals_is_own_fault(int number, const siginfo_t *info);
 /* Ends the process by this signal. Process 1 cannot do that, and exits with status 2, as etcd does. */
 void signals_end_by(int number) __attribute__((noreturn));

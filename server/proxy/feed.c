@@ -9,7 +9,7 @@
 
 enum { EVENTS_FIELD = 11 }; /* of WatchResponse */
 
-/* A range with its feeds. */
+/* A watched key range, and the feeds that serve it. */
 struct span {
     struct buf name; /* key and range_end */
     LIST_HEAD(, feed) feeds;
@@ -29,7 +29,7 @@ struct feed {
     struct feed_readers readers;
     bool is_serving;            /* a message is being delivered to the readers */
     struct feed_reader *cursor; /* the next reader that receives it */
-    UT_hash_handle by_token;    /* in feed_request_progress */
+    UT_hash_handle by_token;    /* used by feed_request_progress to ask once per token */
 };
 
 struct feeds {
@@ -84,7 +84,7 @@ bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_e
 
 static void on_event(void *context, struct client_event *event);
 
-/* start: a revision; 0: from now on. */
+/* Starts a watch on a member for the reader's range, from revision `start`, or from now if that is 0. */
 static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *reader, int64_t start)
 {
     struct feed *feed = mem_zalloc(1, sizeof(*feed));
@@ -96,6 +96,7 @@ static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *read
     feed->next = start;
     TAILQ_INIT(&feed->readers);
     LIST_INSERT_HEAD(&feed->span->feeds, feed, of_span);
+
     const struct client_watch_options options = {
         .key = reader->key,
         .range_end = reader->range_end,
@@ -268,7 +269,8 @@ static bool may_go_on(const struct feed_reader *reader, const struct feed *feed,
     return error != NULL && proxy_is_about_user(error) && !has_token_of(reader, feed);
 }
 
-/* canceled: the member's last response; NULL: the stream failed with `error`. */
+/* Detaches all readers of a feed that has ended, and moves or ends each. `canceled` is the member's last response,
+ * or NULL if the stream failed with `error`. */
 static void end_readers(struct feed *feed, const Etcdserverpb__WatchResponse *canceled,
                         const struct client_error *error)
 {
@@ -308,12 +310,13 @@ static void serve(struct feed *feed, Etcdserverpb__WatchResponse *response)
     else
         on_progress(feed, response);
     feed->is_serving = false;
+
     const struct feed_reader *first = TAILQ_FIRST(&feed->readers); /* a new feed has no others */
     if (first == NULL)
         stop(feed);
     else if (starts_later)
         replace(feed, feed_new(feed->feeds, first, 0));
-    else if (response->created && feed->next > first->next_revision) /* the present has passed its start */
+    else if (response->created && feed->next > first->next_revision) /* the feed began too late */
         replace(feed, feed_new(feed->feeds, first, first->next_revision));
     else if (feed->is_live)
         merge(feed);
@@ -327,7 +330,7 @@ static void on_event(void *context, struct client_event *event)
         end_readers(feed, NULL, event->error);
         free(feed->token);
         free(feed);
-    } else if (feed->span != NULL) { /* else it has been stopped */
+    } else if (feed->span != NULL) { /* a stopped feed ignores responses */
         if (response->canceled)
             on_canceled(feed, response);
         else
@@ -374,10 +377,10 @@ void feed_leave(struct feed_reader *reader)
     if (TAILQ_EMPTY(&feed->readers) && !feed->is_serving) stop(feed);
 }
 
-/* The answer reaches all feeds of a stream, so one request for each is enough. */
+/* A member's progress response reaches all feeds on a stream, so one request per stream is enough. */
 void feed_request_progress(struct feed_reader *const *readers, size_t count)
 {
-    struct feed *asked[2] = {NULL, NULL}, *found; /* by requires_leader */
+    struct feed *asked[2] = {NULL, NULL}, *found; /* two hash tables, indexed by requires_leader */
     for (size_t i = 0; i < count; i++) {
         struct feed *feed = readers[i]->feed;
         if (feed == NULL) continue;
@@ -422,11 +425,12 @@ struct blob *feed_encode(struct feed_reader *reader, struct feed_message *messag
     unsigned form = reader->prev_kv * 4U + reader->no_put * 2U + reader->no_delete;
     struct blob *events;
     if (response->events[0]->kv->mod_revision < reader->next_revision) {
-        events = encode(reader, response); /* it has seen the first of them */
+        events = encode(reader, response); /* the reader has seen some events, so it cannot share */
     } else {
         if (message->forms[form] == NULL) message->forms[form] = encode(reader, response);
         events = blob_ref(message->forms[form]);
     }
+
     int64_t last = response->events[response->n_events - 1]->kv->mod_revision;
     if (last >= reader->next_revision) reader->next_revision = last + 1;
     if (events->size > 0) return events;

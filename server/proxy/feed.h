@@ -57,16 +57,15 @@ struct feed_reader_handler {
 
 TAILQ_HEAD(feed_readers, feed_reader);
 
-/* The owner embeds it and fills the first part. */
+/* One client watch, as a feed sees it. Its owner embeds this struct and sets the public fields. */
 struct feed_reader {
     const struct feed_reader_handler *handler;
     struct bytes key, range_end; /* with the prefix of --namespace; borrowed */
-    const char *token;           /* borrowed */
+    const char *token;           /* the client's auth token, or NULL; borrowed */
     int64_t next_revision;       /* 0: from now on */
     bool prev_kv, no_put, no_delete;
-    bool
-        requires_leader; /* it ends when its member has no leader, and shares no feed with readers that wait */
-    bool is_created;     /* the client has received the created response */
+    bool requires_leader; /* the watch ends when its member has no leader */
+    bool is_created;      /* the client has received the created response */
     /* Private to feed.c. */
     struct feed *feed;
     struct feed_readers *list; /* the list that contains it; NULL: it is detached */

@@ -24,7 +24,7 @@ struct forward {
     const struct api_method *method;
     ProtobufCMessage *request; /* decoded, without the prefix; NULL: it was not needed */
     struct client_relay *relay;
-    struct blob *response; /* of a unary call, until the status arrives */
+    struct blob *response; /* a unary call's response, held until its status arrives */
     enum answer_kind kind;
     struct bytes sent;   /* the encoded request, if it waits or may have to be repeated */
     size_t tries;        /* attempts that met a member that was behind */
@@ -43,7 +43,7 @@ static bool concerns_keys(const struct forward *forward)
            is_of(forward, "v3lockpb.Lock") || is_of(forward, "v3electionpb.Election");
 }
 
-/* Messages of the Auth service are never encoded anew, which would change names with a zero byte. */
+/* Whether the call's keys must be rewritten for --namespace. */
 static bool has_prefix(const struct forward *forward)
 {
     return proxy_of(forward->call)->prefix.size > 0 && !is_of(forward, "etcdserverpb.Auth");
@@ -90,7 +90,7 @@ static void on_message(void *context, struct bytes message)
     }
 }
 
-/* response: NULL when the call failed. A failed write may have taken effect nevertheless. */
+/* Updates the read cache after a call. `response` is NULL if it failed; a failed write may still have taken effect. */
 static void update_cache(const struct forward *forward, const struct blob *response)
 {
     struct read_cache *cache = proxy_of(forward->call)->cache;
@@ -139,7 +139,7 @@ static void on_end(void *context, const struct client_error *error)
     forward->relay = NULL;
     forward->response = NULL;
     if (forward->is_cached) update_cache(forward, response);
-    (void)proxy_has_users(forward->call); /* from here on, when this was AuthEnable */
+    (void)proxy_has_users(forward->call); /* clears the caches again, in case this was AuthEnable */
     if (error != NULL || response == NULL) {
         blob_unref(response);
         proxy_finish(forward->call, error);
@@ -165,7 +165,7 @@ static bool answer_as_owner(const struct forward *forward)
     return response != NULL;
 }
 
-/* The same for a serializable read in the cache. */
+/* Answers a serializable read from the cache. Returns false when the call has to be forwarded. */
 static bool answer_from_cache(const struct forward *forward)
 {
     struct proxy *proxy = proxy_of(forward->call);
@@ -188,7 +188,8 @@ static void start(struct forward *forward, struct bytes message)
                                         message, &options, &relay_handler, forward);
 }
 
-/* A response that cannot be asked for again needs its room in advance. */
+/* Forwards the call once the client's connection has buffer space for the response. Only responses that cannot be
+ * requested again need to reserve it. */
 static void start_when_there_is_room(struct forward *forward, struct bytes message)
 {
     size_t reserve = forward->id == API_METHOD_RANGE_STREAM ? STREAM_RESERVE : 0;
@@ -222,6 +223,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     forward->method = api_method(forward->id);
     grpc_call_set_context(call, forward);
     if (forward->id == API_METHOD_MEMBER_LIST && registry_answers(proxy->registry, call)) return;
+
     bool may_answer = !proxy_has_users(call) && concerns_keys(forward);
     forward->is_cached = may_answer && !proxy->keeps_order;
     bool uses_caches = forward->is_cached || (may_answer && proxy->leasing != NULL);
@@ -230,11 +232,13 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
         if (forward->request == NULL) return;
     }
     forward->kind = answer_kind_of(forward->id, forward->request);
+
     if (uses_caches) {
         if (is_read(forward) && (answer_as_owner(forward) || answer_from_cache(forward))) return;
         read_cache_on_write(proxy->cache, forward->request);
     }
-    /* A read whose answer may be cached goes on in the canonical encoding: etcd answers one with an empty
+
+    /* A read whose response may be cached is re-encoded canonically, because etcd answers an explicitly empty
      * range_end with all later keys. */
     if (has_prefix(forward) || (is_read(forward) && forward->is_cached))
         start_under_prefix(forward, proxy->prefix, message);

@@ -23,16 +23,16 @@
 /* Members count the guards as operations of the transaction. Many small writes share one guard for the range
  * from the first key to the last. */
 enum { GUARDS_MAX = 16 };
-enum { OWNERS_MAX = 128 }; /* that are asked at a time, for each guard */
+enum { OWNERS_MAX = 128 }; /* the most owners that are asked at once for one guard */
 
 static const int64_t first_pause = 100 * MILLISECOND, last_pause = 1 * SECOND;
 
 struct guard {
     struct bytes from, range_end;
-    int64_t tenure; /* in which this proxy owns the key; 0: none */
+    int64_t tenure; /* the revision since which this proxy owns the key; 0: it does not */
 };
 
-/* Allocated in the call's arena. It holds a reference to the call until it is answered. */
+/* The state of one write, allocated in the call's arena. It holds a reference to the call until it is answered. */
 struct guarded_write {
     struct grpc_call *call;
     enum api_method_id id;
@@ -40,8 +40,8 @@ struct guarded_write {
     struct guard guards[GUARDS_MAX];
     size_t guard_count;
     bool is_joined;           /* guards[0] is the range of all writes */
-    struct client_call *sent; /* NULL: it waits for owners */
-    bool has_room;            /* for its response; otherwise it has not begun */
+    struct client_call *sent; /* the transaction in flight; NULL while waiting for owners */
+    bool has_room;            /* buffer space for the response is reserved, so the write has begun */
     struct leasing_waiter waiter;
     int64_t pause;
 };
@@ -61,7 +61,7 @@ static struct bytes end_of(const struct guard *guard, struct arena *arena)
     return bytes_of(next, guard->from.size + 1);
 }
 
-/* The smallest range that contains both. */
+/* Returns the smallest range that contains both guards. */
 static struct guard join(const struct guard *a, const struct guard *b, struct arena *arena)
 {
     struct bytes a_end = end_of(a, arena), b_end = end_of(b, arena);
@@ -112,13 +112,13 @@ static void guard_operations(struct guarded_write *write, Etcdserverpb__RequestO
 {
     for (size_t i = 0; i < count; i++)
         if (operations[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET)
-            guard_request(write, &operations[i]->request_put->base); /* all kinds are messages */
+            guard_request(write, &operations[i]->request_put->base); /* any member of the union will do */
 }
 
 /* ---- the transaction ---- */
 
-/* A transaction of many writes without comparisons needs no transaction of its own within the guarded one, so
- * that it may be as large as the members allow. */
+/* Whether the client's operations can go directly into the guarded transaction. Without the nesting, a large
+ * transaction may have as many operations as the members allow. */
 static bool is_flat(const struct guarded_write *write)
 {
     return write->id == API_METHOD_TXN && write->is_joined &&
@@ -155,7 +155,8 @@ static Etcdserverpb__RequestOp *new_read(struct arena *arena, ProtobufCBinaryDat
     return operation;
 }
 
-/* Adds "the owner of the key was created before ours, or there is none", and the reads. */
+/* Adds a guard to the transaction: the comparison that no other proxy owns its keys, and the reads for both
+ * outcomes. */
 static void add_to(Etcdserverpb__TxnRequest *txn, const struct leasing *leasing, const struct guard *guard,
                    struct arena *arena)
 {
@@ -186,11 +187,13 @@ static void send_guarded(struct guarded_write *write)
     Etcdserverpb__Compare *compares[GUARDS_MAX];
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     const Etcdserverpb__TxnRequest *request = (const Etcdserverpb__TxnRequest *)write->request;
+
     txn.compare = compares;
     txn.success = success;
     txn.failure = failure;
     txn.n_success = 1;
     set_write(&itself, write);
+
     for (size_t i = 0; i < write->guard_count; i++) {
         struct guard *guard = &write->guards[i];
         guard->tenure =
@@ -201,6 +204,7 @@ static void send_guarded(struct guarded_write *write)
         txn.success = request->success;
         txn.n_success = request->n_success;
     }
+
     write->sent = leasing_txn(leasing, write->guard_count == 0 ? request : &txn, &options, on_reply, write);
     arena_free(arena);
 }
@@ -226,11 +230,12 @@ static void ask_owners(struct guarded_write *write, const Etcdserverpb__TxnRespo
         const Etcdserverpb__RangeResponse *owners = leasing_found(response, i);
         if (i > 0) all = join(&all, guard, grpc_call_arena(write->call));
         for (size_t k = 0; k < owners->n_kvs; k++) {
-            if (owners->kvs[k]->create_revision <= guard->tenure) continue; /* ours */
+            if (owners->kvs[k]->create_revision <= guard->tenure) continue; /* this proxy is the owner */
             leasing_revoke(leasing, owners->kvs[k], response->header->revision + 1, &options);
             write->waiter.missing++;
         }
     }
+
     write->waiter.from = all.from;
     write->waiter.range_end = all.range_end;
     write->waiter.timer.run = on_timer;
@@ -269,7 +274,7 @@ static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResp
     leasing_give_back_surplus(leasing);
 }
 
-/* The write may have been executed or not, or may be executed later. */
+/* Releases the owned keys of a failed write. Their values are unknown, because the write may still take effect. */
 static void give_back_all(const struct guarded_write *write)
 {
     for (size_t i = 0; i < write->guard_count; i++)
@@ -277,12 +282,13 @@ static void give_back_all(const struct guarded_write *write)
             leasing_give_back(leasing_of(write), write->guards[i].from, write->guards[i].tenure + 1);
 }
 
-/* The response to the write alone, with the header of the whole; NULL: it is not there. */
+/* Extracts the response to the client's write from that of the guarded transaction. Returns NULL if it is missing. */
 static ProtobufCMessage *response_of(const struct guarded_write *write, Etcdserverpb__TxnResponse *response)
 {
     if (write->guard_count == 0 || is_flat(write)) return &response->base;
     if (response->n_responses == 0) return NULL;
     Etcdserverpb__ResponseOp *inner = response->responses[0];
+
     if (write->id == API_METHOD_PUT &&
         inner->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT) {
         inner->response_put->header = response->header;
@@ -325,6 +331,7 @@ static void on_reply(void *context, struct client_reply *reply)
         on_refused(write, response);
         return;
     }
+
     read_cache_on_write(proxy->cache, write->request);
     if (response == NULL) {
         give_back_all(write);

@@ -17,7 +17,7 @@ struct key_field {
     size_t key;
     size_t range_end;    /* 0: a single key; no message begins with a range_end */
     bool empty_is_first; /* an empty key stands for the smallest key */
-    bool is_name;        /* of a lock or an election, or a prefix; members accept an empty one */
+    bool is_name;        /* the field is a prefix or names a lock or an election, so it may be empty */
 };
 
 #define SINGLE(name, type, key_)                                                                             \

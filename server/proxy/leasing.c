@@ -12,37 +12,36 @@
 #include <time.h>
 #include <uv.h>
 
-/* For so long, writers wait for an owner that was killed. */
+/* The TTL of the proxy's lease, which is how long writers wait for an owner that was killed. */
 static const int64_t lease_seconds = 10;
 
 static const int64_t call_timeout = 5 * SECOND, drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
                      renewal_retry_pause = 500 * MILLISECOND;
-/* After a key was given back, others can write to it for so long before it is acquired again, as with
- * etcd. */
+/* How long a released key is not acquired again, so that others can write to it. etcd's proxy does the same. */
 static const int64_t rest_pause = 2 * SECOND;
-static const int64_t users_pause = 60 * SECOND; /* with authentication */
+static const int64_t users_pause = 60 * SECOND; /* how long leasing pauses once authentication is seen */
 
-enum { ACQUISITIONS_MAX = 256 }; /* without an answer */
+enum { ACQUISITIONS_MAX = 256 }; /* the most acquisitions in flight */
 
 #define REVOKE (BYTES_LITERAL("REVOKE"))
 
 struct leasing {
     struct proxy *proxy;
     struct bytes prefix;
-    struct buf rows; /* --namespace and the prefix */
+    struct buf rows; /* the full prefix of ownership keys, including --namespace */
     struct ownership *ownership;
-    int64_t lease;              /* 0: none */
-    int64_t asked_at;           /* when the last renewal was sent; time since boot, as the next one */
-    int64_t answers_until;      /* the lease certainly exists until then */
-    struct client_watch *watch; /* of all owners */
-    bool is_watching;           /* it has been created */
-    struct loop_timer timer;    /* for the next renewal, or a new lease */
-    bool is_asking;             /* for one of them */
-    size_t acquisitions;        /* without an answer */
-    uint64_t cluster_id, member_id, raft_term; /* of the last response */
+    int64_t lease;                             /* the lease of this proxy's ownership keys; 0: none */
+    int64_t asked_at;                          /* time since boot at which the last renewal was sent */
+    int64_t answers_until;                     /* time since boot until which the lease certainly exists */
+    struct client_watch *watch;                /* watches the ownership keys of all proxies */
+    bool is_watching;                          /* a member has confirmed the watch */
+    struct loop_timer timer;                   /* for the next renewal, or a new lease */
+    bool is_asking;                            /* a grant or renewal is in flight */
+    size_t acquisitions;                       /* the number of acquisitions in flight */
+    uint64_t cluster_id, member_id, raft_term; /* from the last response's header */
     LIST_HEAD(, leasing_waiter) waiters;
     uv_signal_t signals[2];
-    int signal; /* the one that ends the process */
+    int signal; /* the signal to raise again once the lease is revoked */
 };
 
 /* The monotonic clock stands still while the machine sleeps, but the members' clocks do not. */
@@ -129,8 +128,8 @@ const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse
 /* A request about the owner of one key. */
 struct owner_request {
     struct leasing *leasing;
-    int64_t lease;    /* the proxy's when it was sent */
-    int64_t revision; /* it concerns tenures that began before */
+    int64_t lease;    /* the proxy's lease when the request was sent */
+    int64_t revision; /* the request applies to ownership that began before this revision */
     struct loop_timer retry;
     struct buf key;
 };
@@ -151,7 +150,7 @@ static void owner_request_free(struct owner_request *request)
     free(request);
 }
 
-/* "If ROW was created before this revision, then OPERATION." */
+/* Sends a transaction that runs `operation` if the key `row` was created before request->revision. */
 static void send_if_created_before(struct owner_request *request, ProtobufCBinaryData row,
                                    Etcdserverpb__RequestOp *operation,
                                    const struct client_call_options *options, client_reply_fn *done)
@@ -172,7 +171,7 @@ static void send_if_created_before(struct owner_request *request, ProtobufCBinar
 
 /* ---- giving back ---- */
 
-/* Writers wait for this, so it is repeated until it succeeds or the lease has ended. */
+/* Retries a failed deletion of an ownership key until the lease has ended, because writers are waiting for it. */
 static void on_row_deleted(void *context, struct client_reply *reply)
 {
     struct owner_request *request = context;
@@ -231,7 +230,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
 {
     struct bytes name = message_bytes(row->key), prefix = leasing->prefix;
     struct bytes key = bytes_of(name.data + prefix.size, name.size - prefix.size);
-    if (row->lease == 0) { /* it is deleted with the writer's token, because the proxy has none */
+    if (row->lease == 0) { /* no owner: delete the key, with the writer's token since the proxy has none */
         ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
         send_deletion(owner_request_new(leasing, key, revision), options, on_asked);
         return;
@@ -240,11 +239,12 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
         leasing_give_back(leasing, key, revision);
         return;
     }
+
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
     put.key = row->key;
     put.value = message_binary(REVOKE);
-    put.ignore_lease = 1; /* it stays the owner's. Without an owner the members refuse this. */
+    put.ignore_lease = 1; /* keep the owner's lease; the put fails if the key is gone */
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     operation.request_put = &put;
     send_if_created_before(owner_request_new(leasing, key, revision), row->key, &operation, options,
@@ -253,7 +253,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
 
 /* ---- acquiring ---- */
 
-/* response: NULL after an error. */
+/* Records whether the key was acquired. `response` is NULL after an error. */
 static void end_acquisition(struct leasing *leasing, struct bytes key,
                             const Etcdserverpb__TxnResponse *response)
 {
@@ -262,17 +262,19 @@ static void end_acquisition(struct leasing *leasing, struct bytes key,
         ownership_refused(leasing->ownership, key, rests_until);
         return;
     }
+
     const Etcdserverpb__RangeResponse *found = leasing_found(response, 0);
     const Mvccpb__KeyValue *kv = found->n_kvs == 0 ? NULL : found->kvs[0];
     int64_t revision = response->header->revision;
-    bool is_over; /* a tenure that must not go on */
+    bool is_over; /* the members list this proxy as the owner, but it must release the key */
     if (response->succeeded) {
         is_over = !ownership_acquired(leasing->ownership, key, revision, kv, rests_until);
     } else {
         ownership_refused(leasing->ownership, key, rests_until);
-        is_over = kv != NULL && kv->lease == leasing->lease; /* it began without an answer */
+        is_over = kv != NULL && kv->lease == leasing->lease; /* an earlier attempt succeeded unnoticed */
     }
     if (is_over) leasing_give_back(leasing, key, revision + 1);
+
     leasing->cluster_id = response->header->cluster_id;
     leasing->member_id = response->header->member_id;
     leasing->raft_term = response->header->raft_term;
@@ -298,7 +300,7 @@ static void set_operation(Etcdserverpb__RequestOp *operation, Etcdserverpb__Rang
     operation->request_range = range;
 }
 
-/* "If nobody owns KEY and it has no lease, then read it and own it; else read who owns it." */
+/* Sends the transaction "if nobody owns KEY and it has no lease, read it and own it; else read who owns it". */
 static void acquire(struct leasing *leasing, struct bytes key)
 {
     struct arena *arena = arena_new();
@@ -310,6 +312,7 @@ static void acquire(struct leasing *leasing, struct bytes key)
     Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, own = read, look = read;
     Etcdserverpb__RequestOp *success[] = {&read, &own}, *failure[] = {&look};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+
     put.key = is_free.key = leasing_key(leasing, key, arena);
     put.lease = leasing->lease;
     is_free.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
@@ -317,15 +320,18 @@ static void acquire(struct leasing *leasing, struct bytes key)
     has_no_lease.key = message_binary(key);
     has_no_lease.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
     has_no_lease.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE;
+
     set_operation(&read, &value, message_binary(key));
     set_operation(&look, &owner, put.key);
     own.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     own.request_put = &put;
+
     txn.compare = compares;
     txn.success = success;
     txn.n_compare = txn.n_success = 2;
     txn.failure = failure;
     txn.n_failure = 1;
+
     leasing->acquisitions++;
     leasing_txn(leasing, &txn, &options, on_acquired, owner_request_new(leasing, key, 0));
     arena_free(arena);
@@ -333,7 +339,7 @@ static void acquire(struct leasing *leasing, struct bytes key)
 
 /* ---- reads ---- */
 
-/* Other reads of a single key are left to the members. */
+/* Whether an owner may answer this read: it must ask for the current value of one key, without sorting or filters. */
 static bool can_answer(const struct leasing *leasing, const Etcdserverpb__RangeRequest *request)
 {
     return leasing->lease != 0 && leasing->is_watching && request->key.len > 0 &&
@@ -343,7 +349,8 @@ static bool can_answer(const struct leasing *leasing, const Etcdserverpb__RangeR
            !bytes_starts_with(message_bytes(request->key), leasing->prefix);
 }
 
-/* Nobody else has written to the key, so this is its value at the newest revision that a client may know. */
+/* Builds the response from an owned value. Nobody else can have written the key, so the value holds at the newest
+ * revision. */
 static struct blob *answer(const struct leasing *leasing, const Etcdserverpb__RangeRequest *request,
                            const Mvccpb__KeyValue *kv)
 {
@@ -351,10 +358,12 @@ static struct blob *answer(const struct leasing *leasing, const Etcdserverpb__Ra
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Mvccpb__KeyValue copy, *kvs[] = {&copy};
     struct buf packed = {0};
+
     header.cluster_id = leasing->cluster_id;
     header.member_id = leasing->member_id;
     header.raft_term = leasing->raft_term;
     header.revision = leasing->proxy->newest_revision;
+
     response.header = &header;
     response.count = kv != NULL;
     response.kvs = kvs;
@@ -483,7 +492,7 @@ static void watch_rows(struct leasing *leasing)
     arena_free(arena);
 }
 
-/* The lease has been renewed, or granted, after `asked_at`. */
+/* Extends the time for which owned keys may be served, counted from when the grant or renewal was sent. */
 static void on_renewed(struct leasing *leasing, int64_t ttl)
 {
     leasing->answers_until = leasing->asked_at + ttl * SECOND / 3 * 2;
@@ -508,7 +517,7 @@ static void on_renewal(void *context, struct client_reply *reply)
     struct leasing *leasing = context;
     const Etcdserverpb__LeaseKeepAliveResponse *response = (const void *)reply->response;
     leasing->is_asking = false;
-    if (leasing->lease == 0) { /* it was dropped meanwhile */
+    if (leasing->lease == 0) { /* the lease was dropped meanwhile */
         if (!loop_timer_is_set(&leasing->timer)) go_on_after(leasing, retry_pause);
     } else if (reply->error == NULL) {
         on_renewed(leasing, response->ttl);
@@ -523,8 +532,8 @@ static void on_renewal(void *context, struct client_reply *reply)
     }
 }
 
-/* etcd 3.5 renews leases for everybody, so only a read shows that authentication was enabled past this
- * proxy. */
+/* Stops leasing if the probing read needs a user. etcd 3.5 renews leases for anybody, so renewals would not reveal
+ * that authentication was enabled directly at the members. */
 static void on_read(void *context, struct client_reply *reply)
 {
     if (reply->error != NULL && proxy_is_about_user(reply->error)) leasing_end_all(context);
@@ -546,6 +555,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     (void)loop;
     if (leasing->watch == NULL) watch_rows(leasing);
     if (leasing->is_asking) return; /* the answer sets the timer */
+
     leasing->is_asking = true;
     leasing->asked_at = time_since_boot();
     if (leasing->lease != 0) {
@@ -553,6 +563,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
         client_keep_alive_once(client, leasing->lease, &options, on_renewal, leasing);
         return;
     }
+
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = lease_seconds;
     client_call(client, CLIENT_LEASE_GRANT, &request.base, &options, on_lease, leasing);
@@ -567,7 +578,7 @@ static void on_lease_ended(void *context, struct client_reply *reply)
     raise(leasing->signal);
 }
 
-/* Without the lease, writers need not wait until it expires. A second signal ends the process at once. */
+/* Revokes the lease before exiting, so that writers need not wait for it to expire. A second signal exits at once. */
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct leasing *leasing = handle->data;

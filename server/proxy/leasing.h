@@ -47,7 +47,7 @@
 struct leasing;
 struct proxy;
 
-/* prefix: borrowed. Like all keys of clients, it is below that of --namespace. */
+/* Starts leasing. `prefix` is borrowed; like all keys of clients, it is relative to --namespace. */
 struct leasing *leasing_new(struct proxy *proxy, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
 struct ownership_metrics *leasing_metrics(struct leasing *leasing);
@@ -55,26 +55,26 @@ struct ownership_metrics *leasing_metrics(struct leasing *leasing);
 /* Returns the answer to a read of an owned key, whose reference the caller owns; NULL: a member has to
  * answer. */
 struct blob *leasing_find(struct leasing *leasing, const Etcdserverpb__RangeRequest *request);
-/* Gives all keys back. */
+/* Releases all keys that this proxy owns. */
 void leasing_end_all(struct leasing *leasing);
 
 /* ---- for guarded_write.c ---- */
 
 struct ownership *leasing_ownership(struct leasing *leasing);
 
-/* Returns the key, or the end of a range, under which the owner of a client's key stands. */
+/* Return PREFIX + KEY for a client's key, and the matching end for a client's range. */
 ProtobufCBinaryData leasing_key(const struct leasing *leasing, struct bytes key, struct arena *arena);
 ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct bytes range_end,
                                       struct arena *arena);
-/* Whether a range of a client may contain such keys. */
+/* Whether a client's range includes keys under the leasing prefix. */
 bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end);
-/* Sends a transaction of the clients' key space. `done` gets the response, NULL after an error, from
- * leasing_response, which returns it to this key space. */
+/* leasing_txn sends a transaction, adding --namespace to its keys. In `done`, leasing_response gives the response
+ * without that prefix, or NULL after an error. */
 struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__TxnRequest *txn,
                                 const struct client_call_options *options, client_reply_fn *done,
                                 void *context);
 Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struct client_reply *reply);
-/* What a read in the transaction has found; nothing if the response lacks it. */
+/* Returns the result of the transaction's read at `index`, or an empty result if the response lacks it. */
 const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse *response, size_t index);
 
 /* Gives the key back if its tenure began before `revision`. */
@@ -88,9 +88,9 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
 
 /* A write that waits for keys in a range to be given back. */
 struct leasing_waiter {
-    struct bytes from, range_end; /* of clients' keys */
+    struct bytes from, range_end; /* the range, without the leasing prefix */
     size_t missing;               /* keys that have not been given back */
-    struct loop_timer timer;      /* runs when there are none, or at the time that was set */
+    struct loop_timer timer;      /* fires when `missing` reaches 0, or at the deadline */
     LIST_ENTRY(leasing_waiter) all;
 };
 void leasing_wait(struct leasing *leasing, struct leasing_waiter *waiter, int64_t until);

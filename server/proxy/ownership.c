@@ -12,11 +12,11 @@ struct owned_key {
     TAILQ_ENTRY(owned_key) used; /* most recently used first */
     struct buf name;
     enum key_state state;
-    int64_t tenure;      /* when owned */
+    int64_t tenure;      /* OWNED: the revision at which the key was acquired */
     int64_t ended;       /* while acquiring: tenures that began before this revision have ended */
-    int64_t rests_until; /* when resting */
-    size_t writes;       /* without an answer */
-    int64_t revision;    /* at which the key had the value below */
+    int64_t rests_until; /* RESTING: when the key may be acquired again */
+    size_t writes;       /* this proxy's writes in flight */
+    int64_t revision;    /* the revision at which the key had the value below */
     bool exists;
     Mvccpb__KeyValue kv; /* refers to `name` and `value` */
     struct buf value;
@@ -124,7 +124,8 @@ static bool is_too_large(const struct ownership *ownership)
     return ownership->count > OWNERSHIP_KEYS_MAX || ownership->bytes > OWNERSHIP_BYTES_MAX;
 }
 
-/* A key that is being acquired has to stay, because only its entry tells whether the answer is outdated. */
+/* Returns the key to evict. One that is being acquired must stay, because only its entry shows if the answer is
+ * outdated. */
 static struct owned_key *least_needed(struct ownership *ownership)
 {
     struct owned_key *key = TAILQ_LAST(&ownership->used, owned_key_list);
@@ -160,6 +161,7 @@ enum ownership_answer ownership_read(struct ownership *ownership, struct bytes n
         add(ownership, name)->state = ACQUIRING;
         return OWNERSHIP_WANTED;
     }
+
     if (key->state != OWNED || key->writes > 0) return OWNERSHIP_NONE;
     TAILQ_REMOVE(&ownership->used, key, used);
     TAILQ_INSERT_HEAD(&ownership->used, key, used);
@@ -209,7 +211,7 @@ int64_t ownership_write(struct ownership *ownership, struct bytes name)
     return key->tenure;
 }
 
-/* Takes the write from the count. Returns the key if it is still in the same tenure. */
+/* Counts a write as finished. Returns the key, or NULL if its ownership has changed since the write began. */
 static struct owned_key *answered(struct ownership *ownership, struct bytes name, int64_t tenure)
 {
     struct owned_key *key = find(ownership, name);

@@ -21,8 +21,7 @@
 
 #include "kv.pb-c.h"
 
-/* For all keys in the table together. The least recently used ones leave it, and until they have, it
- * takes no new ones. */
+/* Limits of the whole table. Beyond them it accepts no new keys until the least recently used ones are evicted. */
 enum {
     OWNERSHIP_KEYS_MAX = 64 * 1024,
     OWNERSHIP_BYTES_MAX = 64 * 1024 * 1024,
@@ -32,12 +31,12 @@ struct ownership;
 
 struct ownership_metrics {
     metric_counter hits;
-    metric_gauge owned; /* keys */
+    metric_gauge owned; /* the number of owned keys */
 };
 
 enum ownership_answer {
     OWNERSHIP_NONE,   /* a member has to answer the read */
-    OWNERSHIP_WANTED, /* this, too; and the caller has to try to acquire the key */
+    OWNERSHIP_WANTED, /* a member has to answer, and the caller must try to acquire the key */
     OWNERSHIP_KNOWN,  /* the value is known */
 };
 
@@ -45,33 +44,32 @@ struct ownership *ownership_new(void) __attribute__((returns_nonnull, warn_unuse
 void ownership_free(struct ownership *ownership);
 struct ownership_metrics *ownership_metrics(struct ownership *ownership);
 
-/* A client reads the key. *kv: the value when it is known, NULL for a key that does not exist; borrowed until
- * the next call. `now` is a time of any clock, the same as for the pauses below. */
+/* Looks up a key for a client's read. With OWNERSHIP_KNOWN, *kv is its value, valid until the next call, or NULL if
+ * the key does not exist. `now` and all `rests_until` must come from the same clock. */
 enum ownership_answer ownership_read(struct ownership *ownership, struct bytes key, int64_t now,
                                      const Mvccpb__KeyValue **kv);
 
-/* The answers to an acquisition. acquired: the members have made this proxy the owner at `revision`, when
- * `kv` was the value (NULL: none). Returns false when this has ended meanwhile; the caller gives the key
- * back. */
+/* Report the result of an acquisition. On success, the proxy owns the key from `revision` on, when its value was
+ * `kv` (NULL: none). If the ownership has ended meanwhile, the result is false and the caller must release the key. */
 bool ownership_acquired(struct ownership *ownership, struct bytes key, int64_t revision,
                         const Mvccpb__KeyValue *kv, int64_t rests_until) __attribute__((warn_unused_result));
 void ownership_refused(struct ownership *ownership, struct bytes key, int64_t rests_until);
 
-/* Tenures of the key that began before `revision` have ended, or are to end. */
+/* Ends the ownership of the key if it began before `revision`. */
 void ownership_end(struct ownership *ownership, struct bytes key, int64_t revision, int64_t rests_until);
-/* All of them have. */
+/* Ends the ownership of all keys. */
 void ownership_end_all(struct ownership *ownership);
 
-/* This proxy sends a write to the key. Returns the tenure, 0 if the key is not owned. */
+/* Records that this proxy is sending a write to the key. Returns the tenure, or 0 if the key is not owned. */
 int64_t ownership_write(struct ownership *ownership, struct bytes key);
-/* A write in a tenure was not executed. */
+/* Records that a write announced by ownership_write was not executed. */
 void ownership_unwritten(struct ownership *ownership, struct bytes key, int64_t tenure);
-/* It was, at `revision`, and left this value. */
+/* Records that a write announced by ownership_write was executed at `revision`, and left the value `kv`. */
 void ownership_written(struct ownership *ownership, struct bytes key, int64_t tenure, int64_t revision,
                        const Mvccpb__KeyValue *kv);
 
-/* Takes a key out of a table that is too large, and returns its tenure; 0: no more keys are to leave. The
- * caller gives the key back, and calls again. */
+/* Evicts an owned key if the table is too large, and returns its tenure, or 0 if there is nothing to evict. The
+ * caller must release the key and call again. */
 int64_t ownership_surplus(struct ownership *ownership, struct buf *key);
 
 #endif

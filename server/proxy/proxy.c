@@ -243,16 +243,19 @@ static struct error *serve(struct proxy *proxy, const struct proxy_config *confi
         .keepalive_timeout = config->keepalive_timeout,
         .logger = proxy->logger,
     };
+
     struct grpc_server *grpc = grpc_server_new(proxy->loop, &server);
     struct http1_server *http =
         http1_server_new(proxy->loop, &(const struct http1_server_config){.logger = proxy->logger});
     const struct http_router *router = status_router(status_new(proxy, grpc, config->enable_pprof));
     const struct transport_security *security = config->tls == NULL ? NULL : tls_security(config->tls);
+
     static struct port clients, metrics;
     clients = (struct port){.grpc = grpc, .http = http, .router = router, .security = security};
     TRY(listen_on(proxy, config->listen_address, &clients));
     log_info(proxy->logger, "listening for gRPC proxy client requests",
              LOG_STRING("address", config->listen_address));
+
     if (*config->metrics_address == '\0') return NULL;
     metrics = (struct port){.http = http,
                             .router = router,
@@ -271,16 +274,19 @@ struct error *proxy_run(const struct proxy_config *config)
     proxy.prefix = bytes_from_string(config->prefix);
     proxy.keeps_order = config->keeps_order;
     proxy.methods = make_methods(config, &proxy.method_count);
+
     TRY(client_new(proxy.loop, &config->members, &proxy.client));
     proxy.cache = read_cache_new();
     proxy.feeds = feeds_new(proxy.client, proxy.prefix);
     proxy.renewals = renewals_new(proxy.loop, proxy.client);
     if (*config->leasing_prefix != '\0')
         proxy.leasing = leasing_new(&proxy, bytes_from_string(config->leasing_prefix));
+
     TRY(serve(&proxy, config));
     proxy.registry =
         registry_new(&proxy, config->advertise_address, config->resolver_prefix, config->resolver_ttl);
     if (config->sync_interval > 0) follow_members(&proxy, config->sync_interval);
+
     log_info(proxy.logger, "started gRPC proxy", LOG_STRING("address", config->listen_address));
     error_free(notify_ready(getenv("NOTIFY_SOCKET")));
     loop_run(proxy.loop); /* until a signal ends the process */

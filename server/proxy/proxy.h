@@ -28,8 +28,8 @@ struct proxy_config {
     const char *metrics_address; /* a second address, for HTTP only */
     bool metrics_are_secure;
     const char *prefix;            /* --namespace (keyspace.h) */
-    const char *leasing_prefix;    /* leasing.h */
-    const char *advertise_address; /* registry.h */
+    const char *leasing_prefix;    /* --experimental-leasing-prefix (leasing.h) */
+    const char *advertise_address; /* --advertise-client-url (registry.h) */
     const char *resolver_prefix;
     int64_t resolver_ttl; /* seconds */
     bool keeps_order;     /* a read never returns an older revision than a read before it */

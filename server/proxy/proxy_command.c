@@ -90,7 +90,7 @@ static bool is_given(const struct command *command, const char *name)
     return *text(command, name) != '\0';
 }
 
-/* ---- what can be said about the flags before anything is done ---- */
+/* ---- checking the flags ---- */
 
 static struct error *check_flags(const struct command *command)
 {
@@ -163,6 +163,7 @@ static struct error *set_members(struct command *command)
         .max_receive_bytes = (size_t)flag_int(set, "max-recv-bytes"),
         .logger = command->config.logger,
     };
+
     if (command->config.members.tls.insecure_skip_verify)
         log_warn(command->config.logger,
                  "--insecure-skip-tls-verify was given: the certificates of members are not verified");
@@ -226,6 +227,7 @@ static struct error *set_tls(struct command *command)
         .kind = "client",
         .logger = command->config.logger,
     };
+
     TRY(set_versions(command, &tls));
     bool has_files = *tls.certificate_file != '\0' || *tls.key_file != '\0' || *tls.authorities_file != '\0';
     if (!has_files && !flag_bool(command->flags, "auto-tls")) {
@@ -239,6 +241,7 @@ static struct error *set_tls(struct command *command)
                              command->config.listen_address);
         return NULL;
     }
+
     if (!has_files) TRY(make_certificate(command, &tls));
     if (*tls.certificate_file == '\0' || *tls.key_file == '\0')
         return error_new(ERROR_INVALID, "TLS for clients needs both --cert-file and --key-file");
@@ -284,6 +287,7 @@ static struct error *run(struct command *command)
                                         .level = flag_bool(set, "debug") ? LOG_DEBUG : LOG_INFO};
     struct proxy_config *config = &command->config;
     TRY(logging_open(&log, &config->logger));
+
     *config = (struct proxy_config){
         .sync_interval = flag_int(set, "endpoints-auto-sync-interval"),
         .listen_address = text(command, "listen-addr"),
@@ -301,6 +305,7 @@ static struct error *run(struct command *command)
         .keepalive_timeout = or_never(flag_int(set, "grpc-keepalive-timeout")),
         .logger = config->logger,
     };
+
     TRY(set_members(command));
     TRY(set_tls(command));
     TRY(set_metrics_address(command));

@@ -26,7 +26,7 @@ struct proxy {
     const struct grpc_method *const *methods;
     size_t method_count;
     bool keeps_order;        /* --experimental-serializable-ordering */
-    int64_t newest_revision; /* in a response so far */
+    int64_t newest_revision; /* the highest revision in any response so far */
 };
 
 static inline struct proxy *proxy_of(const struct grpc_call *call)
@@ -48,8 +48,8 @@ ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, st
                                struct arena *arena);
 enum api_method_id proxy_method(const struct grpc_call *call);
 
-/* Whether authentication is on, or may be turned on by this call. A member then decides what each user may
- * read, so nothing in this proxy may answer in its place; what it knows is forgotten. */
+/* Whether authentication is on, or this call may turn it on. If so, this also clears the caches, because only a
+ * member can decide what each user may read. */
 bool proxy_has_users(struct grpc_call *call);
 static inline void proxy_saw_revision(struct proxy *proxy, int64_t revision)
 {

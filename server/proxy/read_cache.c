@@ -14,7 +14,7 @@ struct entry {
     LIST_ENTRY(entry) latest; /* entries for revision 0, which a write can change */
     struct buf request;       /* the encoded request with `serializable` set */
     struct buf key, range_end;
-    int64_t revision; /* the requested one; 0: the latest */
+    int64_t revision; /* the requested revision; 0: the latest */
     int64_t expires_at;
     struct blob *response;
 };
@@ -75,7 +75,7 @@ struct read_cache_metrics *read_cache_metrics(struct read_cache *cache)
 
 /* ---- reads ---- */
 
-/* Serializable and linearizable reads of the same range have the same name. */
+/* Returns the cache key of a read, which is the same for its serializable and linearizable forms. */
 static struct buf name_of(const Etcdserverpb__RangeRequest *request)
 {
     struct buf name = {0};
@@ -129,9 +129,11 @@ void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest 
 {
     if (response.size > READ_CACHE_RESPONSE_MAX || read_cache_revision(response) < cache->written) return;
     if (request->revision > 0 && request->revision < cache->compacted) return;
+
     struct buf name = name_of(request);
     struct entry *entry = find(cache, &name);
     if (entry != NULL) drop(cache, entry);
+
     entry = mem_zalloc(1, sizeof(*entry));
     entry->request = name;
     entry->revision = request->revision > 0 ? request->revision : 0;
@@ -139,11 +141,13 @@ void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest 
     entry->response = blob_from(response);
     buf_append_bytes(&entry->key, message_bytes(request->key));
     buf_append_bytes(&entry->range_end, message_bytes(request->range_end));
+
     HASH_ADD_KEYPTR(by_request, cache->by_request, entry->request.data, entry->request.size, entry);
     TAILQ_INSERT_HEAD(&cache->used, entry, used);
     if (entry->revision == 0) LIST_INSERT_HEAD(&cache->latest, entry, latest);
     cache->bytes += size_of(entry);
     cache->count++;
+
     while (cache->count > READ_CACHE_ENTRIES_MAX || cache->bytes > READ_CACHE_BYTES_MAX)
         drop(cache, TAILQ_LAST(&cache->used, entry_list));
     metric_set(&cache->metrics.entries, (int64_t)cache->count);

@@ -21,7 +21,7 @@
 
 enum {
     READ_CACHE_ENTRIES_MAX = 2048,
-    READ_CACHE_BYTES_MAX = 64 * 1024 * 1024, /* of requests and responses */
+    READ_CACHE_BYTES_MAX = 64 * 1024 * 1024, /* requests and responses together */
     READ_CACHE_RESPONSE_MAX = 1024 * 1024,   /* larger responses are not cached */
 };
 
@@ -51,7 +51,7 @@ int64_t read_cache_revision(struct bytes response);
  * change. Call it when the request arrives, and again when it has been answered. */
 void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *request);
 void read_cache_on_written(struct read_cache *cache, struct bytes response);
-/* A member has compacted the revisions below this one. */
+/* Drops the entries for revisions below this one, which a member has compacted. */
 void read_cache_on_compacted(struct read_cache *cache, int64_t revision);
 void read_cache_clear(struct read_cache *cache);
 

@@ -79,6 +79,7 @@ static void on_lease(void *context, struct client_reply *reply)
         retry_later(registry, "failed to register this proxy", reply->error);
         return;
     }
+
     struct arena *arena = arena_new();
     struct client_call_options options = soon();
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -179,6 +180,7 @@ bool registry_answers(struct registry *registry, struct grpc_call *call)
         answer(registry, call, NULL);
         return true;
     }
+
     struct arena *arena = grpc_call_arena(call);
     struct client_call_options options = soon();
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;

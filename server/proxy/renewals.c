@@ -15,31 +15,31 @@ enum { WAITING_MAX = 4096 }; /* a call with this many outstanding responses is p
 
 /* A request of a client that has no response yet. */
 struct waiter {
-    LIST_ENTRY(waiter) of_renewal; /* until `answer` is set */
+    LIST_ENTRY(waiter) of_renewal; /* linked until `answer` is set */
     STAILQ_ENTRY(waiter) of_session;
     struct renewer *session;
     struct blob *answer; /* waits for the responses to earlier requests of the client */
 };
 
-/* A lease with a renewal request at a member. */
+/* A lease whose renewal is in flight, and the client requests that wait for it. */
 struct renewal {
     int64_t lease;
     LIST_HEAD(, waiter) waiters;
     UT_hash_handle by_lease;
 };
 
-/* A stream to the members. */
+/* A LeaseKeepAlive stream to the members, shared by all clients with the same token. */
 struct renewal_stream {
     struct renewals *renewals;
     LIST_ENTRY(renewal_stream) all;
-    char *token; /* NULL: none */
+    char *token; /* NULL: the clients have no token */
     struct renewal *by_lease;
     struct client_relay *relay; /* NULL while the stream is broken */
     struct loop_timer reopen;
     LIST_HEAD(, renewer) calls;
 };
 
-/* The stream of a client. */
+/* The LeaseKeepAlive stream of one client. */
 struct renewer {
     struct grpc_call *call;
     struct renewal_stream *stream;
@@ -123,6 +123,7 @@ static void on_message(void *context, struct bytes message)
     if (response != NULL) HASH_FIND(by_lease, stream->by_lease, &response->id, sizeof(response->id), renewal);
     arena_free(arena);
     if (renewal == NULL) return; /* the clients that asked have gone */
+
     HASH_DELETE(by_lease, stream->by_lease, renewal);
     struct blob *answer = blob_from(message);
     struct waiter *waiter;
@@ -177,6 +178,7 @@ static struct renewal_stream *stream_for(struct renewals *renewals, const char *
     LIST_FOREACH (stream, &renewals->streams, all)
         if (strcmp(stream->token == NULL ? "" : stream->token, token == NULL ? "" : token) == 0)
             return stream;
+
     stream = mem_zalloc(1, sizeof(*stream));
     stream->renewals = renewals;
     stream->token = token == NULL ? NULL : mem_strdup(token);
@@ -228,6 +230,7 @@ static void renew(struct renewer *session, int64_t lease)
         LIST_INIT(&renewal->waiters);
         HASH_ADD(by_lease, stream->by_lease, lease, sizeof(renewal->lease), renewal);
     }
+
     struct waiter *waiter = mem_zalloc(1, sizeof(*waiter));
     waiter->session = session;
     session->waiting++;

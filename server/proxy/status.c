@@ -27,7 +27,7 @@ struct status {
     struct proxy *proxy;
     struct grpc_server *server;
     struct http_router router;
-    size_t next_endpoint; /* whose metrics the next request returns */
+    size_t next_endpoint; /* the member to scrape next, in round-robin order */
 };
 
 static struct status *status_of(const struct http_exchange *exchange)
@@ -151,6 +151,7 @@ static void ask_next(struct scrape *scrape)
         free(scrape);
         return;
     }
+
     const struct http1_client_config config = {
         .address = endpoint.address,
         .security = client_http1_security(members, endpoint.tls),
@@ -164,6 +165,7 @@ static void ask_next(struct scrape *scrape)
         .handler = &handler,
         .context = scrape,
     };
+
     scrape->client = http1_client_new(status->proxy->loop, &config);
     http1_client_request(scrape->client, &options);
     endpoint_deinit(&endpoint);
@@ -206,6 +208,7 @@ static void write_proxy(struct metrics_writer *writer, struct proxy *proxy)
         {"etcd_grpc_proxy_watchers_coalescing_total", "gauge",
          "Watchers that share another's watch on the cluster.", shared > 0 ? (double)shared : 0},
     };
+
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         metrics_single(writer, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
 }

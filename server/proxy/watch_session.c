@@ -22,7 +22,7 @@
 
 enum {
     NO_ID = -1,
-    UNREAD_MAX = 1024 * 1024,        /* unread bytes of one stream */
+    UNREAD_MAX = 1024 * 1024,        /* a stream with more unsent bytes is paused */
     FRAGMENT_SIZE = 2 * 1024 * 1024, /* the size from which members split a response */
     WATCHERS_MAX = 1000000,          /* per stream, the limit of our server */
 };
@@ -36,7 +36,7 @@ struct watcher {
     struct session *session;
     int64_t id;
     bool progress_notify, fragment;
-    bool awaits_progress; /* a progress request of the client waits for it */
+    bool awaits_progress; /* the client's progress request waits for this watch */
     struct buf key, range_end;
     UT_hash_handle by_id;
 };
@@ -48,15 +48,15 @@ struct session {
     bool requires_leader;
     struct watcher *by_id;
     int64_t next_id;
-    struct watcher *creating;   /* has no created response yet */
+    struct watcher *creating;   /* the watch that has no created response yet, or NULL */
     struct client_relay *check; /* the read that authorizes `creating` and tells the present revision */
-    int64_t progress_revision;  /* the lowest one that watches have reported for a progress request */
+    int64_t progress_revision;  /* the lowest revision reported for a progress request */
     size_t awaiting;            /* watches that have not reported yet */
-    int64_t progress_pause;     /* until the members are asked again */
+    int64_t progress_pause;     /* the delay before the progress request is repeated */
     struct loop_timer progress_retry;
     bool rests; /* the client does not read: its watches are detached */
     struct loop_deferred rest;
-    Etcdserverpb__ResponseHeader header; /* of the member's last response */
+    Etcdserverpb__ResponseHeader header; /* from the member's last response */
 };
 
 /* ---- responses ---- */
@@ -209,6 +209,7 @@ static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse
         proxy_finish(session->call, error); /* a member would end the stream, too */
         return;
     }
+
     if (!reader->is_created) {
         refuse(session, canceled->cancel_reason);
         created(watcher);
@@ -301,6 +302,7 @@ static void create(struct session *session, const Etcdserverpb__WatchCreateReque
                                  : "too many watches on one stream");
         return;
     }
+
     struct watcher *watcher = mem_zalloc(1, sizeof(*watcher));
     watcher->session = session;
     watcher->id = choose_id(session, request->watch_id);
@@ -318,10 +320,12 @@ static void create(struct session *session, const Etcdserverpb__WatchCreateReque
         .requires_leader = session->requires_leader,
     };
     set_filters(&watcher->reader, request);
+
     HASH_ADD(by_id, session->by_id, id, sizeof(watcher->id), watcher);
     set_awaited(watcher, session->awaiting > 0); /* the answer will speak for this watch, too */
     session->creating = watcher;
     grpc_call_pause(session->call);
+
     if (request->start_revision >= 0 &&
         feeds_has(session->proxy->feeds, watcher->reader.key, watcher->reader.range_end))
         check(session, watcher);

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 
 #define PATIENCE     (500 * MILLISECOND)
-#define EVENT_PERIOD (3 * SECOND) /* for one topic, after a burst */
+#define EVENT_PERIOD (3 * SECOND) /* after a burst, one event per topic is recorded in this time */
 
 enum { EVENTS_BURST = 40, SAMPLE_BYTES_MAX = 8 << 20, EVENT_BYTES_MAX = 2 << 20, THINNED_SAMPLES = 30 };
 
-/* Lies in its arena. */
+/* A queued sample or event, allocated in its own arena. */
 struct item {
     struct flight_entry entry;
     struct arena *arena;
@@ -29,11 +29,11 @@ static struct {
     struct logger logger;
     pthread_t thread;
     bool is_open, has_thread;
-    int64_t busy_since; /* with one item or read; 0: the thread is not */
+    int64_t busy_since; /* when the current write or read began; 0: the thread is idle */
     STAILQ_HEAD(, item) items;
     size_t sample_bytes, event_bytes;
     TAILQ_HEAD(, flight_recorder_read) reads;
-    struct flight_recorder_read *reading; /* the first of them, unless it has been withdrawn meanwhile */
+    struct flight_recorder_read *reading; /* the read in progress; NULL if it was canceled */
     struct topic_buckets topics;
     _Atomic int64_t clock_ahead;
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER,
@@ -82,7 +82,8 @@ static struct item *take_item(void)
     return item;
 }
 
-/* Until the queue is written, or once the recorder is closed, until the thread has ended. The mutex must be held. */
+/* Waits briefly until the queue is written or, after closing, until the thread has ended. The caller holds the
+ * mutex. */
 static void await_thread(void)
 {
     int64_t end = (state.busy_since != 0 ? state.busy_since : clock_monotonic()) + PATIENCE;
@@ -157,7 +158,7 @@ static void serve_read(struct flight_writer *writer)
     read->done(read);
 }
 
-/* It is no warning, because the member serves as well as before. */
+/* Logs a write failure at level info, because it does not affect the member's service. */
 static void tell_problem(const struct error *problem)
 {
     begin_work();
@@ -198,7 +199,7 @@ void flight_recorder_set_clock_ahead(int64_t ahead)
     state.clock_ahead = ahead;
 }
 
-/* Sets *repeated to the number of this topic's events that were left out since the last one. */
+/* Limits the rate of each topic's events. Sets *repeated to how many were dropped since the last recorded one. */
 static bool admit(uint32_t topic, uint64_t *repeated)
 {
     pthread_mutex_lock(&state.mutex);

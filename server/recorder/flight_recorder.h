@@ -1,4 +1,5 @@
-/* flight_recorder: the member's flight recorder. src/tools/playback reads what it keeps.
+/* flight_recorder: saves a sample of the member's metrics each second, and its important log events, in the data
+ * directory. Tools replay them after an incident (src/tools/playback).
  *
  *     server/sampler.h ───────┐
  *     the log (log_events.h) ─┴─▶ queue ─▶ the recorder's thread ─▶ flight/writer.h ─▶ member/flight/
@@ -13,32 +14,34 @@
 
 #include <sys/queue.h>
 
-/* Returns a logger that queues events, whatever the level of `log`, and passes records on to it. It stays usable after
- * flight_recorder_close. With a fatal record it waits like flight_recorder_close. */
+/* Returns a logger that records events, whatever the level of `log`, and passes all records on to `log`. After a
+ * fatal record it waits briefly for the disk. It stays usable after flight_recorder_close. */
 const struct logger *flight_recorder_open(const struct logger *log) __attribute__((returns_nonnull));
 /* Queues events without a line in the log. */
 extern const struct logger flight_recorder_unlogged;
-/* Call it once the data directory may be changed. Returns false if the recorder is closed, or gets no thread. */
+/* Starts the writer thread; call it once the data directory may be changed. Returns false if the recorder is closed
+ * or the thread cannot start. */
 bool flight_recorder_start(const char *member_folder, const Cetcdpb__FlightHead *head);
-/* Gives the thread half a second to write the queue, and no time if its disk has been hanging for that long. */
+/* Stops the recorder. It waits for the queue to be written, but at most until half a second after the current write
+ * began. */
 void flight_recorder_close(void);
 
-/* Events get the wall clock's time less so many nanoseconds. */
+/* Sets how many nanoseconds this host's clock is ahead of the cluster's. The times of events are corrected by that. */
 void flight_recorder_set_clock_ahead(int64_t ahead);
-/* Takes over the arena, in which the entry's message lies. */
+/* Queues a sample or an event, and takes ownership of the arena that holds its message. */
 void flight_recorder_add(const struct flight_entry *entry, struct arena *arena);
 
 struct flight_recorder_read {
     Cetcdpb__FlightReadRequest request;
     void (*done)(struct flight_recorder_read *read); /* on the recorder's thread; it may only post a task */
     Cetcdpb__FlightReadResponse *response;
-    struct arena *arena; /* of the response; the caller frees it */
+    struct arena *arena; /* holds the response; the caller frees it */
     TAILQ_ENTRY(flight_recorder_read) link;
 };
 
-/* Returns false if the recorder is off. */
+/* Queues a read of the recorded data. Returns false if the recorder is off. */
 bool flight_recorder_read(struct flight_recorder_read *read);
-/* Returns false if it is too late, because `done` has been called. */
+/* Cancels a queued read. Returns false if `done` has already been called. */
 bool flight_recorder_withdraw(struct flight_recorder_read *read);
 
 #endif

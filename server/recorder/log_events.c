@@ -8,7 +8,7 @@
 
 enum { TEXT_MAX = 600, TEXTS_MAX = 4 };
 
-/* Parts of messages below the level of a warning. */
+/* A message of level info is recorded if it contains one of these texts. */
 static const char *const milestones[] = {
     /* start and stop */
     "starting an etcd server", "starting etcd server", "starting local member", "forcing restart member",
@@ -27,7 +27,7 @@ static const char *const milestones[] = {
     " again", "has resumed", NULL};
 
 static const char *const harmless_texts[] = {
-    /* what has happened; a response has only its counts */
+    /* what happened; "response" holds only counts */
     "error", "reason", "signal", "alarm", "prefix", "response", "response type", "too-many", "system-call",
     /* files */
     "path", "data-dir", "wal-dir", "cert-file",
@@ -63,7 +63,7 @@ uint32_t log_events_topic(const struct log_record *record)
 
 static bool is_kept(const struct log_field *field)
 {
-    /* Readers take the member's id from the chunk. */
+    /* The member's id is already in the header of each recorded chunk. */
     if (field->kind == LOG_FIELD_ABSENT || strcmp(field->key, "local-member-id") == 0) return false;
     if (field->kind == LOG_FIELD_JSON) return false;
     if (field->kind != LOG_FIELD_STRING && field->kind != LOG_FIELD_BYTES && field->kind != LOG_FIELD_STRINGS)

@@ -1,5 +1,6 @@
-/* log_events: which records of the log the flight recorder keeps, and how much of each. Numbers, ids and times are
- * kept, but of texts only those on a list, so a new field cannot bring a key, a value or a password in. Any thread. */
+/* log_events: selects the log records for the flight recorder, and converts them to its events. Numbers, ids and
+ * times are always included, but text fields only if they are on a list, so a new field cannot leak a key, a value
+ * or a password. Any thread. */
 #ifndef SERVER_RECORDER_LOG_EVENTS_H
 #define SERVER_RECORDER_LOG_EVENTS_H
 
@@ -8,11 +9,14 @@
 
 #include "flight.pb-c.h"
 
-/* All warnings and errors, and the milestones of a member's life. */
+/* Whether to record this: true for warnings, errors, and milestones such as starts, elections and membership
+ * changes. */
 bool log_events_wants(const struct log_record *record);
-/* The same for records that differ only in their numbers, unless just one of them tells of a second or more. */
+/* Returns a hash that groups similar records for rate limiting. It ignores the numbers in the message, but separates
+ * records that have a duration of a second or more. */
 uint32_t log_events_topic(const struct log_record *record);
-/* `repeated` becomes a field, unless it is 0. */
+/* Converts a record to an event in `arena`. `repeated` counts dropped similar records, and becomes a field unless it
+ * is 0. */
 Cetcdpb__FlightEvent *log_events_convert(const struct log_record *record, uint64_t repeated,
                                          struct arena *arena) __attribute__((returns_nonnull));
 

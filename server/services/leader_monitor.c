@@ -13,7 +13,7 @@ struct monitored {
     UT_hash_handle hh;
 };
 
-/* Of one loop. */
+/* The monitored streams of one I/O loop. */
 struct leader_monitor {
     const struct service_context *context;
     struct monitored *calls;

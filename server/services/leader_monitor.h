@@ -11,7 +11,7 @@
 
 #include "grpc/grpc_server.h"
 
-/* The call may be finished at any time from now on, so its handler must clean up in on_close. */
+/* Starts monitoring a stream. It may be finished at any time from now on, so its handler must clean up in on_close. */
 void leader_monitor_add(struct grpc_call *call);
 /* Must be called when the call ends. Does nothing if it is not monitored. */
 void leader_monitor_remove(struct grpc_call *call);

@@ -2,7 +2,7 @@
 
 #include "base/container.h"
 
-/* Of one loop. */
+/* One I/O loop's count of messages in this turn, and its queue of waiting streams. */
 struct message_budget {
     TAILQ_HEAD(, message_budget_waiter) waiting;
     struct loop_deferred work;
@@ -38,7 +38,7 @@ size_t message_budget_reserve(struct loop *loop, size_t wanted)
     return reserved;
 }
 
-/* New messages have been counted before, and do not reduce the share of those that wait. */
+/* Resumes waiting streams with a fresh budget, so that new messages cannot starve them. */
 static void run_waiting(struct loop *loop, struct loop_deferred *work)
 {
     struct message_budget *budget = CONTAINER(work, struct message_budget, work);

@@ -13,10 +13,10 @@
 
 #include <stdbool.h>
 
-/* Embed it in a larger struct. Only `run` must be set. */
+/* A stream's place in the queue. Embed it in the stream's struct, and set only `run`. */
 struct message_budget_waiter {
     void (*run)(struct message_budget_waiter *waiter);
-    struct message_budget *waits; /* NULL: it does not wait */
+    struct message_budget *waits; /* NULL: the stream is not queued */
     TAILQ_ENTRY(message_budget_waiter) link;
 };
 
@@ -30,7 +30,7 @@ bool message_budget_take(struct loop *loop);
 size_t message_budget_reserve(struct loop *loop, size_t wanted) __attribute__((warn_unused_result));
 /* Calls run in one of the next turns. Does nothing if the stream already waits. */
 void message_budget_wait(struct loop *loop, struct message_budget_waiter *waiter);
-/* Does nothing if the stream does not wait. */
+/* Removes the stream from the queue, if it is queued. */
 void message_budget_cancel(struct message_budget_waiter *waiter);
 
 #endif

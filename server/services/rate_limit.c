@@ -19,7 +19,7 @@ static const char OTHERS[] = "others";
 
 struct client {
     char name[RATE_LIMIT_NAME_SIZE];
-    int64_t allowance; /* bytes */
+    int64_t allowance; /* bytes that the client may still use; negative: its debt */
     int64_t grown_at;  /* when the allowance was last refilled */
     UT_hash_handle hh;
 };
@@ -74,7 +74,7 @@ static void grow(const struct rate_limiter *limiter, struct client *client)
     client->grown_at = now;
 }
 
-/* Frees clients with a full allowance: new ones are the same. */
+/* Frees the clients whose allowance is full. Nothing is lost, because a new client starts with a full one. */
 static void forget_idle(struct rate_limiter *limiter)
 {
     struct client *client, *next;
@@ -122,8 +122,8 @@ static struct refusals *find_refusals(struct rate_limiter *limiter, const char *
 
 /* ---- a call ---- */
 
-/* Returns the time until the terms are met, at most a second. What the call has paid in advance does not
- * stand in its own way. The lock is held. */
+/* Returns the time until the allowance meets the terms, at most a second. The call's own prepayment does not count
+ * as debt. The caller holds the lock. */
 static int64_t delay_of(const struct rate_limit *rate_limit, struct client *client, enum charge_terms terms)
 {
     int64_t limit = rate_limit->limiter->limit;
@@ -135,7 +135,7 @@ static int64_t delay_of(const struct rate_limit *rate_limit, struct client *clie
     return 1 + (int64_t)((double)missing / (double)limit * (double)SECOND);
 }
 
-/* Subtracts `change` if the terms are met. */
+/* Subtracts `change` from the client's allowance and returns 0, or returns the delay until the terms are met. */
 static int64_t settle(const struct rate_limit *rate_limit, int64_t change, enum charge_terms terms)
 {
     struct rate_limiter *limiter = rate_limit->limiter;
@@ -179,7 +179,7 @@ void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user)
                  (const char *)user.data);
 }
 
-/* The request is paid at once, so that the next one already sees its cost. */
+/* Decides whether the node may run the request. Its size is charged at once, so that the next request sees the cost. */
 static bool admits(struct node_rate_limit *node_rate_limit, struct bytes user)
 {
     struct rate_limit *rate_limit = CONTAINER(node_rate_limit, struct rate_limit, node);
@@ -198,7 +198,8 @@ static bool lets_read_on(struct node_rate_limit *node_rate_limit)
     return !rate_limit->is_refusable || settle(rate_limit, 0, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
 }
 
-/* The certificate is that of the connection, so that it also names a client of the gateway. */
+/* Names the client by its certificate or address. The connection's certificate is used, which also covers the JSON
+ * gateway. */
 static void name_connection(struct rate_limit *rate_limit, const struct grpc_call *call)
 {
     const char *common = grpc_call_connection_name(call);

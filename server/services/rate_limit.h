@@ -22,10 +22,10 @@
 
 struct rate_limiter;
 
-/* bytes_per_second 0: no limit, but requests that were refused because of other limits are counted. */
+/* Creates the limiter. With bytes_per_second 0 it only counts the requests that other limits refuse. */
 struct rate_limiter *rate_limiter_new(uint64_t bytes_per_second)
     __attribute__((returns_nonnull, warn_unused_result));
-/* NULL is allowed. */
+/* `limiter` may be NULL. */
 void rate_limiter_free(struct rate_limiter *limiter);
 
 void rate_limiter_write_metrics(struct metrics_writer *writer, struct rate_limiter *limiter);
@@ -34,13 +34,13 @@ void rate_limiter_write_metrics(struct metrics_writer *writer, struct rate_limit
 
 enum { RATE_LIMIT_NAME_SIZE = 128 };
 
-/* It belongs to the thread that has the call's request, and may outlive the call. */
+/* The rate limit of one call. Only the thread that currently has the request may use it. It may outlive the call. */
 struct rate_limit {
     struct node_rate_limit node;       /* for node_request.rate_limit */
     struct rate_limiter *limiter;      /* NULL: clients are not limited */
     char client[RATE_LIMIT_NAME_SIZE]; /* "user alice", "certificate alice", "address 10.0.0.7" */
-    size_t request_size;               /* not paid yet, or only in advance */
-    int64_t prepaid;                   /* at admission; it is set off against the first cost */
+    size_t request_size;               /* bytes of the request, to be added to the first charge */
+    int64_t prepaid;                   /* charged at admission, and deducted from the first charge */
     bool is_refusable, is_admitted;
 };
 
@@ -54,12 +54,13 @@ void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user);
 
 enum charge_terms { CHARGE_ALWAYS, CHARGE_UNLESS_DEEP_IN_DEBT, CHARGE_UNLESS_IN_DEBT };
 
-/* Subtracts the bytes and returns 0, or returns the time after which to ask again. */
+/* Charges the bytes to the client and returns 0. If `terms` forbid that now, returns the time after which to try
+ * again. */
 int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum charge_terms terms);
-/* The same for the work and the answer of a request that the node has returned. */
+/* Like rate_limit_charge, for the work and the response of a request that the node has finished. */
 int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,
                                   enum charge_terms terms);
-/* Counts the error in the metrics, if it is that of a limit. */
+/* Counts the error in the client's metrics if a rate or size limit caused it. */
 void rate_limit_count_refusal(const struct rate_limit *rate_limit, enum api_error error);
 
 #endif

@@ -1,5 +1,5 @@
-/* cetcdpb.Clients. The answers come from the node's observer (server/accounting/accounting.h). They need no
- * leader. */
+/* The service cetcdpb.Clients, which lists this member's clients and their load. The node checks the permission, and
+ * server/accounting/accounting.c builds the answers. No leader is needed. */
 #include "server/services/service.h"
 
 const struct service_method service_clients_methods[] = {

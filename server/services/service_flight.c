@@ -1,5 +1,5 @@
-/* cetcdpb.Flight. The node treats the call like those of cetcdpb.Clients: it checks the permission, audits a refusal
- * and gives the header. Then the recorder's thread reads the piece. */
+/* The service cetcdpb.Flight, which sends the flight recorder's data in pieces. The node checks for the root role
+ * and supplies the response header; then the recorder's thread reads the piece. */
 #include "server/services/service.h"
 
 #include "api/message.h"
@@ -9,7 +9,7 @@
 
 #define DISK_PATIENCE (2 * SECOND)
 
-/* Lies in the call's arena, and holds a reference to the call. */
+/* The state of one FlightRead call. It is allocated in the call's arena, and holds a reference to the call. */
 struct flight_call {
     struct rpc rpc; /* first: it is the call's context, which call_observer reads */
     struct flight_recorder_read read;

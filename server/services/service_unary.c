@@ -19,10 +19,10 @@
 
 enum {
     FREE_ANSWER = 4096,     /* bytes; a smaller answer is sent whatever the client's debt is */
-    KEY_BYTES_MAX = 2 << 20 /* of a key with its value, if --max-request-bytes has its default */
+    KEY_BYTES_MAX = 2 << 20 /* the largest key and value that the default --max-request-bytes allows */
 };
 
-/* Lies in the call's arena. Holds a reference to the call while `asking` or `delay` is set. */
+/* The state of a unary call, in the call's arena. It holds a reference to the call while `asking` or `delay` is set. */
 struct unary {
     struct rpc rpc; /* first: it is the call's context, which call_observer reads */
     struct grpc_call *call;
@@ -30,7 +30,7 @@ struct unary {
     enum answer_kind kind;
     struct rpc *asking;            /* `rpc` or the trial, while the node has it */
     struct rate_limit *rate_limit; /* NULL: the call is not limited */
-    uint64_t trial_work;           /* is paid only if the write fails; otherwise the answer is */
+    uint64_t trial_work;           /* the trial's read work, which is charged only if the write fails */
     struct loop_timer delay;       /* set while the answer of a write waits for the allowance */
 };
 
@@ -90,7 +90,8 @@ static bool exceeds(uint64_t amount, uint64_t limit)
     return limit != 0 && amount > limit;
 }
 
-/* The node checks the size of ranges while it reads them. A list may also come from the leader. */
+/* Whether a list response exceeds --max-range-bytes or --max-range-keys. Ranges are checked by the node instead, but
+ * a list may also come from the leader. */
 static bool is_too_long_a_list(const struct unary *unary)
 {
     const struct service_context *context = context_of(unary);
@@ -100,7 +101,8 @@ static bool is_too_long_a_list(const struct unary *unary)
             exceeds(answer_list_length(unary->method, answer), context->max_range_keys));
 }
 
-/* Pays for the request, or turns its result into a refusal. Returns the time for which the answer has to wait. */
+/* Charges the request to the client's rate limit, or turns its result into a refusal. Returns how long to delay the
+ * answer. */
 static int64_t pay(struct unary *unary)
 {
     struct node_request *request = &unary->rpc.request;
@@ -122,12 +124,14 @@ static void on_answer(struct rpc *rpc)
     struct grpc_call *call = unary->call;
     struct node_request *request = &rpc->request;
     unary->asking = NULL;
+
     int64_t delay = unary->rate_limit == NULL ? 0 : pay(unary);
     if (delay > 0) {
         metric_add(&engine_node_metrics(rpc->engine)->waited[WAIT_ADMISSION], (uint64_t)delay);
         loop_timer_set(rpc->loop, &unary->delay, clock_monotonic() + delay);
         return;
     }
+
     if (has_failed(request))
         fail(unary, request);
     else if (answer_is_repeatable(unary->kind) && grpc_call_is_live(call) &&
@@ -135,7 +139,7 @@ static void on_answer(struct rpc *rpc)
         grpc_call_wait_for_room(call);
     else
         reply(call, request);
-    drop_response(request); /* only now, because the call's statistics have read it */
+    drop_response(request); /* not earlier: the call's statistics read the response */
     grpc_call_unref(call);
 }
 
@@ -147,7 +151,8 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
 
 /* ---- the trial of a write ---- */
 
-/* Like a range, a single key is never refused. */
+/* Whether a write's response could exceed the size limits, so that a trial read must measure it. A single key is
+ * always allowed. */
 static bool needs_trial(const struct unary *unary)
 {
     if (unary->kind != ANSWER_OF_WRITE || unary->rate_limit == NULL) return false;
@@ -157,7 +162,8 @@ static bool needs_trial(const struct unary *unary)
                                 context_of(unary)->max_range_bytes));
 }
 
-/* No trial sees the values that the write itself puts. It may always read them back once. */
+/* Whether a transaction reads back too much of its own puts, which a trial cannot see. Reading them once is always
+ * allowed. */
 static bool reads_back_too_much(const struct unary *unary)
 {
     const struct node_request *request = &unary->rpc.request;
@@ -165,8 +171,9 @@ static bool reads_back_too_much(const struct unary *unary)
     return bytes > request->raw.size && exceeds(bytes, context_of(unary)->max_range_bytes);
 }
 
-/* Errors of the request itself are left to the write, which finds them in etcd's order. A wrong revision is
- * not: it may stand in a nested branch that the write does not take, whose answer would then be unmeasured. */
+/* Submits or refuses the write after its trial. Most errors are left to the write, which finds them in etcd's order.
+ * A bad revision is refused here: the write might skip that nested branch and return a response that was never
+ * measured. */
 static void on_trial(struct rpc *trial)
 {
     struct unary *unary = trial->context;
@@ -175,6 +182,7 @@ static void on_trial(struct rpc *trial)
     unary->asking = NULL;
     unary->trial_work = request->read_work;
     drop_response(request);
+
     if (request->error == API_ERROR_RANGE_TOO_LARGE) request->error = API_ERROR_WRITE_ANSWER_TOO_LARGE;
     bool is_refused =
         code == GRPC_RESOURCE_EXHAUSTED || code == GRPC_UNAVAILABLE || code == GRPC_OUT_OF_RANGE;
@@ -201,7 +209,7 @@ static void begin_trial(struct unary *unary)
 
 /* ---- the call ---- */
 
-/* Also when the call has waited for room. */
+/* Submits the request or its trial. This also runs when a call that waited for buffer space may continue. */
 void service_unary_begin(struct grpc_call *call)
 {
     struct unary *unary = grpc_call_context(call);
@@ -231,10 +239,12 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
     unary->rpc.request.message = message;
     unary->rpc.request.raw = raw;
     service_identify(call, arena, &unary->rpc.request.identity);
+
     if (context->limiter != NULL && unary->kind != ANSWER_SMALL) {
         unary->rate_limit = arena_alloc(arena, sizeof(*unary->rate_limit));
         rate_limit_init(unary->rate_limit, context->limiter, call, raw.size);
     }
+
     grpc_call_set_context(call, unary);
     if (unary->kind != ANSWER_OF_WRITE || grpc_call_reserve_room(call, answer_reserve(method->id, message)))
         service_unary_begin(call);

@@ -21,7 +21,7 @@ static struct bytes trim(struct bytes text)
     return text;
 }
 
-/* NULL: it is not set, or empty. */
+/* Returns the trimmed value of an environment variable, or NULL if it is unset or empty. */
 static char *variable(const struct reading *reading, const char *name)
 {
     const char *set = getenv(name);
@@ -29,7 +29,7 @@ static char *variable(const struct reading *reading, const char *name)
     return value.size == 0 ? NULL : arena_string(reading->arena, value);
 }
 
-/* The name of the variable that counts for a setting of the exporter. */
+/* Returns the name of the variable for an exporter setting: the one for traces if it is set, else the general one. */
 static const char *of_exporter(const struct reading *reading, const char *setting)
 {
     const char *name = arena_printf(reading->arena, "OTEL_EXPORTER_OTLP_TRACES_%s", setting);
@@ -53,7 +53,7 @@ static int64_t number(const struct reading *reading, const char *name, int64_t u
     return usual;
 }
 
-/* Returns false, and leaves *text as it is, if an escape is malformed. */
+/* Decodes percent escapes in *text. Returns false, and leaves it unchanged, if one is malformed. */
 static bool unescape(const struct reading *reading, struct bytes *text)
 {
     for (size_t i = 0; i < text->size; i++)
@@ -67,7 +67,7 @@ static bool unescape(const struct reading *reading, struct bytes *text)
     return true;
 }
 
-/* The last value of a key counts. There must be room for another item. */
+/* Adds a pair, or replaces the value of its key. The array must have room for another item. */
 static void set_pair(struct otel_pairs *pairs, struct bytes key, struct bytes value)
 {
     size_t i = 0;
@@ -76,7 +76,7 @@ static void set_pair(struct otel_pairs *pairs, struct bytes key, struct bytes va
     pairs->items[i] = (struct grpc_metadata){key, value};
 }
 
-/* Accepts only what gRPC can send. */
+/* Normalizes a pair as a gRPC header. Returns false if gRPC cannot send it. */
 static bool make_header(const struct reading *reading, struct grpc_metadata *pair)
 {
     char *key = arena_string(reading->arena, pair->key);
@@ -91,14 +91,14 @@ static bool make_header(const struct reading *reading, struct grpc_metadata *pai
     return true;
 }
 
-/* A collector would refuse the whole batch for a text that is not UTF-8. */
+/* Decodes a resource attribute. Returns false unless it is UTF-8, because a collector would refuse the whole batch. */
 static bool make_attribute(const struct reading *reading, struct grpc_metadata *pair)
 {
     (void)unescape(reading, &pair->value);
     return text_is_utf8(pair->key) && text_is_utf8(pair->value);
 }
 
-/* "key=value,key=value". Leaves room for OWN_ATTRIBUTES more. */
+/* Parses a variable of the form "key=value,key=value". The result has room for OWN_ATTRIBUTES more pairs. */
 static struct otel_pairs read_pairs(const struct reading *reading, const char *name,
                                     bool (*make)(const struct reading *reading, struct grpc_metadata *pair))
 {
@@ -142,6 +142,7 @@ struct otel_environment otel_environment_read(struct arena *arena, const char *s
         .queue_max = (size_t)number(reading, "OTEL_BSP_MAX_QUEUE_SIZE", QUEUE_DEFAULT),
         .batch_max = (size_t)number(reading, "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", BATCH_DEFAULT),
     };
+
     if (found.batch_max > found.queue_max) found.batch_max = found.queue_max;
     if (found.certificate_file == NULL || found.key_file == NULL)
         found.certificate_file = found.key_file = NULL;

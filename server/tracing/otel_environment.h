@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "grpc/grpc.h"
 
-/* Each key appears once. */
+/* A list of key=value pairs with unique keys. */
 struct otel_pairs {
     struct grpc_metadata *items;
     size_t count;
@@ -24,10 +24,10 @@ struct otel_pairs {
 struct otel_environment {
     struct otel_pairs headers;  /* sent with each batch */
     struct otel_pairs resource; /* describes this member */
-    /* NULL: not set. With authorities or a certificate, the connection uses TLS. */
+    /* TLS files, each NULL if not set. With authorities or a certificate, the connection uses TLS. */
     const char *authorities_file, *certificate_file, *key_file;
-    int64_t batch_time, export_timeout; /* nanoseconds */
-    size_t queue_max, batch_max;        /* spans */
+    int64_t batch_time, export_timeout; /* both in nanoseconds */
+    size_t queue_max, batch_max;        /* numbers of spans */
 };
 
 /* The result lives in `arena`. `service` and `instance` replace the attributes service.name and

@@ -97,7 +97,7 @@ static void fixed64_field(struct buf *out, uint32_t field, uint64_t value)
     buf_append(out, &little, sizeof(little));
 }
 
-enum { TEXT_VALUE = 1, INTEGER_VALUE = 3 }; /* of OTLP's AnyValue */
+enum { TEXT_VALUE = 1, INTEGER_VALUE = 3 }; /* field numbers in OTLP's AnyValue */
 
 static void text_attribute(struct buf *out, uint32_t field, const char *key, struct bytes value)
 {
@@ -135,7 +135,7 @@ enum {
 };
 enum { KIND_SERVER = 2, STATUS_ERROR = 2, FLAGS_REMOTE_PARENT = 0x300 };
 
-/* "127.0.0.1:4711" */
+/* Adds the client's address, such as "127.0.0.1:4711", as attributes for host and port. */
 static void add_peer(struct buf *out, const char *peer)
 {
     const char *colon = strrchr(peer, ':');
@@ -170,10 +170,11 @@ static void encode(struct buf *out, struct grpc_call *call, const struct trace_c
                    bool has_parent, enum grpc_code code, struct bytes text)
 {
     const struct grpc_method *method = grpc_call_method(call);
-    uint64_t id = rng_next(random_numbers()) | 1; /* not zero */
+    uint64_t id = rng_next(random_numbers()) | 1; /* a span id must not be zero */
     struct bytes state;
     struct buf name = {0};
     buf_printf(&name, "%s/%s", method->service, method->name);
+
     wire_bytes_field(out, TRACE_ID, bytes_of(context->trace, sizeof(context->trace)));
     wire_bytes_field(out, SPAN_ID, bytes_of(&id, sizeof(id)));
     if (has_parent && grpc_call_metadata(call, "tracestate", &state) && text_is_utf8(state))
@@ -182,11 +183,13 @@ static void encode(struct buf *out, struct grpc_call *call, const struct trace_c
     wire_bytes_field(out, NAME, buf_bytes(&name));
     wire_uint_field(out, KIND, KIND_SERVER);
     add_times(out, call);
+
     text_attribute(out, ATTRIBUTE, "rpc.service", bytes_from_string(method->service));
     text_attribute(out, ATTRIBUTE, "rpc.method", bytes_from_string(method->name));
     text_attribute(out, ATTRIBUTE, "rpc.system", BYTES_LITERAL("grpc"));
     add_peer(out, grpc_call_peer(call));
     integer_attribute(out, ATTRIBUTE, "rpc.grpc.status_code", code);
+
     add_status(out, code, text);
     uint32_t flags = htole32(FLAGS_REMOTE_PARENT);
     wire_tag(out, FLAGS, WIRE_FIXED32);
@@ -321,7 +324,7 @@ static void gather(struct loop *loop, struct loop_task *task)
     send_when_due(tracer);
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
 static void encode_resource(struct tracer *tracer)
 {
@@ -358,6 +361,7 @@ struct tracer *tracer_new(const struct tracer_config *config)
     tracer->arena = arena_new();
     tracer->settings =
         otel_environment_read(tracer->arena, config->service, config->instance, config->logger);
+
     struct error *error = make_tls(tracer);
     if (error != NULL) {
         log_warn(config->logger, "no traces are sent: a certificate in OTEL_EXPORTER_OTLP_* cannot be used",
@@ -367,6 +371,7 @@ struct tracer *tracer_new(const struct tracer_config *config)
         free(tracer);
         return NULL;
     }
+
     tracer->wake.run = gather;
     tracer->timer.run = on_timer;
     mailbox_init(&tracer->fresh);
@@ -389,6 +394,7 @@ void tracer_free(struct tracer *tracer)
         if (tracer->sending == 0 && tracer->gathered > 0) send_batch(tracer);
         loop_run_once(tracer->loop, 10 * MILLISECOND);
     }
+
     while (tracer->gathered > 0) {
         struct span *span = take_first(tracer);
         buf_deinit(&span->bytes);

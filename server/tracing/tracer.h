@@ -24,7 +24,7 @@ struct tracer;
 
 enum { TRACER_RATE_MAX = 1000000 };
 
-/* The strings are copied. */
+/* The settings of a tracer. tracer_new copies the strings. */
 struct tracer_config {
     struct loop *loop;              /* the loop of the connection to the collector */
     const char *address;            /* "host:port" */
@@ -50,7 +50,8 @@ struct trace_context {
     bool is_sampled;
 };
 
-/* "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01". Returns false for malformed text. */
+/* Parses a traceparent header, such as "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01". Returns false if
+ * it is malformed. */
 bool trace_context_parse(struct bytes text, struct trace_context *context);
 
 #endif
