@@ -173,18 +173,6 @@ static inline void count(struct accounting *accounting, struct node *node, struc
     charge_admission(node, connection, connection->handshake_time, true);
 }
 
-bool accounting_ends_on_loop(enum api_method_id method)
-{
-    static const bool methods[API_METHOD_COUNT] = {
-        [API_METHOD_MEMBER_ADD] = true,    [API_METHOD_MEMBER_REMOVE] = true,
-        [API_METHOD_MEMBER_UPDATE] = true, [API_METHOD_MEMBER_PROMOTE] = true,
-        [API_METHOD_MOVE_LEADER] = true,   [API_METHOD_DOWNGRADE] = true,
-        [API_METHOD_DEFRAGMENT] = true,    [API_METHOD_SNAPSHOT] = true,
-        [API_METHOD_AUTHENTICATE] = true,
-    };
-    return methods[method];
-}
-
 /* Whether this status proves that the request had no effect. After a timeout, for example, a write may still be
  * applied. */
 static bool is_refusal(enum grpc_code code)
@@ -339,39 +327,20 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
 /* Returns the method whose calls propose this kind of entry, or API_METHOD_COUNT if there is none. */
 static enum api_method_id method_of_entry(enum node_apply_kind kind)
 {
+    /* An operation has the name of its method. These are the exceptions, which propose no entry. */
+    enum { API_METHOD_SETTLE, API_METHOD_BACK_UP, API_METHOD_ASK_OBSERVER, API_METHOD_AUTH_PASSWORD };
+    enum { NODE_APPLY_NONE = NODE_APPLY_KINDS };
     static const struct {
-        enum node_apply_kind kind;
-        enum api_method_id method;
-    } methods[] = {
-#define SAME(name) {NODE_APPLY_##name, API_METHOD_##name}
-#define AUTH(name)                                                                                           \
-    {                                                                                                        \
-        NODE_APPLY_AUTH_##name, API_METHOD_##name                                                            \
-    }
-        SAME(PUT),
-        SAME(DELETE_RANGE),
-        SAME(TXN),
-        SAME(LEASE_GRANT),
-        SAME(LEASE_REVOKE),
-        SAME(ALARM),
-        SAME(AUTH_ENABLE),
-        SAME(AUTH_DISABLE),
-        AUTH(USER_ADD),
-        AUTH(USER_CHANGE_PASSWORD),
-        AUTH(USER_DELETE),
-        AUTH(USER_GRANT_ROLE),
-        AUTH(USER_REVOKE_ROLE),
-        AUTH(ROLE_ADD),
-        AUTH(ROLE_DELETE),
-        AUTH(ROLE_GRANT_PERMISSION),
-        AUTH(ROLE_REVOKE_PERMISSION),
-        {NODE_APPLY_COMPACTION, API_METHOD_COMPACT},
-#undef SAME
-#undef AUTH
+        unsigned entry, method;
+    } operations[NODE_OPERATION_COUNT] = {
+#define OPERATION(id, submit, submitter, check, entry) {NODE_APPLY_##entry, API_METHOD_##id},
+#include "node/operations.def"
+#undef OPERATION
     };
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
-        if (methods[i].kind == kind) return methods[i].method;
-    return API_METHOD_RANGE;
+
+    for (size_t i = 0; i < NODE_OPERATION_COUNT; i++)
+        if (operations[i].entry == kind) return operations[i].method;
+    return API_METHOD_COUNT;
 }
 
 static void audit_effect(struct audit *audit, const struct node_effect *effect, enum api_method_id method,
@@ -396,7 +365,10 @@ static void audit_effect(struct audit *audit, const struct node_effect *effect, 
 static void audit_without_author(struct audit *audit, const struct node_effect *effect)
 {
     enum api_method_id method = method_of_entry(effect->kind);
-    if (method == API_METHOD_RANGE) return;
+    if (method == API_METHOD_COUNT) return;
+    enum api_audit rule = api_method(method)->audit;
+    if (rule == API_AUDIT_REFUSALS || rule == API_AUDIT_READ) return;
+
     struct caller *caller = caller_new(&(struct caller_names){.user = effect->user});
     audit_effect(audit, effect, method, caller);
     caller_unref(caller);

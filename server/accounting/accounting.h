@@ -53,7 +53,10 @@ void accounting_begin_call(struct accounting *accounting, struct grpc_call *call
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method);
 
 /* Whether the I/O loop, and not the node, reports how calls of this method end. */
-bool accounting_ends_on_loop(enum api_method_id method);
+static inline bool accounting_ends_on_loop(enum api_method_id method)
+{
+    return api_method(method)->accounting == API_ACCOUNTED_BY_LOOP;
+}
 
 struct accounting_end {
     enum api_method_id method;

@@ -199,50 +199,6 @@ static bool wants_range(const struct audit *audit, struct bytes key, struct byte
     return wants_key(audit, key);
 }
 
-enum nature {
-    NATURE_QUESTION, /* only its refusal is of interest */
-    NATURE_KEYS,     /* a change if keys have changed, else a read; the prefixes apply */
-    NATURE_LEASE,    /* a change; if there are prefixes, only one of their keys */
-    NATURE_READ,
-    NATURE_CHANGE,
-    NATURE_ACTION, /* a change unless its first field is 0 */
-};
-
-static const enum nature natures[API_METHOD_COUNT] = {
-    [API_METHOD_RANGE] = NATURE_KEYS,
-    [API_METHOD_RANGE_STREAM] = NATURE_KEYS,
-    [API_METHOD_PUT] = NATURE_KEYS,
-    [API_METHOD_DELETE_RANGE] = NATURE_KEYS,
-    [API_METHOD_TXN] = NATURE_KEYS,
-    [API_METHOD_WATCH] = NATURE_KEYS,
-    [API_METHOD_LEASE_GRANT] = NATURE_LEASE,
-    [API_METHOD_LEASE_REVOKE] = NATURE_LEASE,
-    [API_METHOD_SNAPSHOT] = NATURE_READ,
-    [API_METHOD_USAGE] = NATURE_READ,
-    [API_METHOD_AUTHENTICATE] = NATURE_READ,
-    [API_METHOD_ALARM] = NATURE_ACTION,
-    [API_METHOD_DOWNGRADE] = NATURE_ACTION,
-    [API_METHOD_COMPACT] = NATURE_CHANGE,
-    [API_METHOD_MEMBER_ADD] = NATURE_CHANGE,
-    [API_METHOD_MEMBER_REMOVE] = NATURE_CHANGE,
-    [API_METHOD_MEMBER_UPDATE] = NATURE_CHANGE,
-    [API_METHOD_MEMBER_PROMOTE] = NATURE_CHANGE,
-    [API_METHOD_DEFRAGMENT] = NATURE_CHANGE,
-    [API_METHOD_MOVE_LEADER] = NATURE_CHANGE,
-    [API_METHOD_AUTH_ENABLE] = NATURE_CHANGE,
-    [API_METHOD_AUTH_DISABLE] = NATURE_CHANGE,
-    [API_METHOD_USER_ADD] = NATURE_CHANGE,
-    [API_METHOD_USER_DELETE] = NATURE_CHANGE,
-    [API_METHOD_USER_CHANGE_PASSWORD] = NATURE_CHANGE,
-    [API_METHOD_USER_GRANT_ROLE] = NATURE_CHANGE,
-    [API_METHOD_USER_REVOKE_ROLE] = NATURE_CHANGE,
-    [API_METHOD_ROLE_ADD] = NATURE_CHANGE,
-    [API_METHOD_ROLE_DELETE] = NATURE_CHANGE,
-    [API_METHOD_ROLE_GRANT_PERMISSION] = NATURE_CHANGE,
-    [API_METHOD_ROLE_REVOKE_PERMISSION] = NATURE_CHANGE,
-    [API_METHOD_CLIENT_KILL] = NATURE_CHANGE,
-};
-
 static bool has_first_field(struct bytes request)
 {
     struct wire_reader reader = wire_reader_of(request);
@@ -254,12 +210,12 @@ static bool has_first_field(struct bytes request)
  * also fails, as one beyond the quota does. */
 static enum audit_event event_of(const struct audit_record *record)
 {
-    enum nature nature = natures[record->method];
+    enum api_audit rule = api_method(record->method)->audit;
     if (record->change_count > 0) return AUDIT_CHANGE;
     if (record->error.size > 0 && !record->is_unconfirmed)
         return record->caller != NULL ? AUDIT_REFUSAL : AUDIT_EVENTS;
-    if (nature == NATURE_KEYS || nature == NATURE_READ) return AUDIT_READ;
-    if (nature == NATURE_QUESTION || (nature == NATURE_ACTION && !has_first_field(record->request)))
+    if (rule == API_AUDIT_KEYS || rule == API_AUDIT_READ) return AUDIT_READ;
+    if (rule == API_AUDIT_REFUSALS || (rule == API_AUDIT_ACTION && !has_first_field(record->request)))
         return AUDIT_EVENTS;
     return AUDIT_CHANGE;
 }
@@ -451,7 +407,7 @@ static void list_request(struct audit *audit, const struct audit_record *record,
             list_range(audit, key, range_end);
         return;
     }
-    if (natures[record->method] != NATURE_KEYS || wants_range(audit, key, range_end))
+    if (api_method(record->method)->audit != API_AUDIT_KEYS || wants_range(audit, key, range_end))
         list_asked(audit, key, range_end);
 }
 
@@ -580,19 +536,19 @@ static void add_reads_of_change(struct audit *audit, const struct audit_record *
 void audit_add(struct audit *audit, const struct audit_record *record)
 {
     enum audit_event event = event_of(record);
-    enum nature nature = natures[record->method];
+    enum api_audit rule = api_method(record->method)->audit;
     if (event == AUDIT_CHANGE && record->method == API_METHOD_TXN && audit_wants(audit, AUDIT_READ))
         add_reads_of_change(audit, record);
     if (event == AUDIT_EVENTS || !audit_wants(audit, event)) return;
 
     clear_lists(audit);
     list_changes(audit, record);
-    if (record->change_count == 0 || nature == NATURE_KEYS)
+    if (record->change_count == 0 || rule == API_AUDIT_KEYS)
         list_request(audit, record, api_method(record->method)->request, record->request);
 
-    bool had_keys = record->change_count > 0 || (nature == NATURE_KEYS && record->request.size > 0);
+    bool had_keys = record->change_count > 0 || (rule == API_AUDIT_KEYS && record->request.size > 0);
     bool needs_key =
-        had_keys ? audit->prefix_count > 0 : nature == NATURE_LEASE && audit->has_included_prefix;
+        had_keys ? audit->prefix_count > 0 : rule == API_AUDIT_LEASE && audit->has_included_prefix;
     if (audit->key_count > 0 || !needs_key) write_line(audit, event, record);
 }
 

@@ -32,21 +32,15 @@ struct forward {
     bool is_cached;      /* the call uses the read cache */
 };
 
-static bool is_of(const struct forward *forward, const char *service)
-{
-    return strcmp(forward->method->service, service) == 0;
-}
-
 static bool concerns_keys(const struct forward *forward)
 {
-    return is_of(forward, "etcdserverpb.KV") || forward->id == API_METHOD_LEASE_REVOKE ||
-           is_of(forward, "v3lockpb.Lock") || is_of(forward, "v3electionpb.Election");
+    return forward->method->proxy == API_PROXY_KEYS || forward->method->proxy == API_PROXY_GUARDED;
 }
 
 /* Whether the call's keys must be rewritten for --namespace. */
 static bool has_prefix(const struct forward *forward)
 {
-    return proxy_of(forward->call)->prefix.size > 0 && !is_of(forward, "etcdserverpb.Auth");
+    return proxy_of(forward->call)->prefix.size > 0 && forward->method->proxy != API_PROXY_AUTH;
 }
 
 static bool is_read(const struct forward *forward)
@@ -111,7 +105,7 @@ static bool is_behind(struct forward *forward, struct bytes response)
 {
     struct proxy *proxy = proxy_of(forward->call);
     int64_t revision = read_cache_revision(response);
-    if (!is_of(forward, "etcdserverpb.KV")) return false;
+    if (strcmp(forward->method->service, "etcdserverpb.KV") != 0) return false;
     proxy_saw_revision(proxy, revision);
     if (!proxy->keeps_order || !is_read(forward) || revision == proxy->newest_revision) return false;
     if (forward->tries++ < ROUNDS_MAX * client_endpoint_count(proxy->client))

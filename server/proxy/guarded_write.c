@@ -20,6 +20,8 @@
 #include "server/proxy/leasing.h"
 #include "server/proxy/proxy_internal.h"
 
+#include <assert.h>
+
 /* Members count the guards as operations of the transaction. Many small writes share one guard for the range
  * from the first key to the last. */
 enum { GUARDS_MAX = 16 };
@@ -135,6 +137,7 @@ static void set_write(Etcdserverpb__RequestOp *operation, const struct guarded_w
         operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
         operation->request_delete_range = request;
     } else {
+        assert(write->id == API_METHOD_TXN);
         operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
         operation->request_txn = request;
     }

@@ -89,7 +89,7 @@ ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, st
 /* A token shows that authentication is on, and a call of the Auth service may turn it on. */
 bool proxy_has_users(struct grpc_call *call)
 {
-    bool is_auth = strcmp(grpc_call_method(call)->service, "etcdserverpb.Auth") == 0;
+    bool is_auth = api_method(proxy_method(call))->proxy == API_PROXY_AUTH;
     if (!is_auth && proxy_token(call) == NULL) return false;
     forget_keys(proxy_of(call));
     return true;
@@ -110,12 +110,8 @@ static void log_call(struct grpc_call *call, enum grpc_code code, struct bytes t
 static const struct grpc_method *server_of(const struct api_method *method, enum api_method_id id,
                                            const struct proxy_config *config)
 {
-    bool has_owners = *config->leasing_prefix != '\0';
-    /* It would show the keys and clients of other namespaces. */
-    bool has_accounts = strcmp(method->service, "cetcdpb.Clients") == 0 || id == API_METHOD_FLIGHT_READ;
-    if (*config->prefix != '\0' && has_accounts) return NULL;
-    bool writes = id == API_METHOD_PUT || id == API_METHOD_DELETE_RANGE || id == API_METHOD_TXN;
-    if (writes && has_owners) return &proxy_guarded_write;
+    if (method->proxy == API_PROXY_GLOBAL && *config->prefix != '\0') return NULL;
+    if (method->proxy == API_PROXY_GUARDED && *config->leasing_prefix != '\0') return &proxy_guarded_write;
     if (id == API_METHOD_WATCH) return &proxy_watch;
     if (id == API_METHOD_LEASE_KEEP_ALIVE) return &proxy_renew;
     return method->kind == GRPC_BIDI ? NULL : &proxy_forward;

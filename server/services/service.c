@@ -114,7 +114,10 @@ static void account_for_end(struct grpc_call *call, enum grpc_code code, struct 
     const struct service_method *method = service_method_of(call);
     struct accounting_end end = {.method = method->id, .code = code, .text = text};
     struct node_identity identity = {0};
-    if (grpc_call_is_marked(call)) {
+    /* A handler that never asks the node is audited, too. */
+    enum api_audit audit = api_method(method->id)->audit;
+    bool needs_line = code == GRPC_OK && (audit == API_AUDIT_READ || audit == API_AUDIT_CHANGE);
+    if (grpc_call_is_marked(call) || needs_line) {
         end.identity = &identity;
         if (method->id == API_METHOD_AUTHENTICATE)
             end.request = service_auth_request(call);

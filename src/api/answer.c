@@ -6,12 +6,6 @@
 
 /* ---- kinds ---- */
 
-/* The field of the response that has the list; 0: the method returns none. */
-static const uint32_t list_fields[API_METHOD_COUNT] = {
-    [API_METHOD_LEASE_TIME_TO_LIVE] = 5, [API_METHOD_LEASE_LEASES] = 2, [API_METHOD_USER_LIST] = 2,
-    [API_METHOD_USER_GET] = 2,           [API_METHOD_ROLE_LIST] = 2,    [API_METHOD_ROLE_GET] = 2,
-};
-
 static bool are_ranges(Etcdserverpb__RequestOp *const *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -41,7 +35,7 @@ enum answer_kind answer_kind_of(enum api_method_id method, const void *request)
     case API_METHOD_LEASE_TIME_TO_LIVE:
         return ((const Etcdserverpb__LeaseTimeToLiveRequest *)request)->keys ? ANSWER_OF_LIST : ANSWER_SMALL;
     default:
-        return list_fields[method] != 0 ? ANSWER_OF_LIST : ANSWER_SMALL;
+        return api_method(method)->list_field != 0 ? ANSWER_OF_LIST : ANSWER_SMALL;
     }
 }
 
@@ -49,8 +43,9 @@ uint64_t answer_list_length(enum api_method_id method, struct bytes answer)
 {
     struct wire_reader reader = wire_reader_of(answer);
     struct wire_field field;
+    uint32_t list_field = api_method(method)->list_field;
     uint64_t length = 0;
-    while (wire_next(&reader, &field)) length += field.number == list_fields[method];
+    while (wire_next(&reader, &field)) length += field.number == list_field;
     return length;
 }
 

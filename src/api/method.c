@@ -14,7 +14,8 @@
 #include "v3lock.pb-c.h"
 
 static const struct api_method methods[API_METHOD_COUNT] = {
-#define METHOD(id_, service_, name_, kind_, package_, request_, response_, repeat_, learner_, json_paths_)   \
+#define METHOD(id_, service_, name_, kind_, package_, request_, response_, repeat_, learner_, audit_,        \
+               accounting_, proxy_, list_field_, json_paths_)                                                \
     [API_METHOD_##id_] = {                                                                                   \
         .service = service_,                                                                                 \
         .name = name_,                                                                                       \
@@ -24,6 +25,10 @@ static const struct api_method methods[API_METHOD_COUNT] = {
         .response = &package_##__##response_##__descriptor,                                                  \
         .repeat = API_REPEAT_##repeat_,                                                                      \
         .learner = API_LEARNER_##learner_,                                                                   \
+        .audit = API_AUDIT_##audit_,                                                                         \
+        .accounting = API_ACCOUNTED_BY_##accounting_,                                                        \
+        .proxy = API_PROXY_##proxy_,                                                                         \
+        .list_field = list_field_,                                                                           \
         .json_paths = json_paths_,                                                                           \
     },
 #include "api/methods.def"

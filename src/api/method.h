@@ -33,6 +33,31 @@ enum api_learner {
     API_LEARNER_ALL,
 };
 
+/* What the audit log records of a successful call. A refused call of any method is recorded as a refusal. */
+enum api_audit {
+    API_AUDIT_REFUSALS, /* nothing: the method is routine, or makes other calls that are audited */
+    API_AUDIT_READ,     /* a read, whatever --audit-log-prefixes says */
+    API_AUDIT_CHANGE,   /* a change, whatever --audit-log-prefixes says */
+    API_AUDIT_KEYS,     /* a change if keys have changed, otherwise a read; the prefixes apply */
+    API_AUDIT_LEASE,    /* a change; with prefixes, only if it deletes one of their keys */
+    API_AUDIT_ACTION,   /* a change, unless the request's field 1 is 0, which means that it only asks */
+};
+
+/* Who reports the outcome of a call. A call that never reaches the node is always reported by its I/O loop. */
+enum api_accounting {
+    API_ACCOUNTED_BY_NODE, /* the node's answer is the outcome */
+    API_ACCOUNTED_BY_LOOP, /* the call may still fail after the node's answer, or is passed to the leader */
+};
+
+/* How grpc-proxy treats a call. With --namespace, it rewrites the fields that server/proxy/keyspace.c lists. */
+enum api_proxy {
+    API_PROXY_PLAIN,   /* the call does not affect the proxy's caches */
+    API_PROXY_KEYS,    /* the call reads or changes keys, so the read cache must see it */
+    API_PROXY_GUARDED, /* like KEYS, and with leasing it is wrapped in a transaction (guarded_write.c) */
+    API_PROXY_AUTH,    /* the call clears the caches, and is never re-encoded: names may have zero bytes */
+    API_PROXY_GLOBAL,  /* not offered with --namespace, because it would reveal other namespaces */
+};
+
 struct api_method {
     const char *service; /* such as "etcdserverpb.KV" */
     const char *name;    /* such as "Range" */
@@ -41,6 +66,10 @@ struct api_method {
     const ProtobufCMessageDescriptor *request, *response;
     enum api_repeat repeat;
     enum api_learner learner;
+    enum api_audit audit;
+    enum api_accounting accounting;
+    enum api_proxy proxy;
+    uint32_t list_field;    /* the number of the response's field with a list of any length; 0: none */
     const char *json_paths; /* paths in the JSON gateway after "/v3/", separated by blanks: "kv/range" */
 };
 

@@ -77,6 +77,13 @@ def test_each_page_is_in_the_index_and_in_a_debian_package():
 
 
 @pytest.mark.quick
+def test_every_rpc_has_a_row_in_the_table_of_methods():
+    declared = [name for proto in SOURCE.glob("proto/*.proto") for name in re.findall(r"^ *rpc (\w+)", proto.read_text(), re.M)]
+    rows = re.findall(r'^METHOD\(\w+, +"[\w.]+", +"(\w+)"', (SOURCE / "src/api/methods.def").read_text(), re.M)
+    assert sorted(rows) == sorted(declared)
+
+
+@pytest.mark.quick
 def test_the_api_reference_lists_our_methods():
     served = re.findall(r'"cetcdpb\.(\w+)", +"(\w+)"', (SOURCE / "src/api/methods.def").read_text())
     assert sorted(re.findall(r"^\| `(\w+)\.(\w+)`", (SOURCE / "doc/api.md").read_text(), re.M)) == sorted(served)
