@@ -2,6 +2,8 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/array.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
@@ -98,10 +100,8 @@ static void parse_prefixes(struct audit *audit, const char *list, bool is_exclud
     while (*list != '\0') {
         struct bytes from = arena_copy(audit->arena, next_item(&list));
         if (from.size == 0) continue;
-        audit->prefixes = mem_realloc(audit->prefixes, (audit->prefix_count + 1) * sizeof(*audit->prefixes));
-        audit->prefixes[audit->prefix_count++] = (struct prefix){.from = from,
-                                                                 .end = key_prefix_end(from, audit->arena),
-                                                                 .is_excluded = is_excluded};
+        ARRAY_ADD(audit->prefixes, audit->prefix_count,
+                  (struct prefix){from, key_prefix_end(from, audit->arena), is_excluded});
         audit->has_included_prefix = audit->has_included_prefix || !is_excluded;
     }
 }
@@ -360,11 +360,11 @@ static void list_field(struct audit *audit, const struct audit_record *record,
         else if (choice != NULL)
             write_bytes(out, name, bytes_from_string(choice->name));
         else if (descriptor->type == PROTOBUF_C_TYPE_BOOL)
-            buf_printf(out, "\"%s\":true", name);
+            json_add_bool(out, name, true);
         else if (allowed_fields[i].is_id)
-            buf_printf(out, "\"%s\":\"%" PRIx64 "\"", name, field->value);
+            json_add_hex(out, name, field->value);
         else
-            buf_printf(out, "\"%s\":%" PRId64, name, (int64_t)field->value);
+            json_add_int(out, name, (int64_t)field->value);
     }
 }
 
@@ -474,7 +474,7 @@ static void write_lists(struct audit *audit)
         buf_append_byte(&audit->line, i == LIST_FIELDS ? '}' : ']');
     }
     if (audit->key_count > audit->listed_count)
-        buf_printf(&audit->line, ",\"keys_left_out\":%zu", audit->key_count - audit->listed_count);
+        json_add_uint(&audit->line, "keys_left_out", audit->key_count - audit->listed_count);
 }
 
 static void begin_line(struct audit *audit, const char *event)
@@ -484,6 +484,7 @@ static void begin_line(struct audit *audit, const char *event)
     write_time(audit);
     buf_append_string(&audit->line, audit->member);
     buf_append_string(&audit->line, event);
+    buf_append_byte(&audit->line, '"');
 }
 
 static void write_line(struct audit *audit, enum audit_event event, const struct audit_record *record)
@@ -491,7 +492,7 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     struct buf *line = &audit->line;
     bool has_expired = record->method == API_METHOD_LEASE_REVOKE && record->caller == NULL;
     begin_line(audit, event_names[event]);
-    buf_append_string(line, "\",\"operation\":\"");
+    buf_append_string(line, ",\"operation\":\"");
     buf_append_string(line, has_expired ? "LeaseExpire" : api_method(record->method)->name);
     buf_append_byte(line, '"');
 
@@ -506,7 +507,7 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
 
     if (record->lease != 0) buf_printf(line, ",\"lease\":\"%016" PRIx64 "\"", (uint64_t)record->lease);
     write_lists(audit);
-    if (record->is_unconfirmed) buf_append_string(line, ",\"unconfirmed\":true");
+    if (record->is_unconfirmed) json_add_bool(line, "unconfirmed", true);
     write_text(line, "error", record->error);
     buf_append_string(line, "}\n");
 
@@ -566,10 +567,11 @@ static void mark_gap(struct audit *audit, int64_t from, int64_t to, const char *
     const struct audit_span gap = {from < 1 ? 1 : from < to ? from : to, to};
     if (!audit_wants(audit, AUDIT_CHANGE)) return;
     begin_line(audit, "dropped");
-    buf_printf(&audit->line,
-               "\",\"lines\":%" PRId64 ",\"from_revision\":%" PRId64 ",\"to_revision\":%" PRId64
-               ",\"reason\":\"%s\"}\n",
-               gap.to - gap.from, gap.from, gap.to, reason);
+    json_add_int(&audit->line, "lines", gap.to - gap.from);
+    json_add_int(&audit->line, "from_revision", gap.from);
+    json_add_int(&audit->line, "to_revision", gap.to);
+    json_add_string(&audit->line, "reason", reason);
+    json_close_line(&audit->line, '}');
     audit_file_add(audit->file, buf_bytes(&audit->line), gap);
 }
 

@@ -2,10 +2,13 @@
 
 #include "base/crc32c.h"
 #include "base/duration.h"
+#include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/metrics_writer.h"
 #include "base/path_call.h"
 #include "base/text.h"
+#include "base/thread.h"
 #include "net/loop.h"
 #include "server/log/log_rotation.h"
 
@@ -101,13 +104,15 @@ static void report_loss(struct audit_file *file)
 {
     struct buf line = {0};
     if (file->unreported == 0) return;
-    buf_append_string(&line, "{\"ts\":\"");
-    text_local_time(&line, clock_wall());
-    buf_printf(&line, "\",\"event\":\"dropped\",\"lines\":%" PRIu64, file->unreported);
-    if (file->unreported_span.to != 0)
-        buf_printf(&line, ",\"from_revision\":%" PRId64 ",\"to_revision\":%" PRId64,
-                   file->unreported_span.from, file->unreported_span.to);
-    buf_append_string(&line, "}\n");
+    json_open(&line, NULL, '{');
+    json_add_string(&line, "ts", iso_time(clock_wall(), ISO_ETCD_LOG).text);
+    json_add_string(&line, "event", "dropped");
+    json_add_uint(&line, "lines", file->unreported);
+    if (file->unreported_span.to != 0) {
+        json_add_int(&line, "from_revision", file->unreported_span.from);
+        json_add_int(&line, "to_revision", file->unreported_span.to);
+    }
+    json_close_line(&line, '}');
 
     if (write_text(file, buf_bytes(&line)) == line.size) {
         log_warn(file->logger, "dropped lines of the audit log", LOG_UINT("dropped-lines", file->unreported));
@@ -266,7 +271,6 @@ static void wait_for_lines(struct audit_file *file)
 static void *run(void *context)
 {
     struct audit_file *file = context;
-    pthread_setname_np(pthread_self(), "etcd-audit");
     for (;;) {
         pthread_mutex_lock(&file->lock);
         file->stuck_at = 0;
@@ -398,7 +402,7 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
 
 struct error *audit_file_start(struct audit_file *file)
 {
-    int failure = pthread_create(&file->thread, NULL, run, file);
+    int failure = thread_start(&file->thread, "etcd-audit", run, file);
     file->is_started = failure == 0;
     return failure == 0 ? NULL : error_system(failure, "start the thread of the audit log");
 }

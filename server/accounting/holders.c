@@ -2,6 +2,7 @@
  * for a slow reader. Lock queues are recognized by their keys, which end in a lease id. Node thread. */
 #include "server/accounting/accounting_internal.h"
 
+#include "base/array.h"
 #include "mvcc/store.h"
 
 #include <ctype.h>
@@ -46,7 +47,8 @@ struct contender {
 
 struct search {
     struct mvcc_store *store;
-    struct buf found; /* struct contender */
+    struct contender *found;
+    size_t count;
 };
 
 static void find_contender(void *context, struct bytes key, int64_t lease)
@@ -62,7 +64,7 @@ static void find_contender(void *context, struct bytes key, int64_t lease)
     struct error *error =
         mvcc_get(search->store, key, mvcc_revision(search->store), &exists, &entry, &encoded);
     if (error == NULL && exists && is_contender(encoded, &row))
-        buf_append(&search->found, &(struct contender){key, lease, entry.created}, sizeof(struct contender));
+        ARRAY_ADD(search->found, search->count, (struct contender){key, lease, entry.created});
     error_free(error);
 }
 
@@ -76,14 +78,12 @@ void holders_find(struct accounting *accounting, struct node *node)
 {
     struct search search = {.store = node_store(node)};
     node_visit_leased_keys(node, find_contender, &search);
-    struct contender *found = (void *)search.found.data;
-    size_t count = search.found.size / sizeof(*found);
-    if (count > 0) qsort(found, count, sizeof(*found), by_creation);
+    if (search.count > 0) qsort(search.found, search.count, sizeof(*search.found), by_creation);
 
     locks_clear(&accounting->locks);
-    for (size_t i = 0; i < count; i++)
-        locks_add(&accounting->locks, found[i].key, found[i].lease, NULL, node_now(node));
-    buf_deinit(&search.found);
+    for (size_t i = 0; i < search.count; i++)
+        locks_add(&accounting->locks, search.found[i].key, search.found[i].lease, NULL, node_now(node));
+    free(search.found);
 }
 
 /* ---- time spent waiting ---- */

@@ -8,6 +8,7 @@
 #include "base/thread.h"
 #include "config.h"
 
+#include "base/json_writer.h"
 #include "member/log.h"
 #include "net/alarm_clock.h"
 #include "net/loop.h"
@@ -858,15 +859,15 @@ void engine_write_version(struct engine *engine, struct buf *out)
 {
     int64_t cluster = metric_gauge_read(&engine_node_metrics(engine)->cluster_version);
     int64_t storage = metric_gauge_read(&engine_node_metrics(engine)->storage_version);
-    buf_printf(out, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"", engine->node_config.version);
+    json_open(out, NULL, '{');
+    json_add_string(out, "etcdserver", engine->node_config.version);
     if (cluster == 0)
-        buf_append_string(out, "not_decided");
+        json_add_string(out, "etcdcluster", "not_decided");
     else
-        buf_printf(out, "%d.%d.0", (int)(cluster / 1000), (int)(cluster % 1000));
-    buf_append_string(out, "\",\"storage\":\"");
+        json_add_format(out, "etcdcluster", "%d.%d.0", (int)(cluster / 1000), (int)(cluster % 1000));
     if (storage == 0)
-        buf_append_string(out, "unknown");
+        json_add_string(out, "storage", "unknown");
     else
-        buf_printf(out, "%d.%d.0", (int)(storage / 1000), (int)(storage % 1000));
-    buf_append_string(out, "\"}");
+        json_add_format(out, "storage", "%d.%d.0", (int)(storage / 1000), (int)(storage % 1000));
+    json_close(out, '}');
 }

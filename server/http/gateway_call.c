@@ -3,6 +3,7 @@
 #include "api/json.h"
 #include "api/message.h"
 #include "base/container.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "server/conditions/conditions.h"
@@ -33,13 +34,9 @@ struct gateway_call {
 void gateway_write_status(struct buf *out, enum grpc_code code, struct bytes text)
 {
     buf_append_byte(out, '{');
-    if (code != GRPC_OK) buf_printf(out, "\"code\":%d", (int)code);
-    if (code != GRPC_OK && text.size > 0) buf_append_byte(out, ',');
-    if (text.size > 0) {
-        buf_append_string(out, "\"message\":");
-        text_json_quote(out, text, false);
-    }
-    buf_append_byte(out, '}');
+    if (code != GRPC_OK) json_add_int(out, "code", (int)code);
+    if (text.size > 0) json_add_text(out, "message", text);
+    json_close(out, '}');
 }
 
 static void set_paused(struct gateway_call *call, bool paused)

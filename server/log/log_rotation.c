@@ -1,11 +1,13 @@
 #include "server/log/log_rotation.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/path_call.h"
 #include "base/permission.h"
+#include "base/thread.h"
 #include "net/loop.h"
 
 #include <dirent.h>
@@ -171,8 +173,7 @@ static struct old_file *list_old(const struct log_rotation *rotation, size_t *co
         struct old_file file = {0};
         if (!parse_backup(rotation, entry->d_name, &file.wall, &file.compressed)) continue;
         file.name = mem_printf("%s/%s", rotation->directory, entry->d_name);
-        files = mem_realloc(files, (*count + 1) * sizeof(*files));
-        files[(*count)++] = file;
+        ARRAY_ADD(files, *count, file);
     }
     closedir(directory);
     if (files != NULL) qsort(files, *count, sizeof(*files), by_age);
@@ -268,7 +269,7 @@ static void call_helper(struct log_rotation *rotation)
     pthread_mutex_unlock(&rotation->mutex);
     if (runs) return;
     join_helper(rotation);
-    rotation->helper_started = pthread_create(&rotation->helper, NULL, help, rotation) == 0;
+    rotation->helper_started = thread_start(&rotation->helper, NULL, help, rotation) == 0;
     if (!rotation->helper_started) rotation->helper_runs = false; /* the next rotation tries again */
 }
 

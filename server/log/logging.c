@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/duration.h"
+#include "base/iso_time.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
@@ -135,13 +136,8 @@ static void append_console(struct buf *line, const struct log_record *record, in
 static void append_capnslog(struct buf *line, const struct log_record *record, int64_t wall)
 {
     static const char letters[] = "DIWEC";
-    time_t seconds = (time_t)(wall / SECOND);
-    struct tm local;
-    char text[64];
     const char *caller = log_record_file(record);
-    localtime_r(&seconds, &local);
-    strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &local);
-    buf_printf(line, "%s.%06d %c | %.*s: %s", text, (int)(wall % SECOND / 1000),
+    buf_printf(line, "%s %c | %.*s: %s", iso_time(wall, ISO_LOCAL | ISO_READABLE | ISO_MICROSECONDS).text,
                letters[record->level > LOG_FATAL ? LOG_FATAL : record->level], (int)strcspn(caller, "/"),
                caller, record->message);
     for (size_t i = 0; i < record->field_count; i++) {

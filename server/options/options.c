@@ -3,6 +3,7 @@
 #include "server/options/options_internal.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/text.h"
@@ -25,8 +26,7 @@ const struct option *option_find(struct bytes name)
 void options_note(struct options_parsed *parsed, struct options_note note)
 {
     if (parsed->note_count == NOTES_MAX) return;
-    parsed->notes = mem_realloc(parsed->notes, (parsed->note_count + 1) * sizeof(*parsed->notes));
-    parsed->notes[parsed->note_count++] = note;
+    ARRAY_ADD(parsed->notes, parsed->note_count, note);
 }
 
 static void warn(struct options_parsed *parsed, const char *message)

@@ -5,6 +5,8 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/wire.h"
 #include "cluster/json_reader.h"
 #include "raft/codec.h"
@@ -244,14 +246,13 @@ static void begin_snapshot(struct http_exchange *exchange)
 
 static void serve_probing(struct http_exchange *exchange)
 {
-    int64_t now = clock_wall();
-    time_t seconds = (time_t)(now / SECOND);
-    struct tm parts;
-    char text[96], date[32];
-    gmtime_r(&seconds, &parts);
-    strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
-    snprintf(text, sizeof(text), "{\"OK\":true,\"Now\":\"%s.%09" PRId64 "Z\"}\n", date, now % SECOND);
-    http_respond(exchange, 200, "application/json", bytes_from_string(text));
+    struct buf body = {0};
+    json_open(&body, NULL, '{');
+    json_add_bool(&body, "OK", true);
+    json_add_string(&body, "Now", iso_time(clock_wall(), ISO_NANOSECONDS).text);
+    json_close_line(&body, '}');
+    http_respond(exchange, 200, "application/json", buf_bytes(&body));
+    buf_deinit(&body);
 }
 
 static void serve_members(struct http_exchange *exchange)
@@ -405,17 +406,18 @@ static void hash_done(struct rpc *rpc)
         http_error(exchange, 400, error != NULL ? error->text : hash_error(rpc));
     } else {
         struct buf body = {0};
+        json_open(&body, NULL, '{');
         /* Always include the header, because etcd reads it. */
-        buf_printf(&body,
-                   "{\"header\":{\"cluster_id\":%" PRIu64 ",\"member_id\":%" PRIu64 ",\"revision\":%" PRId64
-                   ",\"raft_term\":%" PRIu64 "}",
-                   hash->header->cluster_id, hash->header->member_id, hash->header->revision,
-                   hash->header->raft_term);
-        if (hash->hash != 0) buf_printf(&body, ",\"hash\":%" PRIu32, hash->hash);
-        if (hash->compact_revision != 0)
-            buf_printf(&body, ",\"compact_revision\":%" PRId64, hash->compact_revision);
-        if (hash->hash_revision != 0) buf_printf(&body, ",\"hash_revision\":%" PRId64, hash->hash_revision);
-        buf_append_byte(&body, '}');
+        json_open(&body, "header", '{');
+        json_add_uint(&body, "cluster_id", hash->header->cluster_id);
+        json_add_uint(&body, "member_id", hash->header->member_id);
+        json_add_int(&body, "revision", hash->header->revision);
+        json_add_uint(&body, "raft_term", hash->header->raft_term);
+        json_close(&body, '}');
+        if (hash->hash != 0) json_add_uint(&body, "hash", hash->hash);
+        if (hash->compact_revision != 0) json_add_int(&body, "compact_revision", hash->compact_revision);
+        if (hash->hash_revision != 0) json_add_int(&body, "hash_revision", hash->hash_revision);
+        json_close(&body, '}');
         http_add_header(exchange, "X-Etcd-Cluster-ID", peers_of(exchange)->cluster_id_text);
         http_respond(exchange, 200, "application/json", buf_bytes(&body));
         buf_deinit(&body);

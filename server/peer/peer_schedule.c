@@ -2,6 +2,7 @@
  * sends GET /members/turns to all members; question and answer are JSON objects of numbers. */
 #include "server/peer/peer_internal.h"
 
+#include "base/json_writer.h"
 #include "cluster/json_reader.h"
 
 #include <inttypes.h>
@@ -43,15 +44,15 @@ static const struct number answer_numbers[] = {
 
 static void write_numbers(struct buf *out, const void *from, const struct number *numbers)
 {
+    json_open(out, NULL, '{');
     for (size_t i = 0; numbers[i].name != NULL; i++) {
         const void *field = (const char *)from + numbers[i].offset;
-        buf_printf(out, "%s\"%s\":", i == 0 ? "{" : ",", numbers[i].name);
         if (numbers[i].is_signed)
-            buf_printf(out, "%" PRId64, *(const int64_t *)field);
+            json_add_int(out, numbers[i].name, *(const int64_t *)field);
         else
-            buf_printf(out, "%" PRIu64, *(const uint64_t *)field);
+            json_add_uint(out, numbers[i].name, *(const uint64_t *)field);
     }
-    buf_append_string(out, "}");
+    json_close(out, '}');
 }
 
 static void read_number(struct json_reader *reader, struct bytes key, void *to, const struct number *numbers)

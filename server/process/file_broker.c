@@ -1,8 +1,10 @@
 #include "server/process/file_broker.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/child.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,8 +52,8 @@ static char *normalize(const char *path)
 const char *file_broker_allow(const char *beginning)
 {
     if (broker.count == 0) (void)!getcwd(broker.working_folder, sizeof(broker.working_folder));
-    broker.beginnings = mem_realloc(broker.beginnings, (broker.count + 1) * sizeof(char *));
-    return broker.beginnings[broker.count++] = normalize(beginning);
+    ARRAY_ADD(broker.beginnings, broker.count, normalize(beginning));
+    return broker.beginnings[broker.count - 1];
 }
 
 static bool is_allowed(const char *given, bool makes_folder)
@@ -144,7 +146,7 @@ static void serve(int socket, void *context)
     for (struct request next; receive_with(socket, &next, sizeof(next), &next.answer);) {
         pthread_t thread;
         struct request *request = mem_dup(&next, sizeof(next));
-        if (pthread_create(&thread, NULL, answer, request) == 0)
+        if (thread_start(&thread, NULL, answer, request) == 0)
             pthread_detach(thread);
         else
             answer(request);

@@ -1,8 +1,10 @@
 #include "server/process/file_rules.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
+#include "base/thread.h"
 #include "fs/fs.h"
 
 #include <dirent.h>
@@ -99,20 +101,12 @@ struct error *file_rules_enforce(struct file_rules *rules)
 
 /* ---- the trial ---- */
 
-/* Adds a file for the trial to open, and takes ownership of `path`. */
-static void add_sample(struct file_rules *rules, char *path, bool is_created)
-{
-    rules->samples = mem_realloc(rules->samples, (rules->sample_count + 1) * sizeof(*rules->samples));
-    struct sample *sample = &rules->samples[rules->sample_count++];
-    *sample = (struct sample){.is_created = is_created};
-    sample->path = path;
-}
-
 /* Adds a file for the trial to read, but only a regular one: opening a pipe or a device could have side effects. */
 static void add_sample_to_read(struct file_rules *rules, const char *path)
 {
     struct stat status;
-    if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) add_sample(rules, mem_strdup(path), false);
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
+        ARRAY_ADD(rules->samples, rules->sample_count, (struct sample){.path = mem_strdup(path)});
 }
 
 static bool is_refused(const struct sample *sample)
@@ -139,7 +133,7 @@ struct error *file_rules_try(struct file_rules *rules)
 {
     pthread_t thread;
     void *error = NULL;
-    int failure = pthread_create(&thread, NULL, run_trial, rules);
+    int failure = thread_start(&thread, NULL, run_trial, rules);
     if (failure != 0) return error_system(failure, "start a thread to try Landlock");
     pthread_join(thread, &error);
 
@@ -289,7 +283,8 @@ void file_rules_write(struct file_rules *rules, const char *folder)
 /* The file is named .touch, like the one with which etcd tests a folder. */
 void file_rules_expect_writing(struct file_rules *rules, const char *folder)
 {
-    add_sample(rules, mem_printf("%s/.touch", folder), true);
+    ARRAY_ADD(rules->samples, rules->sample_count,
+              (struct sample){.path = mem_printf("%s/.touch", folder), .is_created = true});
 }
 
 /* For a link to a file, the file's whole folder is allowed, because files are replaced by renaming a copy. */

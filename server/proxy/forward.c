@@ -60,14 +60,9 @@ static struct blob *response_for_client(const struct forward *forward, struct by
     struct proxy *proxy = proxy_of(forward->call);
     if (!has_prefix(forward)) return blob_from(message);
     struct arena *arena = arena_new();
-    struct buf packed = {0};
     ProtobufCMessage *response = message_unpack(forward->method->response, message, arena, NULL);
-    if (response != NULL) {
-        keyspace_leave(proxy->prefix, response);
-        message_pack(&packed, response);
-    }
-    struct blob *blob = response == NULL ? blob_from(message) : blob_from(buf_bytes(&packed));
-    buf_deinit(&packed);
+    if (response != NULL) keyspace_leave(proxy->prefix, response);
+    struct blob *blob = response == NULL ? blob_from(message) : message_blob(response);
     arena_free(arena);
     return blob;
 }

@@ -313,15 +313,13 @@ static ProtobufCMessage *response_of(const struct guarded_write *write, Etcdserv
 static void answer(const struct guarded_write *write, Etcdserverpb__TxnResponse *response)
 {
     const ProtobufCMessage *own = response_of(write, response);
-    struct buf packed = {0};
     if (own == NULL) {
         grpc_call_fail(write->call, GRPC_INTERNAL, "a member's response lacks the result of the write");
         return;
     }
-    message_pack(&packed, own);
-    read_cache_on_written(proxy_of(write->call)->cache, buf_bytes(&packed));
-    grpc_call_reply(write->call, blob_from(buf_bytes(&packed)));
-    buf_deinit(&packed);
+    struct blob *packed = message_blob(own);
+    read_cache_on_written(proxy_of(write->call)->cache, blob_bytes(packed));
+    grpc_call_reply(write->call, packed);
 }
 
 static void on_reply(void *context, struct client_reply *reply)

@@ -357,7 +357,6 @@ static struct blob *answer(const struct leasing *leasing, const Etcdserverpb__Ra
     Etcdserverpb__RangeResponse response = ETCDSERVERPB__RANGE_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Mvccpb__KeyValue copy, *kvs[] = {&copy};
-    struct buf packed = {0};
 
     header.cluster_id = leasing->cluster_id;
     header.member_id = leasing->member_id;
@@ -370,10 +369,7 @@ static struct blob *answer(const struct leasing *leasing, const Etcdserverpb__Ra
     response.n_kvs = kv != NULL && !request->count_only;
     if (kv != NULL) copy = *kv;
     if (request->keys_only) copy.value = message_binary(BYTES_EMPTY);
-    message_pack(&packed, &response.base);
-    struct blob *blob = blob_from(buf_bytes(&packed));
-    buf_deinit(&packed);
-    return blob;
+    return message_blob(&response.base);
 }
 
 struct blob *leasing_find(struct leasing *leasing, const Etcdserverpb__RangeRequest *request)

@@ -142,14 +142,6 @@ static void add_record(Etcdserverpb__MemberListResponse *list, struct arena *are
     json_decref(record);
 }
 
-static void reply_with(struct grpc_call *call, const Etcdserverpb__MemberListResponse *list)
-{
-    struct buf packed = {0};
-    message_pack(&packed, &list->base);
-    grpc_call_reply(call, blob_from(buf_bytes(&packed)));
-    buf_deinit(&packed);
-}
-
 static void answer(const struct registry *registry, struct grpc_call *call,
                    const Etcdserverpb__RangeResponse *registered)
 {
@@ -159,7 +151,7 @@ static void answer(const struct registry *registry, struct grpc_call *call,
     list.members = arena_alloc(arena, (count + 1) * sizeof(*list.members));
     for (size_t i = 0; i < count; i++) add_record(&list, arena, registered->kvs[i]->value);
     if (list.n_members == 0) add_member(&list, arena, registry->host, registry->address);
-    reply_with(call, &list);
+    grpc_call_reply(call, message_blob(&list.base));
     arena_free(arena);
 }
 

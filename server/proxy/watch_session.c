@@ -64,13 +64,10 @@ struct session {
 /* Sends a response. `events` are encoded events to append (taken), or NULL. */
 static void respond(struct session *session, const Etcdserverpb__WatchResponse *response, struct blob *events)
 {
-    struct buf head = {0};
     if (response->header != NULL) session->header = *response->header;
-    message_pack(&head, &response->base);
-    struct grpc_part parts[2] = {grpc_part_of_blob(blob_from(buf_bytes(&head)))};
+    struct grpc_part parts[2] = {grpc_part_of_blob(message_blob(&response->base))};
     if (events != NULL) parts[1] = grpc_part_of_blob(events);
     size_t unread = grpc_call_send(session->call, parts, events == NULL ? 1 : 2);
-    buf_deinit(&head);
     if (unread >= UNREAD_MAX) loop_defer(session->proxy->loop, &session->rest);
 }
 

@@ -92,23 +92,14 @@ void contest_fail_with(struct contest *contest, enum api_error error)
     contest_fail(contest, bytes_from_string(api_error_text(error)));
 }
 
-static struct blob *packed(const ProtobufCMessage *message)
-{
-    struct buf bytes = {0};
-    message_pack(&bytes, message);
-    struct blob *blob = blob_from(buf_bytes(&bytes));
-    buf_deinit(&bytes);
-    return blob;
-}
-
 void contest_reply(struct contest *contest, const ProtobufCMessage *response)
 {
-    grpc_call_reply(contest->call, packed(response));
+    grpc_call_reply(contest->call, message_blob(response));
 }
 
 void contest_send(struct contest *contest, const ProtobufCMessage *response)
 {
-    struct blob *message = packed(response);
+    struct blob *message = message_blob(response);
     size_t waiting = grpc_call_send_blob(contest->call, message);
     if (waiting >= GRPC_SEND_HIGH && contest->inner != NULL) grpc_local_call_stop(contest->inner);
 }
@@ -301,8 +292,7 @@ void contest_delete_own(struct contest *contest, contest_next *next)
 static void has_left(struct contest *contest, const void *response)
 {
     (void)response;
-    grpc_call_finish(contest->call, api_error_code(API_ERROR_STOPPED),
-                     bytes_from_string(api_error_text(API_ERROR_STOPPED)));
+    service_refuse(contest->call, API_ERROR_STOPPED);
 }
 
 static void leave(struct contest *contest, atomic_uint *leaving)

@@ -41,8 +41,7 @@ static void check(struct loop *loop, struct loop_timer *timer)
     while (monitor->misses >= MISSES_MAX) { /* removing the last call resets the count */
         struct grpc_call *call = monitor->calls->call;
         leader_monitor_remove(call);
-        grpc_call_finish(call, api_error_code(API_ERROR_NO_LEADER),
-                         bytes_from_string(api_error_text(API_ERROR_NO_LEADER)));
+        service_refuse(call, API_ERROR_NO_LEADER);
     }
 }
 

@@ -52,7 +52,7 @@ const struct service_method *service_method_of(const struct grpc_call *call)
     return grpc_call_method(call)->extra;
 }
 
-static void finish(struct grpc_call *call, enum api_error error)
+void service_refuse(struct grpc_call *call, enum api_error error)
 {
     grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
 }
@@ -137,7 +137,7 @@ void service_intercept(struct grpc_call *call)
     enum api_error error = check_call(call);
     if (error != API_OK) {
         account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
-        finish(call, error);
+        service_refuse(call, error);
     } else if (follows_cluster(call) && requires_leader(call)) {
         leader_monitor_add(call);
     }
@@ -214,12 +214,12 @@ void service_unary_message(struct grpc_call *call, struct bytes message)
     void *decoded = service_decode_canonical(call, api_method(method->id)->request, &message);
     if (decoded == NULL) return;
     if (is_learner(context) && !learner_answers(method, decoded)) {
-        finish(call, API_ERROR_NOT_SUPPORTED_FOR_LEARNER);
+        service_refuse(call, API_ERROR_NOT_SUPPORTED_FOR_LEARNER);
         return;
     }
     enum api_error refused = service_admit(call);
     if (refused != API_OK)
-        finish(call, refused);
+        service_refuse(call, refused);
     else
         service_unary_start(call, decoded, message);
 }

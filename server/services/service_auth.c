@@ -103,7 +103,7 @@ static void end(struct auth_call *auth)
 
 static void refuse(struct auth_call *auth, enum api_error error)
 {
-    grpc_call_finish(auth->call, api_error_code(error), bytes_from_string(api_error_text(error)));
+    service_refuse(auth->call, error);
     end(auth);
 }
 

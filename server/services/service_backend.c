@@ -52,8 +52,7 @@ static bool try_enter(atomic_uint *running, unsigned most)
 
 static void refuse(struct grpc_call *call)
 {
-    grpc_call_finish(call, api_error_code(API_ERROR_TOO_MANY_REQUESTS),
-                     bytes_from_string(api_error_text(API_ERROR_TOO_MANY_REQUESTS)));
+    service_refuse(call, API_ERROR_TOO_MANY_REQUESTS);
 }
 
 static void settle(struct rpc *rpc, struct grpc_call *call, void (*done)(struct rpc *rpc), void *context)

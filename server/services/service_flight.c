@@ -1,6 +1,6 @@
 /* The service cetcdpb.Flight, which sends the flight recorder's data in pieces. The node checks for the root role
  * and supplies the response header; then the recorder's thread reads the piece. */
-#include "server/services/service.h"
+#include "server/services/local_answer.h"
 
 #include "api/message.h"
 #include "base/container.h"
@@ -89,14 +89,8 @@ static void on_permission(struct rpc *rpc)
 static void on_request(struct grpc_call *call, struct bytes message)
 {
     const struct service_context *context = grpc_call_server_context(call);
-    const Cetcdpb__FlightReadRequest *request =
-        service_decode(call, &cetcdpb__flight_read_request__descriptor, message);
+    const Cetcdpb__FlightReadRequest *request = local_answer_accept(call, message);
     if (request == NULL) return;
-    enum api_error refused = service_admit(call);
-    if (refused != API_OK) {
-        grpc_call_finish(call, api_error_code(refused), bytes_from_string(api_error_text(refused)));
-        return;
-    }
 
     struct flight_call *asked = arena_alloc(grpc_call_arena(call), sizeof(*asked));
     *asked = (struct flight_call){.rpc = {.request = {.operation = NODE_ASK_OBSERVER, .message = request},

@@ -14,19 +14,11 @@
 
 #define LOOK_INTERVAL (20 * MILLISECOND)
 
-static void send_message(struct grpc_call *call, const ProtobufCMessage *message)
-{
-    struct buf encoded = {0};
-    message_pack(&encoded, message);
-    grpc_call_send_blob(call, blob_from(buf_bytes(&encoded)));
-    buf_deinit(&encoded);
-}
-
 static void send_status(struct grpc_call *call, Grpc__Health__V1__HealthCheckResponse__ServingStatus status)
 {
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
     response.status = status;
-    send_message(call, &response.base);
+    grpc_call_send_blob(call, message_blob(&response.base));
 }
 
 static Grpc__Health__V1__HealthCheckResponse__ServingStatus status_now(const struct grpc_call *call)
@@ -108,7 +100,7 @@ static void list(struct grpc_call *call, struct bytes message)
     Grpc__Health__V1__HealthListResponse response = GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__INIT;
     response.statuses = entries;
     response.n_statuses = 1;
-    send_message(call, &response.base);
+    grpc_call_send_blob(call, message_blob(&response.base));
     grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
 }
 

@@ -250,7 +250,7 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     enum api_error error = check(request);
     if (error == API_OK) error = service_admit(call);
     if (error != API_OK) {
-        grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
+        service_refuse(call, error);
         return;
     }
     struct stream *stream = mem_zalloc(1, sizeof(*stream));

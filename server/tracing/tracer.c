@@ -17,6 +17,7 @@
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <sys/random.h>
 
 static const int64_t last_export_time = 1 * SECOND;
@@ -25,6 +26,7 @@ static const int64_t last_export_time = 1 * SECOND;
 struct span {
     struct mail mail;
     struct buf bytes;
+    STAILQ_ENTRY(span) link;
 };
 
 struct tracer {
@@ -40,7 +42,7 @@ struct tracer {
     atomic_size_t count;  /* spans in the mailbox, in the queue and in the batch */
     struct loop_task wake;
     /* Used on the tracer's loop only: */
-    struct span *first, *last; /* the queue, linked by mail.next */
+    STAILQ_HEAD(, span) queue;
     size_t gathered;
     size_t sending; /* spans in the batch that is being sent */
     struct loop_timer timer;
@@ -227,13 +229,13 @@ void tracer_record(struct tracer *tracer, struct grpc_call *call, enum grpc_code
 
 /* ---- sending ---- */
 
-static struct span *take_first(struct tracer *tracer)
+static void drop_first(struct tracer *tracer)
 {
-    struct span *span = tracer->first;
-    tracer->first = span->mail.next == NULL ? NULL : CONTAINER(span->mail.next, struct span, mail);
-    if (tracer->first == NULL) tracer->last = NULL;
+    struct span *span = STAILQ_FIRST(&tracer->queue);
+    STAILQ_REMOVE_HEAD(&tracer->queue, link);
     tracer->gathered--;
-    return span;
+    buf_deinit(&span->bytes);
+    free(span);
 }
 
 /* Encodes the first spans of the queue as an ExportTraceServiceRequest. */
@@ -243,10 +245,8 @@ static void encode_batch(struct tracer *tracer, struct buf *out)
     buf_append_bytes(out, buf_bytes(&tracer->resource));
     size_t scope = wire_message_begin(out, 2);
     for (; tracer->gathered > 0 && tracer->sending < tracer->settings.batch_max; tracer->sending++) {
-        struct span *span = take_first(tracer);
-        wire_bytes_field(out, 2, buf_bytes(&span->bytes));
-        buf_deinit(&span->bytes);
-        free(span);
+        wire_bytes_field(out, 2, buf_bytes(&STAILQ_FIRST(&tracer->queue)->bytes));
+        drop_first(tracer);
     }
     wire_message_end(out, scope);
     wire_message_end(out, resource);
@@ -313,12 +313,7 @@ static void gather(struct loop *loop, struct loop_task *task)
     for (struct mail *mail = mailbox_take(&tracer->fresh); mail != NULL;) {
         struct span *span = CONTAINER(mail, struct span, mail);
         mail = mail->next;
-        span->mail.next = NULL;
-        if (tracer->last == NULL)
-            tracer->first = span;
-        else
-            tracer->last->mail.next = &span->mail;
-        tracer->last = span;
+        STAILQ_INSERT_TAIL(&tracer->queue, span, link);
         tracer->gathered++;
     }
     send_when_due(tracer);
@@ -375,6 +370,7 @@ struct tracer *tracer_new(const struct tracer_config *config)
     tracer->wake.run = gather;
     tracer->timer.run = on_timer;
     mailbox_init(&tracer->fresh);
+    STAILQ_INIT(&tracer->queue);
     encode_resource(tracer);
     const struct grpc_channel_config channel = {
         .address = config->address,
@@ -395,11 +391,7 @@ void tracer_free(struct tracer *tracer)
         loop_run_once(tracer->loop, 10 * MILLISECOND);
     }
 
-    while (tracer->gathered > 0) {
-        struct span *span = take_first(tracer);
-        buf_deinit(&span->bytes);
-        free(span);
-    }
+    while (tracer->gathered > 0) drop_first(tracer);
     grpc_channel_free(tracer->collector);
     loop_timer_clear(tracer->loop, &tracer->timer);
     buf_deinit(&tracer->resource);

@@ -98,6 +98,13 @@ void message_pack(struct buf *out, const ProtobufCMessage *message)
     out->size += written;
 }
 
+struct blob *message_blob(const ProtobufCMessage *message)
+{
+    struct blob *blob = blob_new(protobuf_c_message_get_packed_size(message));
+    protobuf_c_message_pack(message, blob->data);
+    return blob;
+}
+
 ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *descriptor, struct arena *arena)
 {
     ProtobufCMessage *message = (ProtobufCMessage *)arena_alloc(arena, descriptor->sizeof_message);

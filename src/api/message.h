@@ -13,6 +13,7 @@
 #define API_MESSAGE_H
 
 #include "base/arena.h"
+#include "base/blob.h"
 #include "base/buf.h"
 #include "base/error.h"
 
@@ -50,6 +51,9 @@ struct error *message_check(const ProtobufCMessageDescriptor *descriptor, struct
 
 /* Appends the encoded message. The encoding is the canonical one. */
 void message_pack(struct buf *out, const ProtobufCMessage *message);
+/* Returns the encoded message as a blob, whose reference the caller owns. */
+struct blob *message_blob(const ProtobufCMessage *message)
+    __attribute__((returns_nonnull, warn_unused_result));
 
 /* Creates a message in `arena` with all fields at their defaults. */
 ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *descriptor, struct arena *arena)
