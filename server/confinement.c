@@ -5,9 +5,9 @@
 #include "fs/fs.h"
 #include "member/datadir.h"
 #include "net/address.h"
-#include "server/process/call_filter.h"
 #include "server/process/file_broker.h"
 #include "server/process/file_rules.h"
+#include "server/process/syscall_filter.h"
 #include "server/server_internal.h"
 
 #include <errno.h>
@@ -95,7 +95,7 @@ static bool is_due(int64_t *told)
     return true;
 }
 
-void confinement_tell(const struct logger *logger)
+void confinement_log_refusals(const struct logger *logger)
 {
     static int64_t call_told, path_told;
     if (refusals == NULL) return;
@@ -340,7 +340,7 @@ void confinement_begin(const struct server *server)
     if (of_files == NULL) of_files = file_rules_enforce(rules);
     if (of_files == NULL) path_call_set_router(route_call);
 
-    struct error *of_calls = call_filter_enforce(note_call);
+    struct error *of_calls = syscall_filter_enforce(note_call);
     bool is_whole = of_files == NULL && of_calls == NULL;
     LOG_AT(server->logger, is_whole ? LOG_INFO : LOG_WARN,
            is_whole ? "confined the process" : "this system does not fully support the sandbox (--confine)",

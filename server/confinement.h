@@ -1,7 +1,7 @@
 /* confinement: sandboxes the server (--confine) before it reads anything from a client, a peer or its data. Landlock
  * limits it to the files that its options name and that system libraries need (process/file_rules.h), a helper
  * process opens backups and logs for it (process/file_broker.h), and seccomp keeps it from starting programs
- * (process/call_filter.h). doc/SECURITY.md lists the paths.
+ * (process/syscall_filter.h). doc/SECURITY.md lists the paths.
  *
  * A new file that the server opens by name after its start needs a rule here. */
 #ifndef SERVER_CONFINEMENT_H
@@ -19,6 +19,6 @@ void confinement_begin(const struct server *server);
 void confinement_undo_folders(void);
 /* Logs what the sandbox has blocked since the last call: at most one system call and one path a minute. Control
  * loop. */
-void confinement_tell(const struct logger *logger);
+void confinement_log_refusals(const struct logger *logger);
 
 #endif

@@ -13,9 +13,9 @@
 #include "server/maintenance/archiver.h"
 #include "server/options/options.h"
 #include "server/process/allocator.h"
-#include "server/process/call_filter.h"
 #include "server/process/descriptors.h"
 #include "server/process/signals.h"
+#include "server/process/syscall_filter.h"
 #include "server/proxy/proxy.h"
 #include "server/refused_start.h"
 #include "server/server.h"
@@ -216,13 +216,13 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
     if (error == NULL) error = archiver_prepare(&parsed->options);
     if (error == NULL) error = open_log(&parsed->options, &logger);
     if (error != NULL) {
-        refused_start_tell(argc, argv, environ, error);
+        refused_start_report(argc, argv, environ, error);
         return refuse(parsed, error);
     }
     log_arguments(logger, parsed->memory, argc, argv);
     log_notes(logger, parsed);
     optional_call_try_all(logger);
-    call_filter_prepare(parsed->options.confine);
+    syscall_filter_prepare(parsed->options.confine);
     return run(parsed, logger, signal_number);
 }
 
@@ -235,7 +235,7 @@ int main(int argc, char **argv)
     set_signals();
     bool forwards = argc > 1 && strcmp(argv[1], "gateway") == 0;
     if (forwards || (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0)) {
-        call_filter_prepare(false);
+        syscall_filter_prepare(false);
         allocator_start(); /* a member does that once it is confined, because it starts a thread */
         return (forwards ? forwarder_command : proxy_command)(argc - 2, argv + 2);
     }

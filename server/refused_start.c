@@ -63,7 +63,7 @@ static void tell(const struct options *options, const struct error *error)
     error_free(words);
 }
 
-void refused_start_tell(int argc, char **argv, char **environment, const struct error *error)
+void refused_start_report(int argc, char **argv, char **environment, const struct error *error)
 {
     struct arena *arena = arena_new();
     struct options_parsed parsed;

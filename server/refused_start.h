@@ -7,6 +7,6 @@
 
 /* Sends `error` to the other members, after parsing only the options needed to reach them. Does nothing if those are
  * invalid too, or if the data directory holds no member, so a typo in a new member's command reaches nobody. */
-void refused_start_tell(int argc, char **argv, char **environment, const struct error *error);
+void refused_start_report(int argc, char **argv, char **environment, const struct error *error);
 
 #endif

@@ -119,7 +119,7 @@ static void add_gauges(struct sampler *sampler, Cetcdpb__FlightLists *lists, str
 {
     if (sampler->count >= sampler->gauges_due) {
         buf_clear(&sampler->gauges);
-        metrics_write_upkeep(&sampler->gauges, &sampler->server->metrics);
+        metrics_write_maintenance(&sampler->gauges, &sampler->server->metrics);
         sampler->gauges_due = sampler->count + GAUGES_PERIOD;
     }
 

@@ -9,7 +9,7 @@
 #include "server/conditions/conditions.h"
 #include "server/confinement.h"
 #include "server/fatal_signals.h"
-#include "server/http/waiting.h"
+#include "server/http/not_ready.h"
 #include "server/maintenance/start_check.h"
 #include "server/peer/discovery.h"
 #include "server/process/allocator.h"
@@ -246,7 +246,7 @@ static void make_io(struct server *server)
         io->endpoints.grpc = io->grpc;
         http_endpoints_client_router(&io->client_router, &io->endpoints);
         const struct security *security = &server->security;
-        waiting_router(&io->early_router, &io->endpoints);
+        not_ready_router(&io->early_router, &io->endpoints);
         struct port port = {.http = io->http,
                             .router = &io->client_router,
                             .early_router = &io->early_router,
@@ -723,7 +723,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     *failure =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
     if (error != NULL) {
-        confinement_tell(server->logger);
+        confinement_log_refusals(server->logger);
         confinement_undo_folders();
         vitals_fail_to_start(options, server->security.dial, error);
         LOG_AT(&flight_recorder_unlogged, LOG_FATAL, *failure, LOG_STRING("error", error->text));

@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define PULSE            (100 * MILLISECOND)
+#define TICK             (100 * MILLISECOND)
 #define STALL_LEAST      (50 * MILLISECOND)
 #define MEASURE_INTERVAL SECOND
 #define GROUP_INTERVAL   (3 * SECOND)
@@ -105,7 +105,7 @@ static struct error *check_database(struct vitals *vitals, const char *path)
 
 /* Warns of missing files, and of low space or inodes. The log, the snapshots and the database may be on different
  * volumes. */
-static void look_at_disks(struct server *server)
+static void check_disks(struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
     const char *const paths[] = {directory->snap, directory->wal, directory->database};
@@ -156,19 +156,19 @@ static void look_at_disks(struct server *server)
     server->vitals.warned_at = now;
 }
 
-static void look_at_files(uv_work_t *work)
+static void check_files(uv_work_t *work)
 {
     struct server *server = work->data;
-    look_at_disks(server);
-    rehearse_when_due(&server->vitals.rehearsal, server->options, &server->security, server->logger);
+    check_disks(server);
+    restart_check_when_due(&server->vitals.restart_check, server->options, &server->security, server->logger);
 }
 
-static void looked_at_disks(uv_work_t *work, int status)
+static void on_files_checked(uv_work_t *work, int status)
 {
     struct vitals *vitals = &((struct server *)work->data)->vitals;
     (void)status;
     vitals->disks = vitals->disks_seen;
-    vitals->is_at_disks = false;
+    vitals->is_checking_disks = false;
 }
 
 /* ---- The report ---- */
@@ -313,7 +313,7 @@ void vitals_measure(struct server *server)
     report.inodes_total = vitals->disks.inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
 
-    runs_report(&vitals->runs, &report, arena);
+    run_history_report(&vitals->runs, &report, arena);
     report_settings(server->options, &report, arena);
     read_control_group(vitals, now);
     report.throttled_percent = vitals->throttled_percent;
@@ -326,22 +326,22 @@ void vitals_measure(struct server *server)
     arena_free(arena);
     vitals->measured_at = now;
 
-    if (vitals->is_at_disks || server->is_stopping) return;
+    if (vitals->is_checking_disks || server->is_stopping) return;
     vitals->disk_work.data = server;
-    vitals->is_at_disks =
-        uv_queue_work(loop_uv(server->control), &vitals->disk_work, look_at_files, looked_at_disks) == 0;
+    vitals->is_checking_disks =
+        uv_queue_work(loop_uv(server->control), &vitals->disk_work, check_files, on_files_checked) == 0;
 }
 
-static void on_pulse(struct loop *loop, struct loop_timer *timer)
+static void on_tick(struct loop *loop, struct loop_timer *timer)
 {
-    struct server *server = CONTAINER(timer, struct server, vitals.pulse);
+    struct server *server = CONTAINER(timer, struct server, vitals.tick);
     struct vitals *vitals = &server->vitals;
     int64_t now = clock_monotonic();
-    if (now - vitals->pulse_due >= STALL_LEAST) conditions_add_stall(now - vitals->pulse_due);
-    confinement_tell(server->logger);
+    if (now - vitals->tick_due >= STALL_LEAST) conditions_add_stall(now - vitals->tick_due);
+    confinement_log_refusals(server->logger);
     if (now - vitals->measured_at >= MEASURE_INTERVAL) vitals_measure(server);
-    vitals->pulse_due = clock_next_multiple(PULSE);
-    loop_timer_set(loop, timer, vitals->pulse_due);
+    vitals->tick_due = clock_next_multiple(TICK);
+    loop_timer_set(loop, timer, vitals->tick_due);
 }
 
 /* ---- Start and end ---- */
@@ -351,14 +351,14 @@ void vitals_start(struct server *server)
     struct vitals *vitals = &server->vitals;
     vitals->overflows = tcp_counters_overflows();
     vitals->folder = inode_of(server->member.directory.snap);
-    runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
-               read_named_number("/proc/vmstat", "oom_kill "));
+    run_history_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
+                      read_named_number("/proc/vmstat", "oom_kill "));
     /* The first check runs at once, so that it sees the files that the member started with. */
-    rehearse_when_due(&vitals->rehearsal, server->options, &server->security, server->logger);
+    restart_check_when_due(&vitals->restart_check, server->options, &server->security, server->logger);
     vitals_measure(server);
-    vitals->pulse.run = on_pulse;
-    vitals->pulse_due = clock_monotonic() + PULSE;
-    loop_timer_set(server->control, &vitals->pulse, vitals->pulse_due);
+    vitals->tick.run = on_tick;
+    vitals->tick_due = clock_monotonic() + TICK;
+    loop_timer_set(server->control, &vitals->tick, vitals->tick_due);
 }
 
 /* Sends a final report to the other members. After a failure before any contact, their URLs come from
@@ -389,16 +389,16 @@ void vitals_tell_stop(struct server *server)
 
 void vitals_stop(struct server *server)
 {
-    loop_timer_clear(server->control, &server->vitals.pulse);
-    while (server->vitals.is_at_disks) loop_run_once(server->control, 10 * MILLISECOND);
-    runs_end(&server->vitals.runs, NULL);
+    loop_timer_clear(server->control, &server->vitals.tick);
+    while (server->vitals.is_checking_disks) loop_run_once(server->control, 10 * MILLISECOND);
+    run_history_end(&server->vitals.runs, NULL);
 }
 
 void vitals_fail(struct server *server, const struct error *error)
 {
     conditions_set_last_words(error->text);
     tell_others(server->options, server->security.dial, server->member.cluster_id, true);
-    runs_end(&server->vitals.runs, error->text);
+    run_history_end(&server->vitals.runs, error->text);
 }
 
 void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error)

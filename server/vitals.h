@@ -6,29 +6,29 @@
 
 #include "base/error.h"
 #include "net/loop.h"
-#include "server/conditions/runs.h"
-#include "server/rehearsal.h"
+#include "server/conditions/run_history.h"
+#include "server/restart_check.h"
 
 struct options;
 struct server;
 struct tls;
 
 struct vitals {
-    struct loop_timer pulse; /* fires every 100 ms; a delay shows that the process was stalled */
-    int64_t pulse_due, measured_at, warned_at;
+    struct loop_timer tick; /* fires every 100 ms; a delay shows that the process was stalled */
+    int64_t tick_due, measured_at, warned_at;
     long page_faults;
     uint64_t overflows; /* overflows of listen queues, at the last reading */
     int64_t group_read_at;
     uint64_t memory_limit, throttled; /* the cgroup's values at group_read_at */
     uint32_t throttled_percent;
     uint64_t lost_lines; /* lines that the log has lost, at the last reading */
-    struct runs runs;
-    struct rehearsal rehearsal; /* owned by libuv's pool during disk_work */
-    ino_t folder;               /* the database's folder at startup; 0: unknown */
-    ino_t database;             /* the last file at the database's path that this process had open */
-    ino_t unopened;             /* the file at that path at the last check, if it was not open here */
-    uv_work_t disk_work;        /* checks the disks on libuv's pool, because a disk may hang */
-    bool is_at_disks;
+    struct run_history runs;
+    struct restart_check restart_check; /* owned by libuv's pool during disk_work */
+    ino_t folder;                       /* the database's folder at startup; 0: unknown */
+    ino_t database;                     /* the last file at the database's path that this process had open */
+    ino_t unopened;                     /* the file at that path at the last check, if it was not open here */
+    uv_work_t disk_work;                /* checks the disks on libuv's pool, because a disk may hang */
+    bool is_checking_disks;
     struct vitals_disks {
         struct vitals_inodes {
             uint64_t available, total;

@@ -184,9 +184,9 @@ static bool is_refusal(enum grpc_code code)
 static void expect_entry(struct accounting *accounting, uint64_t proposal, enum api_method_id method,
                          struct caller *caller)
 {
-    struct unawaited *place = &accounting->unawaited[proposal % UNAWAITED_MAX];
+    struct pending_author *place = &accounting->pending_authors[proposal % PENDING_AUTHORS_MAX];
     caller_unref(place->caller);
-    *place = (struct unawaited){.proposal = proposal, .method = method, .caller = caller_ref(caller)};
+    *place = (struct pending_author){.proposal = proposal, .method = method, .caller = caller_ref(caller)};
 }
 
 static int64_t clamp(int64_t value, int64_t least, int64_t most)
@@ -194,7 +194,7 @@ static int64_t clamp(int64_t value, int64_t least, int64_t most)
     return value < least ? least : value > most ? most : value;
 }
 
-static const char *name_of_agreement(const struct node_outcome *outcome)
+static const char *consensus_step_name(const struct node_outcome *outcome)
 {
     const Etcdserverpb__RangeRequest *range = outcome->request->message;
     if (outcome->proposal != 0) return "raft commit";
@@ -213,7 +213,7 @@ static void log_slow(struct accounting *accounting, const struct node_outcome *o
 
     bool has_hashed = slow->method == API_METHOD_USER_ADD || slow->method == API_METHOD_USER_CHANGE_PASSWORD;
     slow->steps[0] = (struct slow_step){has_hashed ? BESIDE_THE_NODE : "queue", submitted - arrived};
-    slow->steps[1] = (struct slow_step){name_of_agreement(outcome), began - submitted};
+    slow->steps[1] = (struct slow_step){consensus_step_name(outcome), began - submitted};
     slow->steps[2] = (struct slow_step){outcome->proposal != 0 ? "apply" : "read", slow->node_time};
     slow->steps[3] = (struct slow_step){"disk or other requests", ended - began - slow->node_time};
     slow_log_add(accounting->slow_log, slow);
@@ -301,11 +301,11 @@ static void on_expiry(void *context, uint64_t proposal)
 /* Finds the call that caused an applied entry. Returns false if another member proposed it, or this one did
  * internally. */
 static bool find_author(struct accounting *accounting, const struct node_effect *effect,
-                        struct unawaited *author)
+                        struct pending_author *author)
 {
     const struct node_request *request = effect->request;
     if (request == NULL) {
-        struct unawaited *place = &accounting->unawaited[effect->proposal % UNAWAITED_MAX];
+        struct pending_author *place = &accounting->pending_authors[effect->proposal % PENDING_AUTHORS_MAX];
         if (effect->proposal == 0 || place->proposal != effect->proposal) return false;
         *author = *place;
         place->proposal = 0;
@@ -314,11 +314,11 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
 
     const struct node_origin *origin = &request->identity.origin;
     struct connection *connection = origin->connection;
-    *author = (struct unawaited){.method = API_METHOD_COMPACT};
+    *author = (struct pending_author){.method = API_METHOD_COMPACT};
     if (connection == NULL) return effect->kind == NODE_APPLY_COMPACTION;
     if (accounting_ends_on_loop(origin->method)) return false;
     name_by_user(accounting, connection, &request->identity, effect->user, origin->agent);
-    *author = (struct unawaited){.method = origin->method, .caller = connection->caller};
+    *author = (struct pending_author){.method = origin->method, .caller = connection->caller};
     if (effect->kind == NODE_APPLY_LEASE_GRANT && effect->lease != 0)
         ledger_lease_granted(accounting->ledger, connection->account, effect->lease);
     return true;
@@ -377,7 +377,7 @@ static void audit_without_author(struct audit *audit, const struct node_effect *
 /* Audits an alarm entry. A write that exceeds the quota proposes a NOSPACE alarm in its place, so that write is
  * audited here as refused. Repeats of the same alarm get no line. */
 static void audit_alarm(struct accounting *accounting, const struct node_effect *effect,
-                        const struct unawaited *author, bool is_due)
+                        const struct pending_author *author, bool is_due)
 {
     bool is_news = !bytes_equal(effect->encoded, buf_bytes(&accounting->last_alarm));
     bool is_asked = author != NULL && author->method == API_METHOD_ALARM;
@@ -397,7 +397,7 @@ static void audit_alarm(struct accounting *accounting, const struct node_effect 
 static void on_effect(void *context, struct node *node, const struct node_effect *effect)
 {
     struct accounting *accounting = context;
-    struct unawaited author;
+    struct pending_author author;
     (void)node;
     ledger_advance(accounting->ledger, effect->at);
     if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
@@ -411,7 +411,7 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     else if (effect->change_count > 0 && !is_doubtful)
         authors_add_user(accounting->authors, effect->revision, effect->user);
     if (effect->kind == NODE_APPLY_TXN || (effect->kind != NODE_APPLY_PUT && accounting->locks.keys != NULL))
-        holders_take_changes(accounting, effect, has_author ? author.caller : NULL);
+        client_waits_take_changes(accounting, effect, has_author ? author.caller : NULL);
 
     if (accounting->audit == NULL) return;
     bool is_due = audit_take_entry(accounting->audit, effect->proposal, effect->index, effect->revision) !=
@@ -461,7 +461,7 @@ static void on_position(void *context, struct node *node, const struct node_posi
 {
     struct accounting *accounting = context;
     if (position->event == NODE_INSTALLED) ledger_check_leases(accounting->ledger, has_lease, node);
-    if (position->event != NODE_STOPPING) holders_find(accounting, node);
+    if (position->event != NODE_STOPPING) client_waits_find_locks(accounting, node);
     if (accounting->audit != NULL) audit_take_position(accounting->audit, position);
 }
 
@@ -668,7 +668,7 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
         .on_watch_request = on_watch_request,
         .on_member_change = on_member_change,
         .on_position = on_position,
-        .on_tick = holders_on_tick,
+        .on_tick = client_waits_on_tick,
         .answer = answer,
         .name_caller = name_caller,
         .context = accounting,
@@ -678,7 +678,7 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
     accounting->ledger = ledger_new(member_id);
     accounting->slow_log = slow_log_new(member_id);
     accounting->authors = authors_new();
-    accounting->unawaited = mem_zalloc(UNAWAITED_MAX, sizeof(*accounting->unawaited));
+    accounting->pending_authors = mem_zalloc(PENDING_AUTHORS_MAX, sizeof(*accounting->pending_authors));
     accounting->audit = audit;
     return accounting;
 }
@@ -686,8 +686,8 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
 void accounting_free(struct accounting *accounting)
 {
     accounting_free_loops(accounting);
-    for (size_t i = 0; i < UNAWAITED_MAX; i++) caller_unref(accounting->unawaited[i].caller);
-    free(accounting->unawaited);
+    for (size_t i = 0; i < PENDING_AUTHORS_MAX; i++) caller_unref(accounting->pending_authors[i].caller);
+    free(accounting->pending_authors);
     locks_clear(&accounting->locks);
     authors_free(accounting->authors);
     slow_log_free(accounting->slow_log);

@@ -54,13 +54,13 @@ struct note {
 
 /* The author of a proposal for which no request waits, as after a timeout. If the slot is reused before the entry is
  * applied, only the user named in the entry is known. */
-struct unawaited {
+struct pending_author {
     uint64_t proposal; /* the proposal's id; 0: the slot is free */
     enum api_method_id method;
     struct caller *caller; /* NULL: the member itself is revoking an expired lease */
 };
 
-enum { UNAWAITED_MAX = 1 << 15 };
+enum { PENDING_AUTHORS_MAX = 1 << 15 };
 
 struct accounting {
     struct node_observer observer;
@@ -77,8 +77,8 @@ struct accounting {
     size_t slow_streams; /* watch streams whose clients do not keep up, at the last count */
     int64_t ticked_at;
     struct buf scratch;
-    struct buf last_alarm;       /* the encoded request of the last alarm entry */
-    struct unawaited *unawaited; /* indexed by the low bits of the proposal's id */
+    struct buf last_alarm;                  /* the encoded request of the last alarm entry */
+    struct pending_author *pending_authors; /* indexed by the low bits of the proposal's id */
 };
 
 /* ---- accounting.c ---- */
@@ -88,14 +88,14 @@ bool accounting_end_is_refusal(const struct accounting_end *end);
 /* Enters a note from an I/O loop into the tables. `node` is NULL once the node has stopped. */
 void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note);
 
-/* ---- holders.c ---- */
+/* ---- client_waits.c ---- */
 
 /* Updates the lock queues from an applied entry. `author` is NULL unless a client of this member wrote it. */
-void holders_take_changes(struct accounting *accounting, const struct node_effect *effect,
-                          struct caller *author);
+void client_waits_take_changes(struct accounting *accounting, const struct node_effect *effect,
+                               struct caller *author);
 /* Rebuilds the lock queues from the store, after a start or after installing a snapshot. */
-void holders_find(struct accounting *accounting, struct node *node);
-void holders_on_tick(void *context, struct node *node);
+void client_waits_find_locks(struct accounting *accounting, struct node *node);
+void client_waits_on_tick(void *context, struct node *node);
 
 /* ---- connections.c ---- */
 

@@ -158,7 +158,7 @@ void audit_close(struct audit *audit)
 void audit_set_member(struct audit *audit, uint64_t id, const char *folder)
 {
     audit->member_id = id;
-    audit->past = audit_file_recall(audit->file, folder, id);
+    audit->past = audit_file_read_past(audit->file, folder, id);
     audit->member = arena_printf(audit->arena, "\",\"member\":\"%" PRIx64 "\",\"event\":\"", id);
 }
 
@@ -596,7 +596,8 @@ void audit_take_position(struct audit *audit, const struct node_position *positi
     audit->now = (struct audit_mark){position->index, position->revision};
 }
 
-enum audit_duty audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index, int64_t revision)
+enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index,
+                                         int64_t revision)
 {
     /* An entry is applied again if the database had not committed it when the member was killed. */
     int64_t last = audit->past.last_revision;

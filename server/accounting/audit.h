@@ -57,14 +57,15 @@ struct audit_record {
 /* Reports that the node has started, installed a snapshot or is stopping. Logs a gap if entries were skipped. */
 void audit_take_position(struct audit *audit, const struct node_position *position);
 
-enum audit_duty {
+enum audit_entry_status {
     AUDIT_NOT_DUE, /* another member has proposed the entry, or an earlier run has recorded it */
     AUDIT_DUE,
     AUDIT_DUE_FROM_BEFORE, /* this member proposed the entry before its last restart */
 };
 /* Returns whether this member must log an entry. Call it for every applied entry, with the store's revision
  * afterwards, or 0 if that is unchanged. */
-enum audit_duty audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index, int64_t revision);
+enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index,
+                                         int64_t revision);
 
 /* Whether --audit-log-events includes this event. `audit` may be NULL. */
 bool audit_wants(const struct audit *audit, enum audit_event event);

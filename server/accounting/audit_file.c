@@ -33,7 +33,7 @@ struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
     char *path;       /* NULL: the output is not a regular file */
-    char *mark_path;  /* the path of member/audit; NULL before audit_file_recall */
+    char *mark_path;  /* the path of member/audit; NULL before audit_file_read_past */
     uint32_t foreign; /* checksum of the file's last line from before this data directory */
     size_t piece_max; /* the most bytes in one write, unless a single line is longer */
     pthread_t thread;
@@ -237,7 +237,7 @@ static bool is_written_since_origin(const struct audit_file *file, const char *f
                             origin.st_mtim.tv_sec * SECOND + origin.st_mtim.tv_nsec;
 }
 
-struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id)
+struct audit_past audit_file_read_past(struct audit_file *file, const char *folder, uint64_t member_id)
 {
     struct audit_past past = {0};
     file->mark_path = mem_printf("%s/audit", folder);

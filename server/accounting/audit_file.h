@@ -52,7 +52,7 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end);
 
 /* Reads how far earlier runs of the member have logged. `folder` is DATA-DIR/member. Call it once, before adding a
  * line. */
-struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id);
+struct audit_past audit_file_read_past(struct audit_file *file, const char *folder, uint64_t member_id);
 
 /* Queues a copy of the line, which must end with a newline. `revisions` are reported if the line is lost. Any
  * thread. */

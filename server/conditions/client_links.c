@@ -6,7 +6,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#define MEMORY (20.0 * SECOND)
+#define DECAY_TIME (20.0 * SECOND)
 
 enum {
     ROUND_TRIP_SLOW_US = 250000, /* above the longest delay of an acknowledgement */
@@ -17,19 +17,19 @@ enum {
     BULK_PACKETS = 1000,
 };
 
-static struct client_link faded(struct client_link link, int64_t now)
+static struct client_link decayed(struct client_link link, int64_t now)
 {
-    double kept = exp((double)(link.at - now) / MEMORY);
-    link.packets *= kept;
-    link.lost *= kept;
-    link.slow *= kept;
+    double decay = exp((double)(link.at - now) / DECAY_TIME);
+    link.packets *= decay;
+    link.lost *= decay;
+    link.slow *= decay;
     link.at = now;
     return link;
 }
 
 static double trouble_of(const struct client_link *link, int64_t now)
 {
-    const struct client_link current = faded(*link, now);
+    const struct client_link current = decayed(*link, now);
     return current.lost + current.slow;
 }
 
@@ -73,7 +73,7 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
     struct client_link *row = row_of(links, host, lost > 0 || is_slow, now);
     if (row == NULL) return;
 
-    *row = faded(*row, now);
+    *row = decayed(*row, now);
     row->packets += packets;
     row->lost = fmax(0, row->lost + lost);
     if (is_slow) {
@@ -82,7 +82,7 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
     }
 
     if (lost <= 0 && !is_slow) return;
-    if (row->troubled_at == 0 || (double)(now - row->troubled_at) > MEMORY) row->troubled_since = now;
+    if (row->troubled_at == 0 || (double)(now - row->troubled_at) > DECAY_TIME) row->troubled_since = now;
     row->troubled_at = now;
 }
 
@@ -91,22 +91,22 @@ void client_links_report(const struct client_links *links, int64_t now, Cetcdpb_
 {
     report->client_links = arena_alloc(arena, CLIENT_LINKS_MAX * sizeof(Cetcdpb__ClientLink *));
     for (size_t i = 0; i < CLIENT_LINKS_MAX; i++) {
-        const struct client_link row = faded(links->rows[i], now);
+        const struct client_link row = decayed(links->rows[i], now);
         bool is_stuck = row.stuck_at != 0 && now - row.stuck_at < 3 * SECOND;
         bool has_lasted =
             row.troubled_at - row.troubled_since > GONE_MS * MILLISECOND && now - row.troubled_at < MINUTE;
         if (!is_stuck && !has_lasted) continue;
 
-        Cetcdpb__ClientLink *told =
+        Cetcdpb__ClientLink *entry =
             (Cetcdpb__ClientLink *)message_new(&cetcdpb__client_link__descriptor, arena);
-        told->host = arena_printf(arena, "%s", row.host);
-        told->packets = (uint32_t)llround(row.packets);
-        told->packets_lost = (uint32_t)llround(row.lost);
-        told->packets_slow = (uint32_t)llround(row.slow);
-        told->round_trip_us = row.round_trip_us;
-        told->age = has_lasted ? (uint32_t)((now - row.troubled_at) / MILLISECOND) : UINT32_MAX;
-        told->is_stuck = is_stuck;
-        told->is_heard = is_stuck && row.heard_at != 0 && now - row.heard_at < MINUTE;
-        report->client_links[report->n_client_links++] = told;
+        entry->host = arena_printf(arena, "%s", row.host);
+        entry->packets = (uint32_t)llround(row.packets);
+        entry->packets_lost = (uint32_t)llround(row.lost);
+        entry->packets_slow = (uint32_t)llround(row.slow);
+        entry->round_trip_us = row.round_trip_us;
+        entry->age = has_lasted ? (uint32_t)((now - row.troubled_at) / MILLISECOND) : UINT32_MAX;
+        entry->is_stuck = is_stuck;
+        entry->is_heard = is_stuck && row.heard_at != 0 && now - row.heard_at < MINUTE;
+        report->client_links[report->n_client_links++] = entry;
     }
 }

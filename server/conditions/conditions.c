@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEPT            (10 * MINUTE)
-#define REFUSALS_MEMORY (10.0 * SECOND)
+#define RETENTION           (10 * MINUTE)
+#define REFUSALS_DECAY_TIME (10.0 * SECOND)
 
 enum { HEARD_MAX = 16, REFUSALS_MAX = 8 };
 
@@ -44,7 +44,7 @@ struct refusal {
 };
 
 /* A report with the memory that holds it. */
-struct kept {
+struct stored_report {
     struct arena *arena; /* NULL: no report is stored */
     Cetcdpb__Report *report;
     int64_t at;
@@ -59,7 +59,7 @@ static struct {
     struct occurrences stalls, slow_calls;
     struct client_links client_links;
     struct refusal refusals[REFUSALS_MAX];
-    struct kept vitals, links, heard[HEARD_MAX];
+    struct stored_report vitals, links, heard[HEARD_MAX];
     char *listeners;
     char last_words[800];
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -257,22 +257,22 @@ const struct logger *conditions_open(const struct logger *log)
 /* ---- From measurements and other members ---- */
 
 /* Replaces a stored report by a copy of `report`, or clears it if that is NULL. The caller holds the mutex. */
-static void keep(struct kept *kept, const Cetcdpb__Report *report)
+static void store_report(struct stored_report *stored, const Cetcdpb__Report *report)
 {
-    arena_free(kept->arena);
-    *kept = (struct kept){.arena = NULL};
+    arena_free(stored->arena);
+    *stored = (struct stored_report){.arena = NULL};
     if (report == NULL) return;
-    kept->arena = arena_new();
-    kept->report = (Cetcdpb__Report *)message_copy(&report->base, kept->arena);
-    kept->at = clock_monotonic();
+    stored->arena = arena_new();
+    stored->report = (Cetcdpb__Report *)message_copy(&report->base, stored->arena);
+    stored->at = clock_monotonic();
 }
 
 void conditions_close(void)
 {
     pthread_mutex_lock(&state.mutex);
-    keep(&state.vitals, NULL);
-    keep(&state.links, NULL);
-    for (size_t i = 0; i < HEARD_MAX; i++) keep(&state.heard[i], NULL);
+    store_report(&state.vitals, NULL);
+    store_report(&state.links, NULL);
+    for (size_t i = 0; i < HEARD_MAX; i++) store_report(&state.heard[i], NULL);
     free(state.listeners);
     state.listeners = NULL;
     state.stalls.count = state.slow_calls.count = 0;
@@ -315,7 +315,7 @@ void conditions_add_client_packets(struct bytes host, const struct tcp_counters 
 
 static double weight_of(const struct refusal *refusal, int64_t now)
 {
-    return refusal->weight * exp((double)(refusal->at - now) / REFUSALS_MEMORY);
+    return refusal->weight * exp((double)(refusal->at - now) / REFUSALS_DECAY_TIME);
 }
 
 /* A new kind of refusal replaces the rarest. If the mutex is busy, the refusal is skipped so that no I/O loop waits. */
@@ -332,7 +332,7 @@ void conditions_add_refusal(const char *method, unsigned code, const char *error
         row->weight = 0;
     }
 
-    int64_t since = row->weight > 0 && (double)(now - row->at) < REFUSALS_MEMORY ? row->since : now;
+    int64_t since = row->weight > 0 && (double)(now - row->at) < REFUSALS_DECAY_TIME ? row->since : now;
     *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now, since};
     pthread_mutex_unlock(&state.mutex);
 }
@@ -345,7 +345,7 @@ void conditions_add_http_refusal(const char *why)
 void conditions_set_vitals(const Cetcdpb__Report *vitals)
 {
     pthread_mutex_lock(&state.mutex);
-    keep(&state.vitals, vitals);
+    store_report(&state.vitals, vitals);
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -355,7 +355,7 @@ void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *liste
     report.links = links;
     report.n_links = count;
     pthread_mutex_lock(&state.mutex);
-    keep(&state.links, &report);
+    store_report(&state.links, &report);
     free(state.listeners);
     state.listeners = mem_strdup(listeners);
     pthread_mutex_unlock(&state.mutex);
@@ -369,23 +369,23 @@ void conditions_set_last_words(const char *error)
 }
 
 /* Returns the stored report of another member, or NULL. */
-static struct kept *heard_from(uint64_t member_id)
+static struct stored_report *heard_from(uint64_t member_id)
 {
-    for (struct kept *kept = state.heard; kept < state.heard + HEARD_MAX; kept++)
-        if (kept->arena != NULL && kept->report->member_id == member_id) return kept;
+    for (struct stored_report *stored = state.heard; stored < state.heard + HEARD_MAX; stored++)
+        if (stored->arena != NULL && stored->report->member_id == member_id) return stored;
     return NULL;
 }
 
 void conditions_hear(const Cetcdpb__Report *report)
 {
     pthread_mutex_lock(&state.mutex);
-    struct kept *known = heard_from(report->member_id), *oldest = state.heard;
+    struct stored_report *known = heard_from(report->member_id), *oldest = state.heard;
     for (size_t i = 1; i < HEARD_MAX; i++)
         if (state.heard[i].at < oldest->at) oldest = &state.heard[i];
     /* A periodic report that arrives late must not replace the report of that member's fatal error. */
     bool is_late = known != NULL && known->report->last_words[0] != 0 && report->last_words[0] == 0 &&
                    known->report->started == report->started && report->uptime <= known->report->uptime;
-    if (!is_late) keep(known != NULL ? known : oldest, report);
+    if (!is_late) store_report(known != NULL ? known : oldest, report);
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -397,7 +397,7 @@ static Cetcdpb__Occurrence **list_occurrences(const struct occurrences *occurren
     Cetcdpb__Occurrence **list = arena_alloc(arena, CONDITIONS_RECENT_MAX * sizeof(Cetcdpb__Occurrence *));
     for (*count = 0; *count < occurrences->count && *count < CONDITIONS_RECENT_MAX; ++*count) {
         size_t at = (occurrences->count - 1 - *count) % CONDITIONS_RECENT_MAX;
-        if (now - occurrences->ring[at].at > KEPT) break;
+        if (now - occurrences->ring[at].at > RETENTION) break;
         list[*count] = (Cetcdpb__Occurrence *)message_new(&cetcdpb__occurrence__descriptor, arena);
         list[*count]->age = conditions_milliseconds(now - occurrences->ring[at].at);
         list[*count]->took = conditions_milliseconds(occurrences->ring[at].took);
@@ -410,17 +410,17 @@ static void list_conditions(Cetcdpb__Report *report, int64_t now, struct arena *
 {
     report->conditions = arena_alloc(arena, CONDITIONS_MAX * sizeof(Cetcdpb__Condition *));
     for (const struct condition *row = state.conditions; row < state.conditions + CONDITIONS_MAX; row++) {
-        if (row->file == NULL || now - last_time(&row->occurrences) > KEPT) continue;
-        Cetcdpb__Condition *told = (Cetcdpb__Condition *)message_new(&cetcdpb__condition__descriptor, arena);
-        told->message = arena_string(arena, bytes_from_string(row->message));
-        told->detail = arena_string(arena, bytes_from_string(row->detail));
-        told->resource = row->warning->resource;
-        told->kind = row->warning->kind;
-        told->is_effect = row->warning->is_effect;
-        told->peer = row->peer;
-        told->count = row->occurrences.count;
-        told->recent = list_occurrences(&row->occurrences, now, arena, &told->n_recent);
-        report->conditions[report->n_conditions++] = told;
+        if (row->file == NULL || now - last_time(&row->occurrences) > RETENTION) continue;
+        Cetcdpb__Condition *entry = (Cetcdpb__Condition *)message_new(&cetcdpb__condition__descriptor, arena);
+        entry->message = arena_string(arena, bytes_from_string(row->message));
+        entry->detail = arena_string(arena, bytes_from_string(row->detail));
+        entry->resource = row->warning->resource;
+        entry->kind = row->warning->kind;
+        entry->is_effect = row->warning->is_effect;
+        entry->peer = row->peer;
+        entry->count = row->occurrences.count;
+        entry->recent = list_occurrences(&row->occurrences, now, arena, &entry->n_recent);
+        report->conditions[report->n_conditions++] = entry;
     }
 }
 
@@ -429,20 +429,20 @@ static void list_refusals(Cetcdpb__Report *report, int64_t now, struct arena *ar
     report->refusals = arena_alloc(arena, REFUSALS_MAX * sizeof(Cetcdpb__Refusal *));
     for (const struct refusal *row = state.refusals; row < state.refusals + REFUSALS_MAX; row++) {
         if (weight_of(row, now) < 0.5) continue;
-        Cetcdpb__Refusal *told = (Cetcdpb__Refusal *)message_new(&cetcdpb__refusal__descriptor, arena);
-        told->method = arena_printf(arena, "%s", row->method);
-        told->error = arena_printf(arena, "%s", row->error);
-        told->span = conditions_milliseconds(row->at - row->since);
-        told->code = row->code;
-        told->weight = (uint32_t)(weight_of(row, now) + 0.5);
-        report->refusals[report->n_refusals++] = told;
+        Cetcdpb__Refusal *entry = (Cetcdpb__Refusal *)message_new(&cetcdpb__refusal__descriptor, arena);
+        entry->method = arena_printf(arena, "%s", row->method);
+        entry->error = arena_printf(arena, "%s", row->error);
+        entry->span = conditions_milliseconds(row->at - row->since);
+        entry->code = row->code;
+        entry->weight = (uint32_t)(weight_of(row, now) + 0.5);
+        report->refusals[report->n_refusals++] = entry;
     }
 }
 
-static Cetcdpb__Report *copy_of(const struct kept *kept, struct arena *arena)
+static Cetcdpb__Report *copy_of(const struct stored_report *stored, struct arena *arena)
 {
-    return (Cetcdpb__Report *)(kept->arena != NULL ? message_copy(&kept->report->base, arena)
-                                                   : message_new(&cetcdpb__report__descriptor, arena));
+    return (Cetcdpb__Report *)(stored->arena != NULL ? message_copy(&stored->report->base, arena)
+                                                     : message_new(&cetcdpb__report__descriptor, arena));
 }
 
 Cetcdpb__Report *conditions_report(struct arena *arena)
@@ -466,9 +466,9 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
 Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena)
 {
     pthread_mutex_lock(&state.mutex);
-    const struct kept *kept = heard_from(member_id);
-    Cetcdpb__Report *report = kept == NULL ? NULL : copy_of(kept, arena);
-    if (report != NULL) report->age = conditions_milliseconds(clock_monotonic() - kept->at);
+    const struct stored_report *stored = heard_from(member_id);
+    Cetcdpb__Report *report = stored == NULL ? NULL : copy_of(stored, arena);
+    if (report != NULL) report->age = conditions_milliseconds(clock_monotonic() - stored->at);
     pthread_mutex_unlock(&state.mutex);
     return report;
 }
@@ -476,11 +476,11 @@ Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena)
 bool conditions_heard_of_trouble(uint64_t member_id)
 {
     pthread_mutex_lock(&state.mutex);
-    const struct kept *kept = heard_from(member_id);
+    const struct stored_report *stored = heard_from(member_id);
     bool has_trouble =
-        kept != NULL && (clock_monotonic() - kept->at > 2 * SECOND || !kept->report->is_serving ||
-                         kept->report->is_stopping || kept->report->last_words[0] != 0 ||
-                         kept->report->log_wait * MILLISECOND >= SECOND);
+        stored != NULL && (clock_monotonic() - stored->at > 2 * SECOND || !stored->report->is_serving ||
+                           stored->report->is_stopping || stored->report->last_words[0] != 0 ||
+                           stored->report->log_wait * MILLISECOND >= SECOND);
     pthread_mutex_unlock(&state.mutex);
     return has_trouble;
 }

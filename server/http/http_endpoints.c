@@ -3,11 +3,11 @@
 
 #include "base/text.h"
 #include "server/conditions/conditions.h"
+#include "server/http/debug_vars.h"
 #include "server/http/gateway.h"
 #include "server/http/health.h"
 #include "server/http/profiles.h"
 #include "server/http/scrape.h"
-#include "server/http/variables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,7 +137,7 @@ static const struct http_route routes[] = {
     {.path = "/readyz/", .prefix = true, .handler = &readyz_handler},
     {.path = "/metrics", .handler = &metrics_handler},
     {.path = "/version", .handler = &version_handler},
-    {.path = "/debug/vars", .handler = &variables_handler},
+    {.path = "/debug/vars", .handler = &debug_vars_handler},
     {.path = "/debug/pprof/", .prefix = true, .slashless = true, .handler = &profiles_handler},
     {.path = "/v3/", .prefix = true, .slashless = true, .handler = &gateway_handler},
     {.path = "/v2/", .prefix = true, .handler = &old_api_handler},

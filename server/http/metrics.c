@@ -895,17 +895,17 @@ static void write_certificates(struct metrics_writer *writer, const struct metri
         if (sources->tls[i] != NULL) tls_visit_files(sources->tls[i], write_certificate_file, &files);
 }
 
-static void write_upkeep(struct metrics_writer *writer, const struct metrics_sources *sources)
+static void write_maintenance(struct metrics_writer *writer, const struct metrics_sources *sources)
 {
     write_certificates(writer, sources);
     if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
     archiver_write_metrics(sources->archiver, auto_maintenance_backups(sources->maintenance), writer);
 }
 
-void metrics_write_upkeep(struct buf *out, const struct metrics_sources *sources)
+void metrics_write_maintenance(struct buf *out, const struct metrics_sources *sources)
 {
     struct metrics_writer *writer = mem_zalloc(1, sizeof(*writer));
-    write_upkeep(writer, sources);
+    write_maintenance(writer, sources);
     metrics_finish(writer, out);
     free(writer);
 }
@@ -936,7 +936,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_go(writer);
     write_scrapes(writer, sources);
     write_peers(writer, sources);
-    write_upkeep(writer, sources);
+    write_maintenance(writer, sources);
     if (sources->limiter != NULL) rate_limiter_write_metrics(writer, sources->limiter);
     if (sources->audit != NULL) audit_write_metrics(writer, sources->audit);
     metrics_finish(writer, out);

@@ -54,7 +54,7 @@ struct metrics_sources {
 /* Appends all metrics in one of the two formats of base/metrics_writer.h. Any thread. */
 void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_protobuf);
 /* Appends only those of certificates, backups and the archive, as text. Any thread. */
-void metrics_write_upkeep(struct buf *out, const struct metrics_sources *sources);
+void metrics_write_maintenance(struct buf *out, const struct metrics_sources *sources);
 /* Writes the metrics that every program with a gRPC server has: those of its calls and its process. Uses only
  * grpc, methods and started_at of the sources. */
 struct metrics_writer;

@@ -166,7 +166,7 @@ static bool parse_window(const char *text, int *from, int *until)
     return true;
 }
 
-static struct error *complete_upkeep(struct options *options)
+static struct error *complete_maintenance(struct options *options)
 {
     if (options->auto_defrag_threshold > 100)
         return error_new(ERROR_INVALID,
@@ -290,7 +290,7 @@ static struct error *check(struct options *options)
     TRY(check_http_urls(options));
     TRY(check_tls(options));
     TRY(check_tracing(options));
-    TRY(complete_upkeep(options));
+    TRY(complete_maintenance(options));
     return read_retention(options);
 }
 

@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "http/http1.h"
 #include "net/loop.h"
-#include "server/peer/proxy.h"
+#include "server/peer/proxy_environment.h"
 #include "tls/tls.h"
 
 #include <ctype.h>

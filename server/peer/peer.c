@@ -3,7 +3,7 @@
 #include "base/container.h"
 #include "cluster/url.h"
 #include "server/engine/rpc.h"
-#include "server/peer/proxy.h"
+#include "server/peer/proxy_environment.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -429,7 +429,7 @@ static void stop_peer(struct peer *peer)
     peer_pipeline_stop(peer);
     peer_prober_stop(peer);
     peer_view_stop(peer);
-    peer_pulse_stop(peer);
+    peer_liveness_stop(peer);
     peer_conditions_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);
@@ -664,7 +664,7 @@ struct peers *peers_new(const struct peers_config *config)
     assert(valid); /* otherwise other members might fail to parse it */
     snprintf(peers->cluster_id_text, PEER_ID_SIZE, "%" PRIx64, config->cluster_id);
     snprintf(peers->member_id_text, PEER_ID_SIZE, "%" PRIx64, config->member_id);
-    const char *passed_over = proxy_passed_over();
+    const char *passed_over = proxy_ignored_variable();
     if (passed_over != NULL)
         log_warn(peers->logger,
                  "connecting to members directly: a proxy URL must begin with http://, https:// or socks5://",

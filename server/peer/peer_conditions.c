@@ -7,7 +7,7 @@
 #include "base/container.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
-#include "server/peer/proxy.h"
+#include "server/peer/proxy_environment.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,14 +19,14 @@
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
 #define CUT             (4 * SECOND)    /* a link that is silent for this long counts as cut */
-#define MEMORY          (10.0 * SECOND) /* time constant with which packet counts decay */
+#define DECAY_TIME      (10.0 * SECOND) /* time constant with which packet counts decay */
 
 /* ---- Links ---- */
 
 /* Adds the TCP counters of one stream to the link. They distinguish a bad network from a stuck process, because a
  * host still acknowledges packets for a process that does not run. */
 static void read_socket(struct peer_link *link, const struct peer_writer *writer, int64_t now,
-                        Cetcdpb__Link *told)
+                        Cetcdpb__Link *entry)
 {
     struct tcp_counters info;
     struct peer_socket *last = &link->sockets[writer->stream];
@@ -38,8 +38,8 @@ static void read_socket(struct peer_link *link, const struct peer_writer *writer
     last->packets_lost = info.packets_lost;
     if (!info.is_retransmitting) last->answered_at = now;
     uint32_t unanswered = conditions_milliseconds(now - last->answered_at);
-    if (unanswered > told->unacknowledged) told->unacknowledged = unanswered;
-    if (writer->stream == PEER_STREAM_MESSAGE) told->round_trip_us = info.round_trip_us;
+    if (unanswered > entry->unacknowledged) entry->unacknowledged = unanswered;
+    if (writer->stream == PEER_STREAM_MESSAGE) entry->round_trip_us = info.round_trip_us;
 }
 
 /* Returns the address of the proxy through which the peer is reached, or "" if there is none. */
@@ -51,45 +51,45 @@ static char *proxy_to(const struct peer *peer, struct arena *arena)
     char *address = error == NULL ? cluster_url_address(&url) : NULL;
     struct tunnel_proxy proxy = {.kind = TUNNEL_NONE};
     if (address != NULL) proxy = proxy_for(address, strncmp(text, "https:", 6) == 0);
-    char *told = arena_printf(arena, "%s", proxy.kind == TUNNEL_NONE ? "" : proxy.address);
+    char *entry = arena_printf(arena, "%s", proxy.kind == TUNNEL_NONE ? "" : proxy.address);
     tunnel_proxy_deinit(&proxy);
     error_free(error);
     free(address);
-    return told;
+    return entry;
 }
 
 static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *arena)
 {
     struct peer_link *link = &peer->link_state;
-    Cetcdpb__Link *told = (Cetcdpb__Link *)message_new(&cetcdpb__link__descriptor, arena);
+    Cetcdpb__Link *entry = (Cetcdpb__Link *)message_new(&cetcdpb__link__descriptor, arena);
     if (link->begun == 0) link->begun = link->measured_at = now;
-    double kept = MEMORY / (MEMORY + (double)(now - link->measured_at));
-    link->packets *= kept;
-    link->packets_lost *= kept;
+    double decay = DECAY_TIME / (DECAY_TIME + (double)(now - link->measured_at));
+    link->packets *= decay;
+    link->packets_lost *= decay;
     link->measured_at = now;
 
-    for (size_t i = 0; i < PEER_STREAMS; i++) read_socket(link, &peer->writers[i], now, told);
+    for (size_t i = 0; i < PEER_STREAMS; i++) read_socket(link, &peer->writers[i], now, entry);
     /* Take the lower round trip: the kernel's includes delayed acknowledgements, and a request's includes the peer's
      * work. */
     int64_t request = link->round_trip != 0 ? link->round_trip : peer->prober.smoothed;
-    if (request != 0 && request / MICROSECOND < told->round_trip_us)
-        told->round_trip_us = (uint32_t)(request / MICROSECOND);
+    if (request != 0 && request / MICROSECOND < entry->round_trip_us)
+        entry->round_trip_us = (uint32_t)(request / MICROSECOND);
 
-    told->peer = peer->id;
-    told->age = conditions_milliseconds(now - link->begun);
-    told->silence =
+    entry->peer = peer->id;
+    entry->age = conditions_milliseconds(now - link->begun);
+    entry->silence =
         conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
     /* Forget the losses during an outage: they say nothing about the link once it is back. */
-    if (told->silence * MILLISECOND >= CUT) link->packets = link->packets_lost = 0;
-    told->packets = (uint32_t)(link->packets + 0.5);
-    told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
+    if (entry->silence * MILLISECOND >= CUT) link->packets = link->packets_lost = 0;
+    entry->packets = (uint32_t)(link->packets + 0.5);
+    entry->packets_lost = (uint32_t)(link->packets_lost + 0.5);
 
-    told->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
-    if (told->dial_error[0] != 0) told->proxy = proxy_to(peer, arena);
+    entry->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
+    if (entry->dial_error[0] != 0) entry->proxy = proxy_to(peer, arena);
     if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
-        told->send_error =
+        entry->send_error =
             arena_printf(arena, "%s", link->send_error[0] ? link->send_error : "it has not connected");
-    return told;
+    return entry;
 }
 
 /* ---- Sending reports ---- */
@@ -109,7 +109,7 @@ static void post_report(struct http1_client *client, const char *cluster_id, str
                                                                       .context = context});
 }
 
-static void on_told(struct http1_client_request *request, const struct error *error)
+static void on_report_sent(struct http1_client_request *request, const struct error *error)
 {
     struct peer_link *link = http1_client_request_context(request);
     link->has_failed = error != NULL;
@@ -118,9 +118,9 @@ static void on_told(struct http1_client_request *request, const struct error *er
     link->round_trip = error == NULL ? clock_monotonic() - link->told_at : 0;
 }
 
-static void tell(struct peer *peer, struct bytes report, int64_t now)
+static void send_report(struct peer *peer, struct bytes report, int64_t now)
 {
-    static const struct http1_client_handler handler = {.on_done = on_told};
+    static const struct http1_client_handler handler = {.on_done = on_report_sent};
     struct peer_link *link = &peer->link_state;
     if (link->client != NULL && !http1_client_is_idle(link->client)) return;
     if (link->has_failed) peer_conditions_stop(peer); /* the member may have moved */
@@ -155,7 +155,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
 
     if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
     LIST_FOREACH (peer, &peers->list, link)
-        if (takes_reports(peer)) tell(peer, buf_bytes(&report), now);
+        if (takes_reports(peer)) send_report(peer, buf_bytes(&report), now);
 
     buf_deinit(&report);
     buf_deinit(&listeners);

@@ -2,7 +2,7 @@
  *
  *   peer.c            the members and their URLs; distributes messages and passes received ones to the node
  *   peer_stream.c     writers (their GETs to us) and readers (our GETs to them)
- *   peer_pulse.c      whether the process of a leader whose streams have broken still runs
+ *   peer_liveness.c   whether the process of a leader whose streams have broken still runs
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
  *   peer_conditions.c the state of each link; exchanges reports of troubles
@@ -153,8 +153,8 @@ struct peer_view_query {
     int64_t first_failure_at;
 };
 
-struct peer_pulse {
-    enum { PEER_PULSE_UNKNOWN, PEER_PULSE_POSSIBLE, PEER_PULSE_NONE } state;
+struct peer_liveness {
+    enum { PEER_LIVENESS_UNKNOWN, PEER_LIVENESS_POSSIBLE, PEER_LIVENESS_DEAD } state;
     char *address;
     struct transport_connect *dialing;
     struct transport *transport;
@@ -178,7 +178,7 @@ struct peer {
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
     struct peer_view_query view_query;
-    struct peer_pulse pulse;
+    struct peer_liveness liveness;
     struct peer_link link_state;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
@@ -294,16 +294,16 @@ void peer_writer_writable(struct http_exchange *exchange);
 /* Sends keepalives and closes dead connections. */
 void peer_streams_tick(struct peer *peer, int64_t now);
 
-/* Tells the node if the member's streams, its peer port and its pulse all say that its process has ended. */
+/* Tells the node if the member's streams, its peer port and its client port all say that its process has ended. */
 void peer_streams_judge(struct peer *peer);
 
-/* ---- peer_pulse.c ---- */
+/* ---- peer_liveness.c ---- */
 
 /* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_judge when the
- * state has become PEER_PULSE_NONE, perhaps before it returns. */
-void peer_pulse_take(struct peer *peer);
+ * state has become PEER_LIVENESS_DEAD, perhaps before it returns. */
+void peer_liveness_check(struct peer *peer);
 /* Forgets the result. */
-void peer_pulse_stop(struct peer *peer);
+void peer_liveness_stop(struct peer *peer);
 
 /* ---- peer_pipeline.c ---- */
 

@@ -22,7 +22,7 @@ struct renewal {
 
 struct renewals {
     struct http_exchange *exchange;
-    struct loop_timer patience;
+    struct loop_timer timeout;
     size_t count, done;
     struct renewal items[];
 };
@@ -49,7 +49,7 @@ static void renewal_done(struct rpc *rpc)
         blob_unref(request->response);
     }
 
-    loop_timer_clear(rpc->loop, &renewals->patience);
+    loop_timer_clear(rpc->loop, &renewals->timeout);
     http_exchange_set_context(renewals->exchange, NULL);
     http_respond(renewals->exchange, 200, "application/octet-stream",
                  bytes_of(body, renewals->count * NUMBER_SIZE));
@@ -67,9 +67,9 @@ static void cancel_rest(struct renewals *renewals)
 
 /* Cancels the renewals that lag behind the others: one that waits for its lease's revocation must not delay the
  * response. If none has finished, the node is just slow, and they stay queued because that keeps their leases alive. */
-static void on_patience(struct loop *loop, struct loop_timer *timer)
+static void on_timeout(struct loop *loop, struct loop_timer *timer)
 {
-    struct renewals *renewals = CONTAINER(timer, struct renewals, patience);
+    struct renewals *renewals = CONTAINER(timer, struct renewals, timeout);
     if (renewals->done > 0)
         cancel_rest(renewals);
     else
@@ -87,10 +87,9 @@ static void renew_all(struct peers *peers, struct http_exchange *exchange, struc
     struct renewals *renewals = mem_zalloc(1, sizeof(*renewals) + count * sizeof(renewals->items[0]));
     renewals->exchange = http_exchange_ref(exchange);
     renewals->count = count;
-    renewals->patience.run = on_patience;
+    renewals->timeout.run = on_timeout;
     http_exchange_set_context(exchange, renewals);
-    loop_timer_set(http_exchange_loop(exchange), &renewals->patience,
-                   clock_monotonic() + PEER_LEASE_PATIENCE);
+    loop_timer_set(http_exchange_loop(exchange), &renewals->timeout, clock_monotonic() + PEER_LEASE_PATIENCE);
 
     for (size_t i = 0; i < count; i++) {
         struct renewal *renewal = &renewals->items[i];

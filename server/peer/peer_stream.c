@@ -21,10 +21,10 @@ static const char *const stream_paths[PEER_STREAMS] = {
 };
 
 /* A member that rejects connections may still run, and only its port or a proxy in front of it has failed. Then the
- * streams that it has opened stay, and its messages come in POSTs. If those pass a proxy too, it still has a pulse. */
+ * streams that it has opened stay, and its messages come in POSTs. If those pass a proxy too, its client port still answers. */
 void peer_streams_judge(struct peer *peer)
 {
-    if (!peer->rejects || peer->pulse.state != PEER_PULSE_NONE) return;
+    if (!peer->rejects || peer->liveness.state != PEER_LIVENESS_DEAD) return;
     /* Only these two are busy enough to notice at once that they are broken. */
     if (peer->readers[PEER_STREAM_MESSAGE].attached || peer->writers[PEER_STREAM_MESSAGE].exchange != NULL)
         return;
@@ -204,7 +204,7 @@ static void reader_attached(struct peer_reader *reader)
     struct peer *peer = reader->peer;
     reader->attached = true;
     peer->rejects = false;
-    peer_pulse_stop(peer);
+    peer_liveness_stop(peer);
     if (reader->stream == PEER_STREAM_MESSAGE)
         peer->link_state.dial_error[0] = peer->link_state.move_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
@@ -322,7 +322,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer->rejects = true;
     reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
-    if (is_lost) peer_pulse_take(peer);
+    if (is_lost) peer_liveness_check(peer);
     peer_streams_judge(peer);
     free(reader->why);
     reader->why = NULL;

@@ -28,7 +28,7 @@ struct request {
 enum { NOT_ALLOWED = -1 };
 
 static struct {
-    char **beginnings;
+    char **prefixes;
     size_t count;
     char working_folder[PATH_MAX];
     int socket;
@@ -49,11 +49,11 @@ static char *normalize(const char *path)
     return whole;
 }
 
-const char *file_broker_allow(const char *beginning)
+const char *file_broker_allow(const char *prefix)
 {
     if (broker.count == 0) (void)!getcwd(broker.working_folder, sizeof(broker.working_folder));
-    ARRAY_ADD(broker.beginnings, broker.count, normalize(beginning));
-    return broker.beginnings[broker.count - 1];
+    ARRAY_ADD(broker.prefixes, broker.count, normalize(prefix));
+    return broker.prefixes[broker.count - 1];
 }
 
 static bool is_allowed(const char *given, bool makes_folder)
@@ -62,10 +62,10 @@ static bool is_allowed(const char *given, bool makes_folder)
          *as_folder = mem_printf("%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/");
     bool allowed = false;
     for (size_t i = 0; i < broker.count && !allowed; i++) {
-        size_t size = strlen(broker.beginnings[i]);
-        allowed = strncmp(path, broker.beginnings[i], size) == 0
+        size_t size = strlen(broker.prefixes[i]);
+        allowed = strncmp(path, broker.prefixes[i], size) == 0
                       ? strstr(as_folder + size - 1, "/../") == NULL
-                      : makes_folder && strncmp(broker.beginnings[i], as_folder, strlen(as_folder)) == 0;
+                      : makes_folder && strncmp(broker.prefixes[i], as_folder, strlen(as_folder)) == 0;
     }
     free(as_folder);
     free(path);

@@ -16,7 +16,7 @@
 
 /* Allows the paths with this prefix, and creating their parent folders. End it with '/' to name a folder. Returns
  * the prefix as an absolute path. */
-const char *file_broker_allow(const char *beginning);
+const char *file_broker_allow(const char *prefix);
 /* Forks the broker, unless no path is allowed. Call it after file_broker_allow, and before starting any thread. */
 struct error *file_broker_start(void) __attribute__((warn_unused_result));
 /* Whether the paths of this call are allowed. Asks neither the broker nor a file system. Any thread. */

@@ -149,7 +149,7 @@ struct error *file_rules_try(struct file_rules *rules)
 /* ---- paths ---- */
 
 /* Whether the path is on a file system that may create a new inode at each lookup, so that a rule stops matching. */
-static bool has_passing_inodes(const char *path)
+static bool has_unstable_inodes(const char *path)
 {
     static const uint32_t types[] = {
         0x01021997, /* 9p */
@@ -170,7 +170,7 @@ static bool has_passing_inodes(const char *path)
  * inode. */
 static char *find_anchor(const char *path)
 {
-    char *anchor = has_passing_inodes(path) ? realpath(path, NULL) : NULL;
+    char *anchor = has_unstable_inodes(path) ? realpath(path, NULL) : NULL;
     if (anchor == NULL) return mem_strdup(path);
 
     for (bool is_root = false; !is_root;) {

@@ -63,33 +63,33 @@ static ProtobufCBinaryData *binary_at(ProtobufCMessage *message, size_t offset)
 
 /* ---- requests ---- */
 
-struct entrance {
+struct prefixing {
     struct bytes prefix;
     struct arena *arena;
 };
 
-static ProtobufCBinaryData joined(const struct entrance *entrance, struct bytes key)
+static ProtobufCBinaryData joined(const struct prefixing *prefixing, struct bytes key)
 {
-    size_t size = entrance->prefix.size;
-    uint8_t *data = arena_alloc(entrance->arena, size + key.size + 1);
-    memcpy(data, entrance->prefix.data, size);
+    size_t size = prefixing->prefix.size;
+    uint8_t *data = arena_alloc(prefixing->arena, size + key.size + 1);
+    memcpy(data, prefixing->prefix.data, size);
     bytes_copy(data + size, key);
     return message_binary(bytes_of(data, size + key.size));
 }
 
-static void enter_field(const struct entrance *entrance, const struct key_field *field,
+static void enter_field(const struct prefixing *prefixing, const struct key_field *field,
                         ProtobufCMessage *message)
 {
     ProtobufCBinaryData *key = binary_at(message, field->key);
     if (key->len == 0 && field->empty_is_first) *key = message_binary(KEY_OPEN_END);
     if (key->len == 0 && !field->is_name) return;
-    *key = joined(entrance, message_bytes(*key));
+    *key = joined(prefixing, message_bytes(*key));
     if (field->range_end == 0) return;
     ProtobufCBinaryData *end = binary_at(message, field->range_end);
     if (end->len == 0) return;
     *end = bytes_equal(message_bytes(*end), KEY_OPEN_END)
-               ? message_binary(key_prefix_end(entrance->prefix, entrance->arena))
-               : joined(entrance, message_bytes(*end));
+               ? message_binary(key_prefix_end(prefixing->prefix, prefixing->arena))
+               : joined(prefixing, message_bytes(*end));
 }
 
 static void enter(void *context, ProtobufCMessage *message)
@@ -100,8 +100,8 @@ static void enter(void *context, ProtobufCMessage *message)
 
 void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena)
 {
-    struct entrance entrance = {prefix, arena};
-    if (prefix.size > 0) message_visit(request, enter, &entrance);
+    struct prefixing prefixing = {prefix, arena};
+    if (prefix.size > 0) message_visit(request, enter, &prefixing);
 }
 
 /* ---- responses ---- */

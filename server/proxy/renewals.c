@@ -137,7 +137,7 @@ static void on_message(void *context, struct bytes message)
 }
 
 /* Whether a new stream may succeed where this one failed. */
-static bool passes(const struct client_error *error)
+static bool is_temporary(const struct client_error *error)
 {
     return error == NULL || error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL ||
            error->code == GRPC_CANCELED || error->code == GRPC_UNKNOWN;
@@ -148,7 +148,7 @@ static void on_end(void *context, const struct client_error *error)
     struct renewal_stream *stream = context;
     stream->relay = NULL;
     loop_timer_set(stream->renewals->loop, &stream->reopen, clock_monotonic() + reopen_pause);
-    bool is_final = !passes(error), has_no_leader = client_error_is(error, API_ERROR_NO_LEADER);
+    bool is_final = !is_temporary(error), has_no_leader = client_error_is(error, API_ERROR_NO_LEADER);
     struct renewer *session, *next;
     for (session = LIST_FIRST(&stream->calls); session != NULL; session = next) {
         next = LIST_NEXT(session, of_stream);

@@ -54,7 +54,7 @@ struct session {
     size_t awaiting;            /* watches that have not reported yet */
     int64_t progress_pause;     /* the delay before the progress request is repeated */
     struct loop_timer progress_retry;
-    bool rests; /* the client does not read: its watches are detached */
+    bool is_paused; /* the client does not read: its watches are detached */
     struct loop_deferred rest;
     Etcdserverpb__ResponseHeader header; /* from the member's last response */
 };
@@ -122,7 +122,7 @@ static void created(struct watcher *watcher)
     struct session *session = watcher->session;
     assert(session->creating == watcher);
     session->creating = NULL;
-    if (!session->rests) grpc_call_resume(session->call);
+    if (!session->is_paused) grpc_call_resume(session->call);
 }
 
 static void on_created(struct feed_reader *reader, const Etcdserverpb__WatchResponse *from)
@@ -389,7 +389,7 @@ static void rest(struct loop *loop, struct loop_deferred *deferred)
     struct session *session = CONTAINER(deferred, struct session, rest);
     (void)loop;
     if (grpc_call_pending(session->call) < UNREAD_MAX) return; /* the client has read it meanwhile */
-    session->rests = true;
+    session->is_paused = true;
     grpc_call_pause(session->call); /* its requests would cause more responses */
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next)
         if (watcher != session->creating) feed_leave(&watcher->reader);
@@ -401,7 +401,7 @@ static void call_on_writable(struct grpc_call *call)
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next)
         if (watcher != session->creating && watcher->reader.list == NULL)
             feed_join(session->proxy->feeds, &watcher->reader);
-    session->rests = false;
+    session->is_paused = false;
     if (session->creating == NULL) grpc_call_resume(call);
 }
 

@@ -9,8 +9,8 @@
 
 #include <stdlib.h>
 
-#define PATIENCE     (500 * MILLISECOND)
-#define EVENT_PERIOD (3 * SECOND) /* after a burst, one event per topic is recorded in this time */
+#define FLUSH_TIMEOUT (500 * MILLISECOND)
+#define EVENT_PERIOD  (3 * SECOND) /* after a burst, one event per topic is recorded in this time */
 
 enum { EVENTS_BURST = 40, SAMPLE_BYTES_MAX = 8 << 20, EVENT_BYTES_MAX = 2 << 20, THINNED_SAMPLES = 30 };
 
@@ -86,7 +86,7 @@ static struct item *take_item(void)
  * mutex. */
 static void await_thread(void)
 {
-    int64_t end = (state.busy_since != 0 ? state.busy_since : clock_monotonic()) + PATIENCE;
+    int64_t end = (state.busy_since != 0 ? state.busy_since : clock_monotonic()) + FLUSH_TIMEOUT;
     const struct timespec deadline = {.tv_sec = end / SECOND, .tv_nsec = end % SECOND};
     while (state.has_thread && (!state.is_open || state.busy_since != 0 || !STAILQ_EMPTY(&state.items)))
         if (pthread_cond_timedwait(&state.has_worked, &state.mutex, &deadline) != 0) return;

@@ -19,8 +19,8 @@ static const char OTHERS[] = "others";
 
 struct client {
     char name[RATE_LIMIT_NAME_SIZE];
-    int64_t allowance; /* bytes that the client may still use; negative: its debt */
-    int64_t grown_at;  /* when the allowance was last refilled */
+    int64_t allowance;   /* bytes that the client may still use; negative: its debt */
+    int64_t refilled_at; /* when the allowance was last refilled */
     UT_hash_handle hh;
 };
 
@@ -64,14 +64,14 @@ void rate_limiter_free(struct rate_limiter *limiter)
 
 /* ---- allowances; the lock is held ---- */
 
-static void grow(const struct rate_limiter *limiter, struct client *client)
+static void refill(const struct rate_limiter *limiter, struct client *client)
 {
     int64_t now = clock_monotonic();
-    double grown = (double)limiter->limit * (double)(now - client->grown_at) / (double)SECOND;
+    double grown = (double)limiter->limit * (double)(now - client->refilled_at) / (double)SECOND;
     if (grown < 1) return;
     double allowance = (double)client->allowance + grown;
     client->allowance = allowance < (double)limiter->limit ? (int64_t)allowance : limiter->limit;
-    client->grown_at = now;
+    client->refilled_at = now;
 }
 
 /* Frees the clients whose allowance is full. Nothing is lost, because a new client starts with a full one. */
@@ -79,7 +79,7 @@ static void forget_idle(struct rate_limiter *limiter)
 {
     struct client *client, *next;
     HASH_ITER (hh, limiter->clients, client, next) {
-        grow(limiter, client);
+        refill(limiter, client);
         if (client->allowance < limiter->limit) continue;
         HASH_DEL(limiter->clients, client);
         free(client);
@@ -100,7 +100,7 @@ static struct client *find_client(struct rate_limiter *limiter, const char *name
     client = mem_zalloc(1, sizeof(*client));
     snprintf(client->name, sizeof(client->name), "%s", name);
     client->allowance = limiter->limit;
-    client->grown_at = clock_monotonic();
+    client->refilled_at = clock_monotonic();
     HASH_ADD_STR(limiter->clients, name, client);
     return client;
 }
@@ -127,7 +127,7 @@ static struct refusals *find_refusals(struct rate_limiter *limiter, const char *
 static int64_t delay_of(const struct rate_limit *rate_limit, struct client *client, enum charge_terms terms)
 {
     int64_t limit = rate_limit->limiter->limit;
-    grow(rate_limit->limiter, client);
+    refill(rate_limit->limiter, client);
     int64_t missing = 1 - client->allowance - rate_limit->prepaid;
     if (terms == CHARGE_UNLESS_DEEP_IN_DEBT) missing -= limit;
     if (missing <= 0 || terms == CHARGE_ALWAYS) return 0;

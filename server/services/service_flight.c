@@ -7,20 +7,20 @@
 #include "server/engine/rpc.h"
 #include "server/recorder/flight_recorder.h"
 
-#define DISK_PATIENCE (2 * SECOND)
+#define DISK_TIMEOUT (2 * SECOND)
 
 /* The state of one FlightRead call. It is allocated in the call's arena, and holds a reference to the call. */
 struct flight_call {
     struct rpc rpc; /* first: it is the call's context, which call_observer reads */
     struct flight_recorder_read read;
     struct loop_task deliver;
-    struct loop_timer patience; /* set while the recorder has the read */
+    struct loop_timer timeout; /* set while the recorder has the read */
     bool is_canceled;
 };
 
 static void release(struct flight_call *asked)
 {
-    loop_timer_clear(asked->rpc.loop, &asked->patience);
+    loop_timer_clear(asked->rpc.loop, &asked->timeout);
     arena_free(asked->read.arena);
     blob_unref(asked->rpc.request.response);
     asked->rpc.request.response = NULL;
@@ -30,7 +30,7 @@ static void release(struct flight_call *asked)
 static void reply(struct flight_call *asked, const Cetcdpb__FlightReadResponse *response)
 {
     struct buf encoded = {0};
-    loop_timer_clear(asked->rpc.loop, &asked->patience);
+    loop_timer_clear(asked->rpc.loop, &asked->timeout);
     buf_append_bytes(&encoded, blob_bytes(asked->rpc.request.response));
     message_pack(&encoded, &response->base);
     grpc_call_reply(asked->rpc.context, blob_from(buf_bytes(&encoded)));
@@ -53,7 +53,7 @@ static void on_read(struct flight_recorder_read *read)
 
 static void on_disk_hangs(struct loop *loop, struct loop_timer *timer)
 {
-    struct flight_call *asked = CONTAINER(timer, struct flight_call, patience);
+    struct flight_call *asked = CONTAINER(timer, struct flight_call, timeout);
     Cetcdpb__FlightReadResponse response = CETCDPB__FLIGHT_READ_RESPONSE__INIT;
     char problem[] = "its recorder is waiting for the disk";
     (void)loop;
@@ -66,7 +66,7 @@ static void on_cancel(struct grpc_call *call)
     struct flight_call *asked = grpc_call_context(call);
     if (asked == NULL) return;
     asked->is_canceled = true;
-    if (loop_timer_is_set(&asked->patience) && flight_recorder_withdraw(&asked->read)) release(asked);
+    if (loop_timer_is_set(&asked->timeout) && flight_recorder_withdraw(&asked->read)) release(asked);
 }
 
 static void on_permission(struct rpc *rpc)
@@ -74,7 +74,7 @@ static void on_permission(struct rpc *rpc)
     struct flight_call *asked = CONTAINER(rpc, struct flight_call, rpc);
     enum grpc_code code = rpc_code(&rpc->request);
     if (code == GRPC_OK && !asked->is_canceled && flight_recorder_read(&asked->read)) {
-        loop_timer_set(rpc->loop, &asked->patience, clock_monotonic() + DISK_PATIENCE);
+        loop_timer_set(rpc->loop, &asked->timeout, clock_monotonic() + DISK_TIMEOUT);
         return;
     }
 
@@ -99,7 +99,7 @@ static void on_request(struct grpc_call *call, struct bytes message)
                                           .context = grpc_call_ref(call)},
                                   .read = {.request = *request, .done = on_read},
                                   .deliver.run = deliver,
-                                  .patience.run = on_disk_hangs};
+                                  .timeout.run = on_disk_hangs};
     service_identify(call, grpc_call_arena(call), &asked->rpc.request.identity);
     grpc_call_set_context(call, asked);
     rpc_start(&asked->rpc, context->engine);

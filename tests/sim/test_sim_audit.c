@@ -121,7 +121,7 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end)
     json_array_clear(file->waiting);
 }
 
-struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id)
+struct audit_past audit_file_read_past(struct audit_file *file, const char *folder, uint64_t member_id)
 {
     (void)folder, (void)member_id;
     struct audit_past past = file->past;
@@ -317,8 +317,8 @@ static void step(void)
     write_some(&world.places[rng_below(&world.rng, MEMBERS)].file, rng_below(&world.rng, 8));
     /* As if tens of thousands of clients had given up since. */
     for (size_t i = 0;
-         sim_cluster_is_up(world.cluster, member) && world.serial % 64 == 0 && i < UNAWAITED_MAX; i++)
-        world.places[member].accounting->unawaited[i].proposal = 0;
+         sim_cluster_is_up(world.cluster, member) && world.serial % 64 == 0 && i < PENDING_AUTHORS_MAX; i++)
+        world.places[member].accounting->pending_authors[i].proposal = 0;
 }
 
 static void check(const struct change *change)

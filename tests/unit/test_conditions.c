@@ -2,7 +2,7 @@
 #include "base/duration.h"
 #include "base/rng.h"
 #include "server/conditions/conditions.h"
-#include "server/conditions/runs.h"
+#include "server/conditions/run_history.h"
 #include "tests/unit/expect.h"
 
 #include "api/message.h"
@@ -147,16 +147,16 @@ static void each_end_of_a_run_is_told_apart(void **state)
 {
     (void)state;
     char folder[] = "/tmp/test-runs-XXXXXX";
-    struct runs runs;
+    struct run_history runs;
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     assert_non_null(mkdtemp(folder));
-    for (int i = 1; i <= 20; i++) runs_begin(&runs, folder, i, 0);
-    runs_end(&runs, NULL);
-    runs_begin(&runs, folder, 21, 0);
-    runs_end(&runs, "no space\n1 2 3 more");
-    runs_begin(&runs, folder, 22, 0);
-    runs_begin(&runs, folder, 23, 1);
-    runs_report(&runs, &report, arena);
+    for (int i = 1; i <= 20; i++) run_history_begin(&runs, folder, i, 0);
+    run_history_end(&runs, NULL);
+    run_history_begin(&runs, folder, 21, 0);
+    run_history_end(&runs, "no space\n1 2 3 more");
+    run_history_begin(&runs, folder, 22, 0);
+    run_history_begin(&runs, folder, 23, 1);
+    run_history_report(&runs, &report, arena);
     assert_int_equal(report.n_runs, RUNS_MAX - 1);
     assert_int_equal(report.runs[0]->end, CETCDPB__RUN__END__OUT_OF_MEMORY);
     assert_string_equal(report.runs[1]->error, "no space");
@@ -172,8 +172,8 @@ static void each_end_of_a_run_is_told_apart(void **state)
             assert_true(fputc(i % 2 == 0 ? "9 -1\n"[rng_below(&rng, 5)] : (int)rng_below(&rng, 256), file) !=
                         EOF);
         assert_int_equal(fclose(file), 0);
-        runs_begin(&runs, folder, i, 0);
-        runs_begin(&runs, folder, i + 1, 0);
+        run_history_begin(&runs, folder, i, 0);
+        run_history_begin(&runs, folder, i + 1, 0);
         assert_int_equal(runs.rows[1].started, i);
     }
     assert_int_equal(unlink(runs.path) + rmdir(folder), 0);

@@ -1,6 +1,6 @@
 /* The proxy that the environment selects. The expected results are those of http.ProxyFromEnvironment in Go
  * 1.26. */
-#include "server/peer/proxy.h"
+#include "server/peer/proxy_environment.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -67,13 +67,13 @@ static void the_proxy_is_read_as_gos(void **state)
     choose("http://proxy", "", "10.0.0.2:2380", "proxy:80");
     choose("10.1.1.1:3128", "", "10.0.0.2:2380", "10.1.1.1:3128");
     choose("HTTP://[fd00::1]", "", "10.0.0.2:2380", "[fd00::1]:80");
-    assert_null(proxy_passed_over());
+    assert_null(proxy_ignored_variable());
     choose("https://proxy", "", "10.0.0.2:2380", "proxy:443");
     choose("socks5://proxy", "", "10.0.0.2:2380", "proxy:1080");
     choose("SOCKS5h://u@proxy:1", "", "10.0.0.2:2380", "proxy:1");
-    assert_null(proxy_passed_over());
+    assert_null(proxy_ignored_variable());
     choose("ftp://proxy:21", "", "10.0.0.2:2380", "direct");
-    assert_string_equal(proxy_passed_over(), "HTTP_PROXY");
+    assert_string_equal(proxy_ignored_variable(), "HTTP_PROXY");
 }
 
 static void small_letters_do_when_there_are_no_capitals(void **state)

@@ -1,4 +1,4 @@
-#include "server/conditions/runs.h"
+#include "server/conditions/run_history.h"
 
 #include "api/message.h"
 
@@ -10,7 +10,7 @@
 
 enum { FILE_SIZE = 2048 };
 
-static void write_file(const struct runs *runs)
+static void write_file(const struct run_history *runs)
 {
     char text[FILE_SIZE];
     size_t used = (size_t)snprintf(text, sizeof(text), "1\n");
@@ -36,7 +36,7 @@ static bool parse_run(const char *line, struct run *run)
     return true;
 }
 
-static void read_file(struct runs *runs)
+static void read_file(struct run_history *runs)
 {
     char text[FILE_SIZE + 1] = "", *rest = text;
     int file = open(runs->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -48,9 +48,9 @@ static void read_file(struct runs *runs)
         runs->count++;
 }
 
-void runs_begin(struct runs *runs, const char *folder, int64_t started, long long oom_kills)
+void run_history_begin(struct run_history *runs, const char *folder, int64_t started, long long oom_kills)
 {
-    *runs = (struct runs){.rows = {{.started = started, .oom_kills = oom_kills}}, .count = 1};
+    *runs = (struct run_history){.rows = {{.started = started, .oom_kills = oom_kills}}, .count = 1};
     snprintf(runs->path, sizeof(runs->path), "%s/runs", folder);
     read_file(runs);
     struct run *last = &runs->rows[1];
@@ -60,16 +60,16 @@ void runs_begin(struct runs *runs, const char *folder, int64_t started, long lon
 }
 
 /* Works on a copy, since another thread may be making a report. */
-void runs_end(const struct runs *runs, const char *error)
+void run_history_end(const struct run_history *runs, const char *error)
 {
     if (runs->path[0] == 0) return;
-    struct runs ended = *runs;
+    struct run_history ended = *runs;
     ended.rows[0].end = error == NULL ? CETCDPB__RUN__END__STOPPED : CETCDPB__RUN__END__FAILED;
     snprintf(ended.rows[0].error, sizeof(ended.rows[0].error), "%s", error == NULL ? "" : error);
     write_file(&ended);
 }
 
-void runs_report(const struct runs *runs, Cetcdpb__Report *report, struct arena *arena)
+void run_history_report(const struct run_history *runs, Cetcdpb__Report *report, struct arena *arena)
 {
     report->runs = arena_alloc(arena, RUNS_MAX * sizeof(Cetcdpb__Run *));
     for (size_t i = 1; i < runs->count; i++) {

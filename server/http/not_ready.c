@@ -1,4 +1,4 @@
-#include "server/http/waiting.h"
+#include "server/http/not_ready.h"
 
 #include "api/message.h"
 #include "net/early_probe.h"
@@ -70,7 +70,7 @@ static void serve_waiting(struct http_exchange *exchange)
     rpc_start(&inquiry->rpc, endpoints->engine);
 }
 
-void waiting_router(struct http_router *router, struct http_endpoints *endpoints)
+void not_ready_router(struct http_router *router, struct http_endpoints *endpoints)
 {
     static const struct http_handler handler = {.on_end = serve_waiting};
     *router = (struct http_router){.fallback = &handler,

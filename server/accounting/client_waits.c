@@ -25,8 +25,8 @@ static bool is_contender(struct bytes encoded, struct mvcc_key_value *row)
            locks_key_is_of(row->key, row->lease);
 }
 
-void holders_take_changes(struct accounting *accounting, const struct node_effect *effect,
-                          struct caller *author)
+void client_waits_take_changes(struct accounting *accounting, const struct node_effect *effect,
+                               struct caller *author)
 {
     for (size_t i = 0; i < effect->change_count; i++) {
         const struct mvcc_change *change = &effect->changes[i];
@@ -74,7 +74,7 @@ static int by_creation(const void *left, const void *right)
     return (a->created > b->created) - (a->created < b->created);
 }
 
-void holders_find(struct accounting *accounting, struct node *node)
+void client_waits_find_locks(struct accounting *accounting, struct node *node)
 {
     struct search search = {.store = node_store(node)};
     node_visit_leased_keys(node, find_contender, &search);
@@ -88,7 +88,7 @@ void holders_find(struct accounting *accounting, struct node *node)
 
 /* ---- time spent waiting ---- */
 
-void holders_on_tick(void *context, struct node *node)
+void client_waits_on_tick(void *context, struct node *node)
 {
     struct accounting *accounting = context;
     struct node_metrics *metrics = node_metrics(node);

@@ -1,4 +1,4 @@
-#include "server/peer/proxy.h"
+#include "server/peer/proxy_environment.h"
 
 #include "base/buf.h"
 #include "base/memory.h"
@@ -159,7 +159,7 @@ static const struct scheme *scheme_of(const char *url)
     return NULL;
 }
 
-const char *proxy_passed_over(void)
+const char *proxy_ignored_variable(void)
 {
     if (scheme_of(variable("HTTP_PROXY", "http_proxy")) == NULL) return "HTTP_PROXY";
     return scheme_of(variable("HTTPS_PROXY", "https_proxy")) == NULL ? "HTTPS_PROXY" : NULL;

@@ -13,9 +13,9 @@
 
 static void dial(struct peer *peer);
 
-static void find_none(struct peer *peer)
+static void declare_dead(struct peer *peer)
 {
-    peer->pulse.state = PEER_PULSE_NONE;
+    peer->liveness.state = PEER_LIVENESS_DEAD;
     peer_streams_judge(peer);
 }
 
@@ -29,10 +29,10 @@ static void on_close(void *context, const struct error *error)
     struct peer *peer = context;
     (void)error;
     if (peer == NULL) return;
-    peer->pulse.transport = NULL;
-    bool was_brief = clock_monotonic() - peer->pulse.opened_at < PEER_RETRY;
-    if (was_brief && peer->pulse.last_was_brief) return;
-    peer->pulse.last_was_brief = was_brief;
+    peer->liveness.transport = NULL;
+    bool was_brief = clock_monotonic() - peer->liveness.opened_at < PEER_RETRY;
+    if (was_brief && peer->liveness.last_was_brief) return;
+    peer->liveness.last_was_brief = was_brief;
     dial(peer);
 }
 
@@ -41,26 +41,26 @@ static const struct transport_handler handler = {.on_read = on_read, .on_close =
 static void on_dialed(void *context, struct transport *transport, struct error *error)
 {
     struct peer *peer = context;
-    peer->pulse.dialing = NULL;
+    peer->liveness.dialing = NULL;
     if (error != NULL) {
         error_free(error);
-        find_none(peer);
+        declare_dead(peer);
         return;
     }
-    peer->pulse.transport = transport;
-    peer->pulse.opened_at = clock_monotonic();
+    peer->liveness.transport = transport;
+    peer->liveness.opened_at = clock_monotonic();
     transport_set_handler(transport, &handler, peer);
     transport_start(transport);
 }
 
 static void dial(struct peer *peer)
 {
-    int64_t patience = PEER_RETRY + 2 * peer->prober.smoothed;
-    peer->pulse.dialing =
-        transport_connect(peer->peers->config.loop, peer->pulse.address, patience, on_dialed, peer);
+    int64_t timeout = PEER_RETRY + 2 * peer->prober.smoothed;
+    peer->liveness.dialing =
+        transport_connect(peer->peers->config.loop, peer->liveness.address, timeout, on_dialed, peer);
 }
 
-static bool is_also_of_another(const struct cluster *cluster, uint64_t id, const char *url)
+static bool is_shared_url(const struct cluster *cluster, uint64_t id, const char *url)
 {
     for (size_t i = 0; i < cluster_member_count(cluster); i++) {
         const struct cluster_member *other = cluster_member_at(cluster, i);
@@ -78,35 +78,34 @@ static char *own_address(const struct cluster *cluster, uint64_t id)
         const char *url = member->client_urls.items[i];
         struct cluster_url parts;
         struct error *error = cluster_url_parse(bytes_from_string(url), &parts);
-        bool is_usable =
-            error == NULL && !cluster_url_is_socket(&parts) && !is_also_of_another(cluster, id, url);
+        bool is_usable = error == NULL && !cluster_url_is_socket(&parts) && !is_shared_url(cluster, id, url);
         error_free(error);
         if (is_usable) return cluster_url_address(&parts);
     }
     return NULL;
 }
 
-void peer_pulse_take(struct peer *peer)
+void peer_liveness_check(struct peer *peer)
 {
     const struct peers *peers = peer->peers;
     bool leads = (uint64_t)metric_gauge_read(&engine_node_metrics(peers->engine)->leader) == peer->id;
-    if (peer->pulse.state != PEER_PULSE_UNKNOWN || !leads) return;
-    peer->pulse.state = PEER_PULSE_POSSIBLE;
-    peer->pulse.address = own_address(peers->cluster, peer->id);
-    if (peer->pulse.address != NULL)
+    if (peer->liveness.state != PEER_LIVENESS_UNKNOWN || !leads) return;
+    peer->liveness.state = PEER_LIVENESS_POSSIBLE;
+    peer->liveness.address = own_address(peers->cluster, peer->id);
+    if (peer->liveness.address != NULL)
         dial(peer);
     else
-        find_none(peer);
+        declare_dead(peer);
 }
 
-void peer_pulse_stop(struct peer *peer)
+void peer_liveness_stop(struct peer *peer)
 {
-    struct peer_pulse *pulse = &peer->pulse;
-    if (pulse->dialing != NULL) transport_connect_cancel(pulse->dialing);
-    if (pulse->transport != NULL) {
-        transport_set_handler(pulse->transport, &handler, NULL);
-        transport_close(pulse->transport, NULL);
+    struct peer_liveness *liveness = &peer->liveness;
+    if (liveness->dialing != NULL) transport_connect_cancel(liveness->dialing);
+    if (liveness->transport != NULL) {
+        transport_set_handler(liveness->transport, &handler, NULL);
+        transport_close(liveness->transport, NULL);
     }
-    free(pulse->address);
-    *pulse = (struct peer_pulse){0};
+    free(liveness->address);
+    *liveness = (struct peer_liveness){0};
 }

@@ -9,8 +9,8 @@
  * START is in seconds since 1970. OOM_KILLS is how many processes the host's kernel had killed for memory by then.
  * END is the number of a Cetcdpb__Run__End; a run is "killed" until it says otherwise.
  */
-#ifndef SERVER_CONDITIONS_RUNS_H
-#define SERVER_CONDITIONS_RUNS_H
+#ifndef SERVER_CONDITIONS_RUN_HISTORY_H
+#define SERVER_CONDITIONS_RUN_HISTORY_H
 
 #include "base/arena.h"
 
@@ -18,7 +18,7 @@
 
 enum { RUNS_MAX = 8 };
 
-struct runs {
+struct run_history {
     char path[4096]; /* "": no run has begun */
     struct run {
         long long started, oom_kills;
@@ -29,10 +29,10 @@ struct runs {
 };
 
 /* Reads the file in the folder, and adds this run. */
-void runs_begin(struct runs *runs, const char *folder, int64_t started, long long oom_kills);
+void run_history_begin(struct run_history *runs, const char *folder, int64_t started, long long oom_kills);
 /* Records how this run ends. `error` is NULL after an orderly stop. */
-void runs_end(const struct runs *runs, const char *error);
+void run_history_end(const struct run_history *runs, const char *error);
 /* Adds the earlier runs to the report. */
-void runs_report(const struct runs *runs, Cetcdpb__Report *report, struct arena *arena);
+void run_history_report(const struct run_history *runs, Cetcdpb__Report *report, struct arena *arena);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/rehearsal.h"
+#include "server/restart_check.h"
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -48,8 +48,8 @@ static struct error *shake_hands(const struct security *security, const char *te
     return error;
 }
 
-static void rehearse_peers(struct rehearsal *rehearsal, const struct options *options,
-                           const struct security *security, const struct logger *logger)
+static void check_peers(struct restart_check *restart_check, const struct options *options,
+                        const struct security *security, const struct logger *logger)
 {
     struct cluster_urls urls = {0};
     bool has_refusal = false;
@@ -57,8 +57,8 @@ static void rehearse_peers(struct rehearsal *rehearsal, const struct options *op
     for (size_t i = 0; i < urls.count && i < 64 && !has_refusal; i++) {
         if (!security_is_asked(urls.items[i])) continue;
         struct error *error = shake_hands(security, urls.items[i]);
-        if (error == NULL) rehearsal->worked |= UINT64_C(1) << i;
-        has_refusal = error != NULL && (rehearsal->worked >> i & 1) != 0;
+        if (error == NULL) restart_check->worked |= UINT64_C(1) << i;
+        has_refusal = error != NULL && (restart_check->worked >> i & 1) != 0;
         if (has_refusal)
             log_warn(logger,
                      "new connections between this member and the others will be refused; fix its peer "
@@ -67,8 +67,9 @@ static void rehearse_peers(struct rehearsal *rehearsal, const struct options *op
         error_free(error);
     }
 
-    if (rehearsal->has_refusal && !has_refusal) log_info(logger, "the peer certificate is accepted again");
-    rehearsal->has_refusal = has_refusal;
+    if (restart_check->has_refusal && !has_refusal)
+        log_info(logger, "the peer certificate is accepted again");
+    restart_check->has_refusal = has_refusal;
     cluster_urls_deinit(&urls);
 }
 
@@ -94,26 +95,26 @@ static struct error *parse_file(const char *path)
     return error;
 }
 
-static void rehearse_file(struct rehearsal *rehearsal, const char *path, const struct logger *logger)
+static void check_file(struct restart_check *restart_check, const char *path, const struct logger *logger)
 {
     struct error *error = can_be_read_again(path) ? parse_file(path) : NULL;
     if (error != NULL)
         log_warn(logger, "this member would not start with its configuration file as it is now",
                  LOG_STRING("path", path), LOG_STRING("error", error->text));
-    else if (rehearsal->has_bad_file)
+    else if (restart_check->has_bad_file)
         log_info(logger, "the configuration file is valid again");
-    rehearsal->has_bad_file = error != NULL;
+    restart_check->has_bad_file = error != NULL;
     error_free(error);
 }
 
-void rehearse_when_due(struct rehearsal *rehearsal, const struct options *options,
-                       const struct security *security, const struct logger *logger)
+void restart_check_when_due(struct restart_check *restart_check, const struct options *options,
+                            const struct security *security, const struct logger *logger)
 {
     uint64_t stamp = stamp_files(options, security);
     int64_t now = clock_monotonic();
-    if (rehearsal->at != 0 && stamp == rehearsal->stamp && now - rehearsal->at < MINUTE) return;
-    rehearsal->stamp = stamp;
-    rehearsal->at = now;
-    if (security->peer != NULL) rehearse_peers(rehearsal, options, security, logger);
-    rehearse_file(rehearsal, options->config_file, logger);
+    if (restart_check->at != 0 && stamp == restart_check->stamp && now - restart_check->at < MINUTE) return;
+    restart_check->stamp = stamp;
+    restart_check->at = now;
+    if (security->peer != NULL) check_peers(restart_check, options, security, logger);
+    check_file(restart_check, options->config_file, logger);
 }

@@ -4,8 +4,8 @@
  * The check loads all certificates, makes a peer TLS handshake with itself, and parses the configuration file. It
  * assumes that the other members have the same TLS settings. To avoid false alarms, it reports a failed handshake
  * only if that handshake has worked before. */
-#ifndef SERVER_REHEARSAL_H
-#define SERVER_REHEARSAL_H
+#ifndef SERVER_RESTART_CHECK_H
+#define SERVER_RESTART_CHECK_H
 
 #include "base/log.h"
 
@@ -13,7 +13,7 @@ struct options;
 struct security;
 
 /* The result of the last check. All zeros means that none has run. */
-struct rehearsal {
+struct restart_check {
     uint64_t stamp; /* a hash of the files' inodes and change times */
     int64_t at;
     uint64_t worked; /* a bit for each advertised peer URL whose handshake has ever worked */
@@ -22,7 +22,7 @@ struct rehearsal {
 
 /* Runs the check if a file has changed or a minute has passed. It reads files, so it may block. One thread at a
  * time. */
-void rehearse_when_due(struct rehearsal *rehearsal, const struct options *options,
-                       const struct security *security, const struct logger *logger);
+void restart_check_when_due(struct restart_check *restart_check, const struct options *options,
+                            const struct security *security, const struct logger *logger);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/http/variables.h"
+#include "server/http/debug_vars.h"
 
 #include "base/container.h"
 #include "base/memory.h"
@@ -77,4 +77,4 @@ static void serve(struct http_exchange *exchange)
     engine_post_from(endpoints->engine, http_exchange_loop(exchange), &inquiry->ask);
 }
 
-const struct http_handler variables_handler = {.on_end = serve};
+const struct http_handler debug_vars_handler = {.on_end = serve};

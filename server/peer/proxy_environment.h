@@ -1,11 +1,11 @@
-/* proxy: finds the proxy for connections to other members in the environment variables HTTP_PROXY,
+/* proxy_environment: finds the proxy for connections to other members in the environment variables HTTP_PROXY,
  * HTTPS_PROXY and NO_PROXY, or their lower-case names. The rules are those of Go's http.ProxyFromEnvironment,
  * which etcd uses: for example, there is never a proxy for addresses of this host.
  *
  * Any thread may call these functions. The environment must not change.
  */
-#ifndef SERVER_PEER_PROXY_H
-#define SERVER_PEER_PROXY_H
+#ifndef SERVER_PEER_PROXY_ENVIRONMENT_H
+#define SERVER_PEER_PROXY_ENVIRONMENT_H
 
 #include "net/tunnel.h"
 
@@ -17,6 +17,6 @@ struct tunnel_proxy proxy_for(const char *address, bool is_secure);
  * unknown. */
 struct tunnel_proxy proxy_of_url(const char *url);
 /* Returns the name of a variable whose proxy is ignored because its URL is of an unknown kind, or NULL. */
-const char *proxy_passed_over(void);
+const char *proxy_ignored_variable(void);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/process/call_filter.h"
+#include "server/process/syscall_filter.h"
 
 #include "base/memory.h"
 #include "base/optional_call.h"
@@ -172,13 +172,13 @@ static int add_arguments(scmp_filter_ctx filter)
     return failure;
 }
 
-void call_filter_prepare(bool will_enforce)
+void syscall_filter_prepare(bool will_enforce)
 {
     enum { LIBUV_WITH_RINGS = 0x012d00 };
     if (uv_version() < LIBUV_WITH_RINGS) return;
     if (!optional_call_is_allowed(OPTIONAL_IO_URING)) (void)setenv("UV_USE_IO_URING", "0", 1);
 
-    /* If this fails, so does call_filter_enforce, which reports it. */
+    /* If this fails, so does syscall_filter_enforce, which reports it. */
     if (!will_enforce || !optional_call_is_allowed(OPTIONAL_SECCOMP)) return;
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
     if (filter == NULL) return;
@@ -188,7 +188,7 @@ void call_filter_prepare(bool will_enforce)
     seccomp_release(filter);
 }
 
-struct error *call_filter_enforce(void (*on_alarming)(const char *name))
+struct error *syscall_filter_enforce(void (*on_alarming)(const char *name))
 {
     if (!optional_call_is_allowed(OPTIONAL_SECCOMP))
         return error_new(ERROR_INVALID, "the service's system call filter blocks seccomp");
