@@ -68,7 +68,7 @@ static void deviate_after(struct paper_server *server, const struct paper_server
     if (planted == MATCHES_OWN_LOG && message->success)
         server->match_index[message->from] =
             message->count > 0 ? server->last : server->match_index[message->from];
-    if (planted == LOSER_GIVES_UP && lab_is_majority(server->world->founders.quorums, server->refused))
+    if (planted == LOSER_GIVES_UP && lab_is_majority(server->world->initial_config.quorums, server->refused))
         server->role = RAFT_FOLLOWER;
 }
 

@@ -1,7 +1,7 @@
 /* parts: the things in the picture to which a lesson can point.
  *
- * "{@commit}" in a text becomes the words for what the present frontend draws there. Both frontends say which parts they have
- * drawn (lab_places.parts, and the attribute data-part in a browser), so a text that points to nothing is found. */
+ * "{@commit}" in a text becomes the words for what the present frontend draws there. Both frontends say which parts
+ * they have drawn (lab_places.parts; data-part in a browser), so a text that points to nothing is found. */
 #ifndef TUI_LAB_PICTURE_PARTS_H
 #define TUI_LAB_PICTURE_PARTS_H
 

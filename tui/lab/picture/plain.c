@@ -1,6 +1,7 @@
 /* The plain picture, for a lecture: the members in a ring with the messages between them, the client, and beside
  * them the logs and the properties. */
 #include "tui/lab/picture/draw_internal.h"
+#include "tui/lab/picture/paragraph.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -229,9 +230,9 @@ static void draw_cuts(struct ring *ring)
         canvas_printf(ring->canvas, x, ring->area.y, STYLE_BAD, "%s %s", signs_of(ring->canvas)->wall,
                       lab_text(SAY_CUT));
     for (const char *rest = buf_string(&text); *rest != 0 && row < corner_rows(ring) && width > 0; row++) {
-        size_t size = row + 1 < corner_rows(ring) ? canvas_line_size(rest, (size_t)width) : strlen(rest);
-        canvas_put(ring->canvas, x, ring->area.y + row, width, STYLE_BAD, bytes_of(rest, size));
-        rest += size + strspn(rest + size, " ");
+        struct bytes line = row + 1 < corner_rows(ring) ? paragraph_next_line(ring->canvas, &rest, width)
+                                                        : bytes_from_string(rest);
+        canvas_put(ring->canvas, x, ring->area.y + row, width, STYLE_BAD, line);
     }
     if (text.size > 0) ring->taken[ring->taken_count++] = (struct area){x, ring->area.y, width, row};
     buf_deinit(&text);

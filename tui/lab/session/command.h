@@ -2,7 +2,8 @@
  *
  * It is used for the `:` line, the keys and the bottom line, the help page, session files and lessons. A key
  * types the `typed` line of its row, in which %m stands for the selected member and %p for the selected
- * message; %s and %b are the commands that step forward and back in the present picture. A line that ends in a space stays on the prompt, so that the user can complete it. */
+ * message; %s and %b are the commands that step forward and back in the present picture. A line that ends in a space
+ * stays on the prompt, so that the user can complete it. */
 #ifndef TUI_LAB_SESSION_COMMAND_H
 #define TUI_LAB_SESSION_COMMAND_H
 
