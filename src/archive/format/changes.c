@@ -44,6 +44,7 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
 
 void changes_add_operation(struct buf *entries, const struct changes_operation *operation)
 {
+    assert(operation->bucket < BUCKET_COUNT);
     uint8_t *at = buf_reserve(entries, 2 + 2 * WIRE_VARINT_MAX + operation->key.size + operation->value.size);
     *at++ = (uint8_t)operation->kind;
     *at++ = bucket_letters[operation->bucket];
@@ -66,6 +67,7 @@ void changes_end_entry(struct buf *entries, const struct changes_entry *entry)
 
 static struct bytes after(struct bytes bytes, size_t size)
 {
+    assert(size <= bytes.size);
     return bytes_of(bytes.data + size, bytes.size - size);
 }
 
@@ -172,6 +174,7 @@ static uint32_t le32_at(const uint8_t *at)
 /* Ends a head of `size` bytes with its checksum. */
 static void seal(struct buf *out, size_t size, struct changes_file *file)
 {
+    assert(out->size >= size - 4);
     file->crc = crc32c(file->crc, out->data + out->size - (size - 4), size - 4);
     file->offset += size;
     append_number(out, file->crc, 4);
@@ -202,6 +205,7 @@ void changes_write_header(struct buf *out, uint64_t series, const struct changes
 void changes_write_block(struct buf *out, struct bytes entries, const struct changes_mark *mark,
                          struct changes_file *file)
 {
+    assert(file->format == FORMAT_NOW);
     assert(entries.size <= UINT32_MAX);
     append_number(out, entries.size, 4);
     append_number(out, crc32c(0, entries.data, entries.size), 4);
@@ -266,6 +270,7 @@ static struct changes_mark mark_at(const uint8_t *at, unsigned format)
 struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
                                  struct changes_file *file)
 {
+    assert(file->format == 1 || file->format == FORMAT_NOW);
     const size_t head = head_sizes[file->format], checked = head - 4;
     const uint8_t *at = rest->data;
     if (rest->size < head) return torn(file);

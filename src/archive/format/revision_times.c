@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define FORMAT "times 1\n"

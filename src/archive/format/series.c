@@ -4,6 +4,7 @@
 #include "base/iso_time.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -221,6 +222,7 @@ static void *joined(const void *a, size_t *count, const void *b, size_t more, si
 
 void series_merge(struct archive_series *series, const struct archive_series *copy, struct arena *arena)
 {
+    assert(series->id == copy->id && series->cluster == copy->cluster);
     const size_t size = sizeof(struct series_file);
     series->bases = joined(series->bases, &series->base_count, copy->bases, copy->base_count, size, arena);
     series->changes =
@@ -233,6 +235,7 @@ void series_merge(struct archive_series *series, const struct archive_series *co
 
 void series_add_base(struct archive_series *series, const struct series_file *base, struct arena *arena)
 {
+    assert(base->kind == SERIES_BASE);
     series->bases = joined(series->bases, &series->base_count, base, 1, sizeof(*base), arena);
     qsort(series->bases, series->base_count, sizeof(*base), compare_files);
 }
@@ -282,6 +285,7 @@ void series_remove_parts(struct fs *fs, const struct archive_series *series)
 
 bool series_is_leftover(const struct archive_series *series, size_t i)
 {
+    assert(i < series->change_count);
     const struct series_file *file = &series->changes[i];
     for (; file->kind == SERIES_OPEN && i > 0 && are_twins(file, &series->changes[i - 1]); i--)
         if (series->changes[i - 1].kind == SERIES_FINISHED) return true;
@@ -361,6 +365,7 @@ static struct error *read_from(struct fs *fs, const char *path, uint64_t offset,
 struct error *series_read_content(struct fs *fs, const struct series_file *file, uint64_t offset,
                                   struct buf *content)
 {
+    assert(file->kind != SERIES_BASE);
     if (file->kind == SERIES_OPEN) return read_from(fs, file->path, offset, content);
     struct buf packed = {0};
     struct error *error = read_from(fs, file->path, 0, &packed);

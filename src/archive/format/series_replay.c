@@ -2,6 +2,7 @@
 
 #include "archive/format/rows.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 struct reading {
@@ -18,6 +19,7 @@ static void advance(struct series_replay *replay, struct changes_position positi
     }
     if (!changes_is_partial(position) && changes_compare(position, replay->whole) > 0)
         replay->whole = position;
+    assert(changes_compare(replay->whole, replay->at.position) <= 0);
 }
 
 static bool is_seen(const struct series_replay *replay, struct changes_position position)
@@ -106,6 +108,7 @@ static void begin(struct series_replay *replay, const struct series_file *base)
 
 struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
 {
+    assert(base->kind == SERIES_BASE);
     const struct archive_series *series = replay->series;
     struct error *damage = NULL; /* it does not matter if another file leads on */
     begin(replay, base);
@@ -118,6 +121,7 @@ struct error *series_replay_run(struct series_replay *replay, const struct serie
                        : error_new(ERROR_CORRUPT, "a file is missing or truncated before %s", file->path);
         if (series_compare(file->end, file->end_steady, replay->whole, before.steady) <= 0) continue;
         struct error *error = read_file(replay, file);
+        assert(changes_compare(replay->at.position, before.position) >= 0);
         bool has_moved = replay->is_stopped || series_compare_marks(&replay->at, &before) > 0;
         if (!has_moved && (error == NULL || series_is_leftover(series, i))) {
             error_free(error);
@@ -131,6 +135,7 @@ struct error *series_replay_run(struct series_replay *replay, const struct serie
 
 size_t series_replay_next_base(const struct series_replay *replay, size_t first)
 {
+    assert(first < replay->series->base_count);
     const struct archive_series *series = replay->series;
     do first++;
     while (first < series->base_count &&

@@ -6,6 +6,7 @@
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -121,6 +122,7 @@ static struct error *write_whole(struct writer *writer, const char *path, struct
 static struct error *finish(struct writer *writer, const struct series_file *open, struct bytes content,
                             const struct changes_mark *end)
 {
+    assert(open->kind == SERIES_OPEN);
     struct series_file file = *open;
     struct buf packed = {0};
     if (content.size > SERIES_FINISHED_MAX)
@@ -176,6 +178,7 @@ static bool is_continued(const struct archive_series *series, size_t i, const st
 
 static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_done)
 {
+    assert(!is_own(writer, &writer->series.changes[i]));
     struct fs *fs = writer->config.fs;
     const struct series_file *file = &writer->series.changes[i], *twin = file - (i > 0);
     const struct series_end *known = known_end(writer, file);
@@ -248,6 +251,7 @@ static struct error *read_open_files(struct writer *writer, struct writer_known 
 
 static const struct series_file *furthest_file(const struct archive_series *series)
 {
+    assert(series->change_count > 0);
     const struct series_file *best = &series->changes[series->change_count - 1];
     for (const struct series_file *file = series->changes; file < series->changes + series->change_count;
          file++) {
@@ -321,6 +325,7 @@ struct error *writer_refresh(struct writer *writer, int64_t clock)
 
 static struct error *open_file(struct writer *writer, int64_t steady)
 {
+    assert(writer->open == NULL && writer->spare.size == 0);
     struct writer_file *open = writer->open = mem_zalloc(1, sizeof(*open));
     open->file =
         (struct series_file){NULL, SERIES_OPEN, writer->tail.position, steady, .writer = writer->config.id};
@@ -335,6 +340,7 @@ static struct error *open_file(struct writer *writer, int64_t steady)
 /* A mere time may be lost. A position may not, because the next file can begin there. */
 static struct error *write_from(struct writer *writer, size_t offset, bool moves)
 {
+    assert(writer->open->handle != NULL && offset < writer->open->content.size);
     const struct writer_file *open = writer->open;
     TRY(fs_file_pwrite(open->handle, open->content.data + offset, open->content.size - offset, offset));
     if (offset == 0 || moves) TRY(fs_file_sync_data(open->handle));
@@ -344,6 +350,7 @@ static struct error *write_from(struct writer *writer, size_t offset, bool moves
 /* After a failed sync the block can be read, but may not be on the disk. */
 static void take_back(struct writer *writer, size_t offset, const struct series_end *before)
 {
+    assert(offset == 0 || offset == before->at.offset);
     struct writer_file *open = writer->open;
     if (offset == 0) {
         if (open->handle != NULL) error_free(fs_remove(writer->config.fs, path_of(writer, &open->file)));
@@ -381,6 +388,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     struct writer_file *open = writer->open;
     const struct series_end before = open->end;
     changes_write_block(&open->content, entries, &mark, &open->end.at);
+    assert(open->end.at.offset == open->content.size);
     if (error == NULL)
         error = write_from(writer, offset, changes_compare(mark.position, writer->tail.position) != 0);
     if (error != NULL) {
@@ -474,6 +482,7 @@ static struct error *create_files(struct writer *writer, struct archive_series *
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
                             int64_t clock, struct writer **writer)
 {
+    assert(id % 2 == 1); /* even ids name the branches of a fork */
     struct archive_series *all, series = {
                                     .created = start->time / SECOND * SECOND,
                                     .cluster = config->cluster,
@@ -529,6 +538,7 @@ static struct error *name_base(struct writer *writer, struct changes_mark *mark)
 struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
                               struct changes_mark *mark)
 {
+    assert(file != NULL && writer->part != NULL);
     error_free(fs_file_close(file)); /* on SMB, its lock would keep out the verification */
     if (error == NULL) error = name_base(writer, mark);
     if (error != NULL) error_free(fs_remove(writer->config.fs, writer->part));

@@ -4,6 +4,7 @@
 #include "archive/format/rows.h"
 #include "base/moment.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum { FORKS_MAX = 8 };
@@ -113,6 +114,7 @@ const char *fork_split(struct fs *fs, struct archive_series *series, struct arch
     const char *text = NULL;
     size_t files[2] = {0};
     for (int round = 0; round < FORKS_MAX && find_fork(fs, series, files); round++) {
+        assert(files[0] < files[1] && files[1] < series->change_count);
         bool *is_in[2];
         struct changes_mark ends[2];
         for (int k = 0; k < 2; k++) {

@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "base/moment.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* A series or a full backup. */
@@ -16,6 +17,7 @@ struct copy {
 /* The series come first, and of either kind the newest. */
 static struct copy copy_at(const struct inventory *inventory, size_t number)
 {
+    assert(number < inventory->count + inventory->backup_count);
     if (number >= inventory->count) {
         const struct series_file *file =
             &inventory->backups[inventory->backup_count - 1 - (number - inventory->count)];

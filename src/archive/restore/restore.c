@@ -9,6 +9,7 @@
 #include "member/snapshot_file.h"
 #include "mvcc/store.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum {
@@ -149,6 +150,7 @@ static struct error *read_sums(struct restoring *restoring, struct rows_sums *su
 /* The replay is at a member's checksum, unless a writer has missed the entries around it. */
 static struct error *pass_checksum(struct restoring *restoring, struct changes_position at, bool is_missed)
 {
+    assert(restoring->has_checksum && !restoring->plan.series->is_from_api);
     struct rows_sums sums;
     restoring->has_checksum = false;
     if (is_missed || changes_is_partial(at) || at.revision != restoring->plan.at.checksum.position.revision)
@@ -175,6 +177,7 @@ static struct error *raise_compaction(struct backend *backend, struct bytes revi
 
 static struct error *apply_entry(struct restoring *restoring, const struct changes_entry *entry)
 {
+    assert(restoring->restored->entries < restoring->plan.entries);
     struct backend *backend = restoring->backend;
     bool has_new_keys = entry->position.revision > restoring->replay.at.position.revision;
     struct bytes rest = entry->operations;
@@ -245,6 +248,7 @@ static struct error *sync_output(const struct archive_restore *restore)
 
 static struct error *finish(struct restoring *restoring)
 {
+    assert(restoring->restore->purpose != ARCHIVE_FOR_READING);
     const struct restore_plan *plan = &restoring->plan;
     struct archive_restored *restored = restoring->restored;
     struct rows_sums sums;
@@ -270,6 +274,7 @@ static const struct backend_options output_options = {.no_sync = true, .initial_
 /* After ERROR_CORRUPT, another base may do. */
 static struct error *open_base(struct restoring *restoring)
 {
+    assert(restoring->backend == NULL);
     const struct archive_restore *restore = restoring->restore;
     const struct series_file *base = restoring->plan.base;
     struct changes_mark mark;
@@ -290,6 +295,8 @@ static struct error *close_backend(struct restoring *restoring, struct error *er
 
 static void describe(const struct restore_plan *plan, struct archive_restored *restored)
 {
+    assert(plan->base != NULL);
+    assert(plan->series != NULL || plan->entries == 0);
     const struct archive_series *series = plan->series;
     *restored = (struct archive_restored){
         .point = {series != NULL ? series_point_id(series) : 0, .position = plan->at.position},

@@ -7,6 +7,7 @@
 #include "base/moment.h"
 #include "member/backup.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -20,6 +21,7 @@ enum { SERIES_SHOWN = 8 };
 void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigned kinds, const char *format,
                        ...)
 {
+    assert(notes->count <= ARCHIVE_NOTES_MAX);
     struct buf text = {0};
     va_list arguments;
     va_start(arguments, format);
@@ -105,6 +107,8 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
                               const struct series_file *base, struct archive_target target,
                               struct restore_plan *plan)
 {
+    assert(series->bases <= base && base < series->bases + series->base_count);
+    assert(target.time == 0);
     struct search search = {{inventory->fs, series, try_entry, .context = &search}, .target = target};
     struct error *error = series_replay_run(&search.replay, base);
     const struct changes_mark *at = &search.replay.at;
@@ -365,6 +369,7 @@ static bool is_later(const struct inventory *inventory, const struct archive_ser
 static bool is_better(const struct inventory *inventory, struct archive_target target,
                       const struct restore_plan *a, const struct restore_plan *b)
 {
+    assert(a->series != NULL && b->series != NULL);
     if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
     if (target.revision == 0 && !overlap(inventory, a->series, b->series))
         return is_later(inventory, a->series, b->series);
@@ -539,6 +544,7 @@ static bool continues(const struct inventory *inventory, const struct series_fil
 static void weigh_backups(const struct inventory *inventory, struct archive_target target,
                           struct restore_plan *plan)
 {
+    assert(inventory->backup_count > 0 && is_newest(target));
     const struct series_file *last = &inventory->backups[inventory->backup_count - 1];
     bool is_later =
         last->time > plan->at.time + RESTORE_PLAN_LAG ||

@@ -2,6 +2,8 @@
 
 #include "base/duration.h"
 
+#include <assert.h>
+
 /* Writers make a mark every few seconds. */
 #define CLOSE (5 * SECOND)
 /* Members apply a change at slightly different times. */
@@ -14,6 +16,7 @@ static size_t kept(const struct timeline *timeline)
 
 static void cross(struct timeline *timeline, struct changes_position state, int64_t after, bool is_lost)
 {
+    assert(timeline->last <= timeline->time);
     timeline->count++;
     timeline->crossings[kept(timeline) - 1] =
         (struct timeline_crossing){state, timeline->last, after, .is_lost = is_lost};

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "member/backup.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* A generation; or the rest of a series after its older generations. */
@@ -129,6 +130,7 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
 static bool is_predecessor(const struct survey *survey, const struct archive_series *series,
                            const struct archive_series *all, size_t count)
 {
+    assert(all <= series && series < all + count);
     struct fs *fs = survey->place->fs;
     while (all[count - 1].cluster != series->cluster) count--;
 
@@ -141,6 +143,7 @@ static bool is_predecessor(const struct survey *survey, const struct archive_ser
 
 static struct error *add_other(struct survey *survey, struct archive_series *series)
 {
+    assert(series->id != survey->own.id && series->is_from_api == survey->place->is_from_api);
     struct changes_mark end;
     TRY(series_list_files(survey->place->fs, survey->arena, series));
     TRY(series_find_end(survey->place->fs, series, &end));
@@ -206,6 +209,7 @@ static void hand_over_backups(const struct writer_config *place, const struct ar
 /* Another writer may be removing the same files. */
 static struct error *remove_unit(struct survey *survey, const struct unit *unit)
 {
+    assert(unit->is_own || !survey->policy->keeps_former);
     struct fs *fs = survey->place->fs;
     const struct archive_series *series = unit->series;
     if (unit->next_base == NULL && series->cluster != survey->place->cluster && !series->is_from_api)
@@ -223,6 +227,7 @@ static struct error *remove_unit(struct survey *survey, const struct unit *unit)
 /* A series that has gone on beside the writer's is a copy from another member. */
 static bool has_expired(const struct survey *survey, const struct unit *unit)
 {
+    assert(survey->own.base_count > 0);
     int64_t limit = survey->tail.steady - survey->policy->age;
     if (unit->is_own) return unit->next_base->steady <= limit;
     return survey->own.bases[0].steady <= limit &&
@@ -240,6 +245,7 @@ static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t 
             staying = unit->series;
             continue;
         }
+        assert(!unit->is_own || unit->next_base != NULL); /* the newest generation never expires */
         TRY(remove_unit(survey, unit));
         *bytes -= unit->bytes;
     }
@@ -311,6 +317,7 @@ static uint64_t room_up_to(const struct survey *survey, enum retention_extent ex
 
 static bool has_sound_base(const struct survey *survey)
 {
+    assert(survey->own.base_count > 0);
     const char *path = survey->own.bases[survey->own.base_count - 1].path;
     struct error *error = path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false);
     bool is_sound = error == NULL;
@@ -322,6 +329,7 @@ static bool has_sound_base(const struct survey *survey)
 static void remove_covered(struct survey *survey, const struct retention_need *need,
                            struct retention_loss *loss)
 {
+    assert(need->extent == RETENTION_NEWEST);
     const struct writer_config *place = need->place;
     uint64_t old = room_up_to(survey, RETENTION_OLD), room = old;
     if (survey->own.id == 0 || need->policy->keeps_former || lacking(need) <= old) return;

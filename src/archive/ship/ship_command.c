@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -117,6 +118,7 @@ static char *expand(const struct runner *runner, const char *at, const char *nam
 
 static char **expand_all(const struct runner *runner, const char *name, struct arena *arena)
 {
+    assert(runner->count > 0);
     char **words = arena_zalloc(arena, (runner->count + 1) * sizeof(char *));
     for (size_t i = 0; i < runner->count; i++) words[i] = expand(runner, runner->words[i], name, arena);
     return words;

@@ -9,6 +9,7 @@
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -144,6 +145,7 @@ static int compare_names(const void *name, const void *item)
 
 static void offer_parcel(struct queue *queue, struct parcel parcel)
 {
+    assert(parcel.file == NULL || parcel.file->kind == SERIES_FINISHED);
     const char *path = parcel.path;
     const char *mark = mark_of(queue->round->directory, path, queue->arena);
     char **found = queue->mark_count == 0

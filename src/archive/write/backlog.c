@@ -1,5 +1,7 @@
 #include "archive/write/backlog.h"
 
+#include <assert.h>
+
 enum { CAPACITY_KEPT = BACKLOG_SIZE_MAX / 4 }; /* by an empty backlog */
 
 void backlog_deinit(struct backlog *backlog)
@@ -34,6 +36,7 @@ void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entr
 
 static struct bytes entries_of(const struct backlog *backlog)
 {
+    assert(backlog->head <= backlog->tail && backlog->tail <= backlog->bytes.size);
     return backlog_size(backlog) == 0 ? BYTES_EMPTY
                                       : bytes_of(backlog->bytes.data + backlog->head, backlog_size(backlog));
 }
@@ -41,6 +44,8 @@ static struct bytes entries_of(const struct backlog *backlog)
 /* The node waits for this, so an empty backlog trades buffers instead of copying. */
 void backlog_take(struct backlog *backlog, struct backlog *newer)
 {
+    assert(backlog != newer && newer->head == 0);
+    assert(backlog->tail == backlog->bytes.size); /* only `newer` may have an unfinished entry */
     if (changes_compare(backlog->to.position, newer->from.position) != 0 ||
         backlog_size(backlog) + backlog_size(newer) > BACKLOG_SIZE_MAX)
         backlog_begin_at(backlog, &newer->from);
@@ -110,6 +115,7 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
 /* Usually it is all entries, and then they need not be parsed. */
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark)
 {
+    assert(size > 0);
     struct bytes all = entries_of(backlog);
     struct changes_entry entry;
     if (all.size > size) {
@@ -126,6 +132,8 @@ struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct cha
 
 void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark)
 {
+    assert(entries.size <= backlog_size(backlog));
+    assert(entries.size == 0 || entries.data == backlog->bytes.data + backlog->head);
     backlog->head += entries.size;
     backlog->from = *mark;
 }

@@ -12,6 +12,7 @@
 #include "member/backup.h"
 #include "member/datadir.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -137,6 +138,7 @@ static void note_restore(struct follow *follow)
 /* The error ends the session, and the next one begins a new series. */
 static struct error *leave_series(struct follow *follow, const char *why)
 {
+    assert(follow->writer != NULL);
     follow->left_series = follow->writer->series.id;
     if (follow->view.position.index < follow->raft_index) note_restore(follow);
     metric_add(&follow->config.health->gaps, 1);
@@ -215,6 +217,7 @@ static void end_entry(struct session *session, int64_t earliest, int64_t time)
 
 static struct error *flush(struct follow *follow)
 {
+    assert(follow->session.is_open && follow->writer != NULL);
     struct session *session = &follow->session;
     struct writer *writer = follow->writer;
     bool is_complete = session->complete.revision == session->mark.position.revision &&
@@ -328,6 +331,7 @@ static bool is_checking(const struct session *session)
 static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *events, size_t count,
                                    int64_t time)
 {
+    assert(count > 0);
     struct session *session = &follow->session;
     int64_t revision = events[0]->kv->mod_revision;
     bool is_repeated = is_checking(session);
@@ -429,6 +433,7 @@ static struct error *ask_size(struct follow *follow)
 
 static struct error *begin_base(struct follow *follow)
 {
+    assert(follow->session.is_open && follow->session.base.file == NULL);
     struct session *session = &follow->session;
     TRY(ask_size(follow));
     TRY(series_manager_room_for_base(follow->manager, follow->writer, &follow->view));
@@ -574,6 +579,7 @@ static struct error *lock_directory(struct follow *follow)
 /* Leaves the writer NULL if there is none to continue. */
 static struct error *open_series(struct follow *follow)
 {
+    assert(follow->writer == NULL);
     const struct writer_config *place = &follow->config.writer;
     const struct archive_series *newest = NULL;
     struct archive_series *all;
@@ -591,6 +597,7 @@ static struct error *open_series(struct follow *follow)
 
 static struct error *create_series(struct follow *follow)
 {
+    assert(follow->writer == NULL);
     const struct poll *poll = &follow->session.poll;
     const struct changes_mark start = {{poll->revision, 1}, .time = poll->time};
     TRY(series_manager_room_for_base(follow->manager, NULL, &follow->view));
@@ -647,6 +654,7 @@ static struct error *plan_check(struct follow *follow)
 
 static struct error *begin_session(struct follow *follow)
 {
+    assert(!follow->session.is_open && follow->session.entries.size == 0);
     struct session *session = &follow->session;
     TRY(poll_at(follow, 0, &session->poll));
     if (follow->writer != NULL && (follow->config.writer.cluster != session->poll.cluster ||

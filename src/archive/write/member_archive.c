@@ -8,6 +8,7 @@
 #include "bolt/bolt.h"
 #include "member/snapshot_file.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Without changes, the writer notes this often that there were none. */
@@ -80,6 +81,9 @@ static struct error *end_reading(struct member_archive *archive, struct error *e
 
 static void use_series(struct member_archive *archive, struct writer *writer)
 {
+    assert(writer == NULL || (writer != archive->writer && writer != archive->candidate));
+    assert(writer == NULL || writer->series.cluster == archive->config.writer.cluster);
+    assert(writer == NULL || !writer->series.is_from_api);
     if (archive->writer != NULL) error_free(writer_finish(archive->writer));
     writer_free(archive->writer);
     series_manager_forget_series(archive->manager);
@@ -91,6 +95,7 @@ static void use_series(struct member_archive *archive, struct writer *writer)
 
 static void leave_series(struct member_archive *archive, const char *why, bool is_gap)
 {
+    assert(archive->writer != NULL && why != NULL);
     archive->lost_after = is_gap ? archive->writer->tail.position.revision : 0;
     archive->why = why;
     use_series(archive, NULL);
@@ -161,6 +166,7 @@ static void try_candidate(struct member_archive *archive)
 static struct error *append(struct member_archive *archive, struct bytes entries,
                             const struct changes_mark *mark)
 {
+    assert(archive->writer != NULL && !archive->view.is_corrupt);
     struct writer *writer = archive->writer;
     const struct series_manager_view view = manager_view_of(archive);
     if (entries.size > 0) TRY(series_manager_room_for_changes(archive->manager, writer, &view, entries.size));
@@ -422,6 +428,7 @@ static void end_base(struct member_archive *archive, struct error *error)
 
 static struct error *begin_series(struct member_archive *archive)
 {
+    assert(archive->writer == NULL && archive->view.is_current);
     struct base base = {.mark = {CHANGES_EMPTY, .time = archive->view.time}};
     struct writer *writer;
     bool needs_base = changes_compare(archive->backlog.from.position, CHANGES_EMPTY) != 0;

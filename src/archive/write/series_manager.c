@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "fs/space.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define TIDY_INTERVAL_MAX MINUTE
@@ -110,7 +111,8 @@ struct error *series_manager_room_for_base(struct series_manager *manager, const
 
 static const struct series_file *newest_base(const struct writer *writer)
 {
-    return writer->series.base_count == 0 ? NULL : &writer->series.bases[writer->series.base_count - 1];
+    assert(writer->series.base_count > 0);
+    return &writer->series.bases[writer->series.base_count - 1];
 }
 
 static void judge(struct series_manager *manager, const struct writer *writer)
@@ -179,6 +181,7 @@ static void end_trial(struct series_manager *manager, const struct series_manage
 static void begin_trial(struct series_manager *manager, struct writer *writer,
                         const struct series_manager_view *view)
 {
+    assert(writer->has_tail);
     struct managed_series *series = &manager->series;
     if (series->trial_at == 0) {
         series_remove_parts(writer->config.fs, &writer->series);
