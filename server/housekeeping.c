@@ -11,7 +11,7 @@
 
 #define HOUSEKEEPING_INTERVAL (30 * SECOND)
 
-/* A look that fails, as for lack of descriptors, says nothing about the files. */
+/* If the check itself fails, as for lack of descriptors, the files count as present. */
 struct error *housekeeping_check_files(const struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
@@ -31,6 +31,7 @@ static void housekeeping_run(uv_work_t *work)
     bool is_first = server->chores_at == 0; /* the start has just opened the files */
     struct error *missing = is_first ? NULL : housekeeping_check_files(server);
     if (missing != NULL) engine_fail(server->engine, missing);
+
     int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
     int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
     struct error *error = member_purge(&server->member, server->options->max_wals,
@@ -39,8 +40,9 @@ static void housekeeping_run(uv_work_t *work)
         log_warn(server->logger, "failed to remove old files", LOG_STRING("error", error->text));
     error_free(error);
     if (clock_monotonic() < server->chores_at) return;
+
     server->chores_at = clock_monotonic() + HOUSEKEEPING_INTERVAL;
-    backend_forget_pages(server->member.backend); /* what large ranges have read */
+    backend_forget_pages(server->member.backend); /* drop the pages that large reads have mapped */
     backend_close_replaced(server->member.backend);
     descriptors_check(server->logger);
     error = startup_check_locked_memory();
@@ -78,7 +80,7 @@ static void purge_is_wanted(struct loop *loop, struct loop_task *task)
     if (!server->is_housekeeping) loop_timer_set(loop, &server->housekeeping, clock_monotonic());
 }
 
-/* A busy member fills many segments between two rounds. */
+/* A busy member fills many log segments between two regular rounds, so it asks for an extra one. */
 void housekeeping_purge_soon(void *context)
 {
     struct server *server = context;

@@ -15,37 +15,38 @@
 #include <sys/stat.h>
 #include <time.h>
 
-/* Of DUTY_MEMORY_FILE. */
+/* The content of MEMBER_ARCHIVE_SERIES_FILE, up to the id of the series. */
 #define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
 
 /* The directory counts as hanging if the thread has not come back for this long. */
 #define HANGS_AFTER (30 * SECOND)
 /* How long the end of the process waits for the last changes. */
 #define STOP_WAIT (2 * SECOND)
-/* Without --archive-max-bytes, and on the disk of the member's own files. */
+/* The default of --archive-max-bytes, in quotas; and the bytes to leave free on a disk that also has the member's data. */
 enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
 
 enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
 
-static struct ship_command *prepared_command; /* until archiver_new takes it */
+static struct ship_command *prepared_command; /* forked by archiver_prepare, taken by archiver_new */
 
 struct archiver {
     struct archiver_config config; /* the thread uses it only between enter and leave */
     struct arena *arena;
     const char *directory, *data_directory, *wal_directory, *memory_path;
     struct shipper *shipper;
-    struct member_archive *archive; /* the thread's; NULL: there is no archive, and no thread */
-    bool shares_disk;               /* the same */
+    /* Only the archiver's thread uses this and `shares_disk`. NULL: archiving is off, and there is no thread. */
+    struct member_archive *archive;
+    bool shares_disk; /* --backup-dir is on the disk of the data or the log */
     struct loop_timer timer;
     struct archive_health health;
 
-    pthread_mutex_t fresh_mutex; /* held by the node for each row, so never for long */
+    pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
     struct backlog fresh;
 
-    pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
+    pthread_mutex_t mutex; /* guards the fields below; never held during I/O in the directory */
     pthread_cond_t has_changed;
     struct backend_reader reader;
-    int64_t seen_at; /* when the thread last came to the member */
+    int64_t seen_at; /* when the thread last called enter() */
     bool is_reading_canceled, is_stopping, is_abandoned, has_ended;
 };
 
@@ -75,7 +76,7 @@ static void cancel_reading(struct archiver *archiver)
     archiver->is_reading_canceled = true;
 }
 
-/* Requires the mutex. Only the beginning and the end of a trouble are logged. */
+/* Logs when writing begins to fail, and when it works again (`trouble` NULL). Requires the mutex. */
 static void report(struct archiver *archiver, const char *trouble)
 {
     bool had_failed = metric_gauge_read(&archiver->health.has_failed) != 0;
@@ -116,7 +117,7 @@ static void begins_at(void *context, const struct changes_mark *mark)
 
 /* ---- the archiver's thread ---- */
 
-/* Returns false if the member has gone. Otherwise it stays until leave. */
+/* Takes the mutex, which keeps the member alive until leave(). Returns false, without it, if the member has stopped. */
 static bool enter(struct archiver *archiver)
 {
     pthread_mutex_lock(&archiver->mutex);
@@ -154,6 +155,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
         view->is_corrupt = view->is_corrupt || id == archiver->config.member_id || id == 0;
     }
+
     pthread_mutex_lock(&archiver->fresh_mutex);
     backlog_take(backlog, &archiver->fresh);
     pthread_mutex_unlock(&archiver->fresh_mutex);
@@ -208,7 +210,7 @@ static void has_series(void *context, const struct archive_series *series, const
                  LOG_STRING("previous-series", why));
     metric_add(&archiver->health.gaps, lost_after != 0);
     char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
-    /* Without it, a restart costs only a new base. */
+    /* If this file cannot be written, a restart merely needs a new base snapshot. */
     error_free(replacement_write(archiver->memory_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
     free(text);
     leave(archiver);
@@ -299,7 +301,8 @@ static void tell_shipping(void *context, const char *trouble)
 
 /* ---- the loop's thread ---- */
 
-/* A reader would keep the database from reusing its pages. A thread that holds the mutex does not hang there. */
+/* Ends the read transaction of a thread that hangs in the directory, because it keeps the database from reusing pages. A
+ * thread that holds the mutex is not doing such I/O. */
 static void watch_thread(struct loop *loop, struct loop_timer *timer)
 {
     struct archiver *archiver = CONTAINER(timer, struct archiver, timer);
@@ -362,6 +365,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     pthread_t thread;
     *out = NULL;
     if (*options->backup_dir == '\0') return NULL;
+
     struct archiver *archiver = mem_zalloc(1, sizeof(*archiver));
     archiver->config = *config;
     archiver->arena = arena_new();
@@ -377,6 +381,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     pthread_mutex_init(&archiver->mutex, NULL);
     pthread_cond_init(&archiver->has_changed, NULL);
     *out = archiver;
+
     if (prepared_command != NULL && ship_command_warning(prepared_command) != NULL)
         log_warn(config->logger, "--backup-ship-command may have lost its placeholder",
                  LOG_STRING("error", ship_command_warning(prepared_command)));
@@ -385,6 +390,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     prepared_command = NULL;
     archiver->has_ended = options->archive_retention == 0;
     if (archiver->has_ended) return NULL;
+
     archiver->archive = make_archive(archiver);
     revision_clock_listen(config->clock,
                           &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});

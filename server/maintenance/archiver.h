@@ -1,10 +1,10 @@
-/* archiver: keeps the continuous archive in --backup-dir (archive/format/series.h) up to date, on a thread of its own.
+/* archiver: the server's thread that keeps the continuous archive in --backup-dir up to date.
  *
- *     node ─▶ revision_clock ─▶ backlog ─▶ every quarter of a second: duty ─▶ the directory
+ *     node ─▶ revision_clock ─▶ backlog ─▶ four times a second: member_archive ─▶ the directory
  *
- * The directory may hang, so nobody waits for the thread, and it reaches the member only through a connection
- * that can be cut at any time. archive/write/member_archive.h says what it writes. With --backup-ship-command, it also
- * owns the shipper (archive/ship/shipper.h).
+ * The directory may hang, so nobody waits for the thread. It reaches the member only under a mutex, and the member can
+ * abandon it at any time. archive/write/member_archive.h decides what it writes. With --backup-ship-command, the archiver
+ * also owns the thread that ships files (archive/ship/shipper.h).
  */
 #ifndef SERVER_MAINTENANCE_ARCHIVER_H
 #define SERVER_MAINTENANCE_ARCHIVER_H
@@ -26,7 +26,7 @@ struct archiver_config {
     struct past_restore restore;
     const struct options *options;
     const struct logger *logger;
-    metric_gauge *former_until; /* start_check.h */
+    metric_gauge *former_until; /* not 0: keep the backups of lost data (start_check.h) */
 };
 
 /* Call this once, before the process has threads or is confined. It forks the process for --backup-ship-command. */

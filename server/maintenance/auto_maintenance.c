@@ -36,15 +36,15 @@ struct auto_maintenance {
     bool is_closed;
     void (*closed)(void *context);
     void *closed_context;
-    struct schedule_answer own_answer; /* to the last question of this member, if it leads */
+    struct schedule_answer own_answer; /* this member's answer to its own question as leader */
 
     struct defragmentation defragmentation;
     bool is_defragmenting;
     metric_counter defragmentations[2];
 
-    struct rpc catch_up; /* the first part of a backup */
+    struct rpc catch_up; /* before a backup, waits for the cluster's newest data */
     bool is_catching_up;
-    struct backup_thread *thread; /* the second; NULL: none */
+    struct backup_thread *thread; /* writes the backup; NULL: none is running */
     struct loop_task thread_ended;
     bool is_looking;  /* the thread does not make a backup, but looks for the newest one */
     bool is_given_up; /* the failure of this work has been reported */
@@ -83,7 +83,7 @@ static uint64_t find_nospace(struct auto_maintenance *maintenance)
     return 0;
 }
 
-/* Any thread. */
+/* Whether a CORRUPT alarm names this member, or no member at all. Any thread may call this. */
 static bool is_corrupt(struct auto_maintenance *maintenance)
 {
     int64_t count = metric_gauge_read(&maintenance->node->alarm_corrupt);
@@ -218,7 +218,7 @@ static void end_backup(struct auto_maintenance *maintenance, struct error *error
     error_free(error);
 }
 
-/* The directory has answered after all. If it cannot be used, the first backup says why. */
+/* Takes the late result of the search for backups at startup. If the directory is unusable, the first backup logs why. */
 static void end_look(struct auto_maintenance *maintenance, struct error *error, int64_t newest)
 {
     metric_set(&maintenance->last_failed, error != NULL);
@@ -289,10 +289,10 @@ static void take_result(struct loop *loop, struct loop_task *task)
     struct error *error = backup_thread_finish(maintenance->thread, &made, &loss);
     maintenance->thread = NULL;
     report_loss(maintenance, &loss);
-    if (made.untidy != NULL)
+    if (made.cleanup_error != NULL)
         log_warn(maintenance->config.logger, "failed to remove an old backup",
-                 LOG_STRING("error", made.untidy->text));
-    error_free(made.untidy);
+                 LOG_STRING("error", made.cleanup_error->text));
+    error_free(made.cleanup_error);
     if (maintenance->is_looking) {
         end_look(maintenance, error, made.at);
         return;
@@ -464,6 +464,7 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
     };
     struct auto_maintenance *maintenance = mem_zalloc(1, sizeof(*maintenance));
     int64_t newest = 0;
+
     maintenance->config = *config;
     maintenance->options = options;
     maintenance->started_at = clock_monotonic();
@@ -474,6 +475,7 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
         struct error *error = look_at_backups(maintenance, &newest);
         if (error != NULL) return error_wrap(error, "--backup-dir %s", options->backup_dir);
     }
+
     metric_set(&maintenance->last_backup, newest);
     maintainer_init(&maintenance->maintainer, config->member_id, &policy, newest);
     if (maintenance->is_looking) maintainer_directory_hangs(&maintenance->maintainer);
@@ -506,7 +508,7 @@ void auto_maintenance_free(struct auto_maintenance *maintenance)
 
 /* ---- metrics ---- */
 
-/* One from the future was made while the clock was wrong, so its age is unknown. */
+/* A backup dated in the future was made while the clock was wrong, so its age is unknown. */
 struct health_backups auto_maintenance_backups(struct auto_maintenance *maintenance)
 {
     if (maintenance == NULL) return (struct health_backups){.age = INFINITY};

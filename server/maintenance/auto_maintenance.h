@@ -29,7 +29,7 @@ struct auto_maintenance_config {
     const struct options *options; /* borrowed */
     const struct logger *logger;
     const char *member_directory; /* borrowed */
-    metric_gauge *former_until;   /* start_check.h */
+    metric_gauge *former_until;   /* not 0: keep the backups of lost data (start_check.h) */
 };
 
 /* Call this before the loop runs. Returns an error if --backup-dir cannot be used. */

@@ -23,7 +23,7 @@ struct backup_thread {
     struct backup_made made;
     struct retention_loss loss;
 
-    pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
+    pthread_mutex_t mutex; /* guards the fields below; never held during I/O in the directory */
     pthread_cond_t has_changed;
     struct backend_reader reader;
     bool is_reading, is_canceled, is_abandoned, has_ended;
@@ -32,7 +32,7 @@ struct backup_thread {
 static void free_thread(struct backup_thread *thread)
 {
     error_free(thread->error);
-    error_free(thread->made.untidy);
+    error_free(thread->made.cleanup_error);
     backup_origin_deinit(&thread->origin);
     arena_free(thread->arena);
     pthread_cond_destroy(&thread->has_changed);
@@ -108,7 +108,7 @@ static void *run(void *context)
     return NULL;
 }
 
-/* ---- its owner ---- */
+/* ---- functions for the owner's thread ---- */
 
 static struct backup_thread *new_thread(const struct backup_thread_config *config)
 {
@@ -188,11 +188,11 @@ bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
 struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
                                    struct retention_loss *loss)
 {
-    pthread_mutex_lock(&thread->mutex); /* the thread may not have released it yet */
+    pthread_mutex_lock(&thread->mutex); /* the thread may still hold the mutex */
     struct error *error = thread->error;
     *made = thread->made;
     if (loss != NULL) *loss = thread->loss;
-    thread->error = thread->made.untidy = NULL;
+    thread->error = thread->made.cleanup_error = NULL;
     pthread_mutex_unlock(&thread->mutex);
     free_thread(thread);
     return error;

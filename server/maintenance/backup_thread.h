@@ -1,10 +1,10 @@
-/* backup_thread: does one piece of work in the directory of backups, on a thread of its own.
+/* backup_thread: writes one full backup, or finds the newest one, on a thread of its own.
  *
- * That directory is often on another machine, and a call to it may never return. So the thread is none of a
- * pool, and nobody has to wait for it: it has its own copy of all that it needs, and reaches its owner and
- * the database only through a connection that the owner can cut at any time.
+ * --backup-dir is often on another machine, and a system call there may never return. So the thread belongs to no pool,
+ * and nobody has to wait for it. It has its own copy of its settings, and its owner can cut it off from the callbacks and
+ * the database at any time.
  *
- * The functions are for the owner's thread.
+ * Call all functions from the owner's thread.
  */
 #ifndef SERVER_MAINTENANCE_BACKUP_THREAD_H
 #define SERVER_MAINTENANCE_BACKUP_THREAD_H
@@ -15,8 +15,8 @@
 struct backup_thread;
 
 struct backup_thread_config {
-    /* Its directory is copied. Its reserve counts only on the disk of the data or the log. The thread sets its
-     * series and position. */
+    /* The directory is copied. The reserve applies only on the disk of the data or the log. The thread fills in the
+     * series and the position. */
     struct full_backup backup;
     const char *data_directory, *wal_directory, *member_directory; /* copied */
     struct backend *backend;
@@ -27,10 +27,10 @@ struct backup_thread_config {
     void *context;
 };
 
-/* backup_look, for the cluster of the backend. The time is returned in backup_made.at. */
+/* Starts a thread that finds the cluster's newest backup. Its time is returned in backup_made.at. */
 struct error *backup_thread_look(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));
-/* full_backup_make, of what the backend has committed by now. */
+/* Starts a thread that backs up what the backend has committed by now. */
 struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));
 

@@ -1,11 +1,14 @@
-/* former: what a directory of backups has of the data that a member had before its data directory was empty. */
+/* earlier_data: searches --backup-dir for data that this member had before it started with an empty data directory.
+ *
+ * It reads the full backups and the archive, and reports the highest revision among those that belong to the member.
+ */
 #ifndef SERVER_MAINTENANCE_EARLIER_DATA_H
 #define SERVER_MAINTENANCE_EARLIER_DATA_H
 
 #include "archive/format/series.h"
 #include "cluster/cluster.h"
 
-/* A restore or a replacement gives a member other ids than its options lead to, so it is also known by name and address. */
+/* The member to search for. A restore or a replacement changes its ids, so its name and address also identify it. */
 struct earlier_data_owner {
     uint64_t member, cluster;
     const char *name;
@@ -13,12 +16,12 @@ struct earlier_data_owner {
 };
 
 struct earlier_data {
-    int64_t revision;    /* the highest; up to 1, there is no data */
-    uint32_t digest;     /* of that revision (changes.h) */
+    int64_t revision;    /* the highest one found; 0 or 1: no data */
+    uint32_t digest;     /* that revision's digest (changes.h) */
     int64_t last_backup; /* the time of the newest full backup, in seconds since 1970; 0: none */
 };
 
-/* Passes over what cannot be read. Takes as long as the directory does. */
+/* Skips unreadable files. Blocks for as long as the directory hangs. */
 struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
                                       const struct earlier_data_owner *self);
 

@@ -43,23 +43,23 @@ struct start_check {
     struct search *search;
     struct earlier_data former;
     char *note_path;
-    bool is_alone; /* it has founded its cluster without others */
+    bool is_alone; /* the member has founded a cluster of one */
     bool has_note, was_current, has_logged_loss;
 };
 
 /* ---- restored apart ---- */
 
-struct roll_call {
+struct member_scan {
     const struct start_check *check;
     bool *is_present; /* for each member of --initial-cluster */
     bool has_self, has_removed;
 };
 
-/* A member may have been renamed or moved since. */
+/* Marks a stored member as present. Its name or its address must match, because either may have changed. */
 static void take_member(void *context, struct bytes key, struct bytes value)
 {
-    struct roll_call *call = context;
-    const struct cluster_initial *initial = &call->check->initial;
+    struct member_scan *scan = context;
+    const struct cluster_initial *initial = &scan->check->initial;
     struct cluster_member member = {0};
     (void)key;
 
@@ -69,11 +69,11 @@ static void take_member(void *context, struct bytes key, struct bytes value)
         return;
     }
 
-    bool is_self = member.id == call->check->config.member->id;
-    const char *name = is_self ? call->check->config.options->name : member.name;
-    call->has_self |= is_self;
+    bool is_self = member.id == scan->check->config.member->id;
+    const char *name = is_self ? scan->check->config.options->name : member.name;
+    scan->has_self |= is_self;
     for (size_t i = 0; i < initial->count; i++)
-        call->is_present[i] |= strcmp(initial->items[i].name, name) == 0 ||
+        scan->is_present[i] |= strcmp(initial->items[i].name, name) == 0 ||
                                cluster_urls_equal(&initial->items[i].peer_urls, &member.peer_urls);
     cluster_member_deinit(&member);
 }
@@ -81,22 +81,22 @@ static void take_member(void *context, struct bytes key, struct bytes value)
 static void take_removed(void *context, struct bytes key, struct bytes value)
 {
     (void)key, (void)value;
-    ((struct roll_call *)context)->has_removed = true;
+    ((struct member_scan *)context)->has_removed = true;
 }
 
 /* A member that is not listed yet is joining. A removal shows that the operator has reshaped the cluster on purpose. */
 static struct error *list_missing(const struct start_check *check, const struct backend_reader *reader,
                                   struct buf *names)
 {
-    struct roll_call call = {check, .is_present = mem_zalloc(check->initial.count, sizeof(bool))};
-    struct error *error = rows_visit(reader, BUCKET_MEMBERS, take_member, &call);
-    if (error == NULL) error = rows_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &call);
+    struct member_scan scan = {check, .is_present = mem_zalloc(check->initial.count, sizeof(bool))};
+    struct error *error = rows_visit(reader, BUCKET_MEMBERS, take_member, &scan);
+    if (error == NULL) error = rows_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &scan);
 
-    for (size_t i = 0; error == NULL && call.has_self && !call.has_removed && i < check->initial.count; i++)
-        if (!call.is_present[i])
+    for (size_t i = 0; error == NULL && scan.has_self && !scan.has_removed && i < check->initial.count; i++)
+        if (!scan.is_present[i])
             buf_printf(names, "%s%s", names->size == 0 ? "its member list lacks " : ", ",
                        check->initial.items[i].name);
-    free(call.is_present);
+    free(scan.is_present);
     return error;
 }
 
@@ -241,7 +241,7 @@ static void report_loss(struct start_check *check)
     free(found);
 }
 
-/* ---- both ---- */
+/* ---- running both checks ---- */
 
 static struct error *check_database(struct start_check *check)
 {

@@ -1,12 +1,15 @@
-/* start_check: notices a start that contradicts what the member can see. The member runs all the same, as etcd would.
+/* start_check: warns of two mistakes that a member can notice at startup. It runs all the same, as etcd would.
  *
- *     restored apart    its cluster was restored, has never removed a member, and lacks one that --initial-cluster names
- *     started empty     it has founded a cluster that lacks the data which --backup-dir has of this member
+ *     restored apart    the cluster was restored, has never removed a member, and lacks one of --initial-cluster
+ *     started empty     the member has founded a cluster that lacks the data in its own backups
  *
- * Each is logged at every start, and is a condition (server/conditions) until it is resolved. The second can be seen only
- * at the first start, so it is noted in member/former, which the operator deletes to accept the loss. etcd ignores it:
+ * Each is logged at every start, and reported to triage (server/conditions) until it is resolved. An empty start can be
+ * detected only once, so it is recorded in the file member/former. The operator deletes that file to accept the loss, and
+ * etcd ignores it. It has one line:
  *
- *     1 REVISION DIGEST LAST_BACKUP IS_LOST      the format, earlier_data.h, and 0 while other members may have the data
+ *     1 REVISION DIGEST LAST_BACKUP IS_LOST
+ *
+ * 1 is the format, and the next three are struct earlier_data. IS_LOST is 0 while other members may still have the data.
  */
 #ifndef SERVER_MAINTENANCE_START_CHECK_H
 #define SERVER_MAINTENANCE_START_CHECK_H
@@ -17,7 +20,7 @@
 
 struct start_check;
 
-/* All of it is borrowed. */
+/* All pointers are borrowed. */
 struct start_check_config {
     struct loop *loop;
     struct engine *engine;
@@ -26,7 +29,8 @@ struct start_check_config {
     const struct options *options;
     const struct logger *logger;
     const struct logger *reminder; /* keeps a condition alive without another line in the log */
-    /* Set to backup_place.former_until. While it is not 0, earlier series of the archive stay, too. */
+    /* Output: the time up to which backups must be kept, because they have lost data. While it is not 0, the archive
+     * keeps its earlier series, too. */
     metric_gauge *former_until;
 };
 

@@ -36,7 +36,7 @@ static bool is_directory(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
-/* A data directory is none. Taken for a snapshot, it gets the advice that fits it. */
+/* A data directory does not count as an archive. It is treated as a snapshot, whose error message has the right advice. */
 bool etcdutl_names_archive(const struct invocation *line)
 {
     if (flag_changed(&line->flags, "from")) return true;
@@ -48,7 +48,7 @@ bool etcdutl_names_archive(const struct invocation *line)
     return is_archive;
 }
 
-/* The flag has cut its list at every comma. */
+/* The flag parser has split --from at every comma. The parts are joined again, since a directory's name may have commas. */
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word)
 {
     const struct flag_value *from = flag_find(&line->flags, "from");
@@ -67,7 +67,7 @@ struct archive_place etcdutl_place(struct shell *shell, const struct invocation 
 
 /* ---- progress ---- */
 
-/* One line for each step in turn. */
+/* Shows one progress line for each step of a restore. */
 struct steps {
     struct shell *shell;
     const struct invocation *line;
@@ -115,8 +115,8 @@ struct restoring {
     struct archive_restore restore;
     struct archive_restored restored;
     struct steps steps;
-    unsigned accepted; /* restore_checked.h */
-    int64_t began;     /* by the calendar */
+    unsigned accepted; /* the kinds of archive_doubt that do not stop the restore */
+    int64_t began;     /* the wall time at which the restore began */
     char *scratch;     /* a temporary folder, or NULL */
 };
 
@@ -323,7 +323,7 @@ int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
 
 /* ---- named points ---- */
 
-/* What was written just before the command belongs to the point, if a writer is at work. */
+/* Waits briefly for a running writer, so that the point includes what was written just before the command. */
 static void wait_for_writer(struct shell *shell, const struct archive_place *place)
 {
     int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
@@ -349,6 +349,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     int status = begin_restoring(shell, line, 1, &restoring);
     if (status != SHELL_OK) return status;
     restoring.accepted |= ARCHIVE_DOUBT_RIVAL; /* keeping one state loses no other */
+
     const char *directory = restoring.restore.place.directories[0];
     struct named_point point = {.name = word_string(&line->words, 0)};
     struct error *error = named_point_check_name(fs_real(), directory, point.name);
@@ -363,6 +364,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
             etcdutl_give_to_owner(arena_printf(shell->arena, "%s/" NAMED_POINT_FOLDER, directory), directory);
     remove_scratch(&restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+
     tell_restored(shell, "Kept", &restoring.restored);
     shell_print(shell, "It is kept in %s until you release it. Restore it with --point %s\n", point.path,
                 point.name);
@@ -430,7 +432,7 @@ const struct command etcdutl_snapshot_release = {
 
 /* ---- verify ---- */
 
-/* The trial restore of --max-age. */
+/* The result of the trial restore that --max-age asks for. */
 struct verdict {
     const struct archive_restored *restored; /* NULL: nothing could be restored */
     int64_t age;
@@ -494,6 +496,7 @@ static void report_simple(struct print_target *target, const void *response, con
                    span->first_revision, span->last_revision, moment_text(span->first_time).text,
                    moment_text(span->last_time).text, span->folder);
     }
+
     for (size_t i = 0; i < report->named_count; i++)
         buf_printf(target->out, "named point %s: revision %" PRId64 ", the state at %s\n",
                    report->named[i].name, report->named[i].revision, moment_text(report->named[i].time).text);
@@ -556,7 +559,7 @@ static void report_json(struct print_target *target, const void *response, const
 static const struct presentation present_report = {
     .by_format = {[OUTPUT_SIMPLE] = report_simple, [OUTPUT_JSON] = report_json}};
 
-/* Intact files are not enough then: a trial restore lists the histories. */
+/* Whether the archive has several histories. Intact files are not enough then, and a trial restore lists the choices. */
 static bool has_rivals(const struct restoring *restoring)
 {
     struct archive_restored newest;
@@ -565,7 +568,7 @@ static bool has_rivals(const struct restoring *restoring)
     return archive_find_note(&newest.notes, ARCHIVE_DOUBT_RIVAL & ~restoring->accepted) != NULL;
 }
 
-/* The age is that at the start of the command, which may take long. */
+/* Runs the trial restore. It may take long, so the newest point's age is measured at its start. */
 static struct verdict judge(struct restoring *restoring, int64_t age_max)
 {
     struct arena *arena = restoring->steps.shell->arena;
@@ -585,6 +588,7 @@ static struct verdict judge(struct restoring *restoring, int64_t age_max)
         error_free(error);
         return failure;
     }
+
     const struct archive_restored *restored = &restoring->restored;
     struct verdict verdict = {restored, start > restored->time ? start - restored->time : 0,
                               archive_find_note(&restored->notes, ARCHIVE_DOUBT_DAMAGE), SHELL_FAILED};
@@ -599,6 +603,7 @@ static struct verdict judge(struct restoring *restoring, int64_t age_max)
         buf_append_string(
             &text, " old, which is more than --max-age: see whether it is still written, and copied here");
     }
+
     verdict.complaint = text.size == 0 ? NULL : arena_string(arena, buf_bytes(&text));
     verdict.status = text.size == 0 ? SHELL_OK : EXIT_TOO_OLD;
     buf_deinit(&text);

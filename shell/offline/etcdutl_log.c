@@ -19,14 +19,14 @@ static const struct flag log_flags[] = {
     {0},
 };
 
-/* What an entry says. */
-struct told {
+/* A log entry, decoded for printing. */
+struct decoded {
     const char *kind;
     const char *user; /* "": none */
     struct buf json;  /* its fields, as an object */
 };
 
-/* ---- hiding ---- */
+/* ---- hiding secrets and values ---- */
 
 static bool is_secret(const ProtobufCFieldDescriptor *field)
 {
@@ -59,7 +59,7 @@ static void hide(ProtobufCMessage *message, bool shows_values, struct arena *are
 
 /* ---- the kinds of entries ---- */
 
-static void tell_member_change(struct bytes data, struct told *told)
+static void decode_member_change(struct bytes data, struct decoded *decoded)
 {
     static const char *const kinds[] = {[CLUSTER_ADD] = "member_add",
                                         [CLUSTER_ADD_LEARNER] = "member_add_learner",
@@ -73,11 +73,11 @@ static void tell_member_change(struct bytes data, struct told *told)
     if (error == NULL) {
         struct buf urls = {0};
         cluster_urls_join(&urls, &change.member.peer_urls);
-        told->kind = kinds[change.kind];
-        json_open(&told->json, NULL, '{');
-        json_add_hex(&told->json, "id", change.member.id);
-        if (urls.size > 0) json_add_text(&told->json, "peerURLs", buf_bytes(&urls));
-        json_close(&told->json, '}');
+        decoded->kind = kinds[change.kind];
+        json_open(&decoded->json, NULL, '{');
+        json_add_hex(&decoded->json, "id", change.member.id);
+        if (urls.size > 0) json_add_text(&decoded->json, "peerURLs", buf_bytes(&urls));
+        json_close(&decoded->json, '}');
         buf_deinit(&urls);
     }
     error_free(error);
@@ -85,58 +85,59 @@ static void tell_member_change(struct bytes data, struct told *told)
 }
 
 /* The values of the v2 API may be passwords. */
-static void tell_v2_request(struct bytes data, struct arena *arena, struct told *told)
+static void decode_v2_request(struct bytes data, struct arena *arena, struct decoded *decoded)
 {
     Etcdserverpb__Request *request =
         (void *)message_unpack(&etcdserverpb__request__descriptor, data, arena, NULL);
     if (request == NULL) return;
-    told->kind = "v2";
+    decoded->kind = "v2";
     if (request->path == NULL || strncmp(request->path, "/0/", 3) != 0) request->val = NULL;
-    json_open(&told->json, NULL, '{');
-    json_add_string(&told->json, "path", request->path == NULL ? "" : request->path);
-    if (request->val != NULL) json_add_string(&told->json, "value", request->val);
-    json_close(&told->json, '}');
+    json_open(&decoded->json, NULL, '{');
+    json_add_string(&decoded->json, "path", request->path == NULL ? "" : request->path);
+    if (request->val != NULL) json_add_string(&decoded->json, "value", request->val);
+    json_close(&decoded->json, '}');
 }
 
-static void tell_request(struct bytes data, bool shows_values, struct arena *arena, struct told *told)
+static void decode_request(struct bytes data, bool shows_values, struct arena *arena, struct decoded *decoded)
 {
     const ProtobufCMessageDescriptor *descriptor = &etcdserverpb__internal_raft_request__descriptor;
     Etcdserverpb__InternalRaftRequest *request = (void *)message_unpack(descriptor, data, arena, NULL);
     if (request == NULL) return;
-    if (request->header != NULL) told->user = request->header->username;
+    if (request->header != NULL) decoded->user = request->header->username;
     request->header = NULL;
     for (unsigned i = 0; i < descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &descriptor->fields[i];
         if (field->type != PROTOBUF_C_TYPE_MESSAGE) continue;
         ProtobufCMessage *message = *(ProtobufCMessage **)(void *)((uint8_t *)request + field->offset);
         if (message == NULL) continue;
-        told->kind = field->name;
+        decoded->kind = field->name;
         hide(message, shows_values, arena);
-        json_write(&told->json, message, JSON_READABLE);
+        json_write(&decoded->json, message, JSON_READABLE);
         return;
     }
 }
 
-static void tell(const struct history_entry *entry, bool shows_values, struct arena *arena, struct told *told)
+static void decode_entry(const struct history_entry *entry, bool shows_values, struct arena *arena,
+                         struct decoded *decoded)
 {
     struct bytes v2;
-    told->kind = "unknown";
-    told->user = "";
-    buf_clear(&told->json);
+    decoded->kind = "unknown";
+    decoded->user = "";
+    buf_clear(&decoded->json);
     if (entry->type != RAFT_ENTRY_NORMAL)
-        tell_member_change(entry->data, told);
+        decode_member_change(entry->data, decoded);
     else if (entry->data.size == 0)
-        told->kind = "new_leader";
+        decoded->kind = "new_leader";
     else if (cluster_find_v2_request(entry->data, &v2))
-        tell_v2_request(v2, arena, told);
+        decode_v2_request(v2, arena, decoded);
     else
-        tell_request(entry->data, shows_values, arena, told);
-    if (told->json.size == 0) buf_append_string(&told->json, "{}");
+        decode_request(entry->data, shows_values, arena, decoded);
+    if (decoded->json.size == 0) buf_append_string(&decoded->json, "{}");
 }
 
 /* ---- printing ---- */
 
-static void format_entry(struct buf *out, const struct history_entry *entry, struct told *told,
+static void format_entry(struct buf *out, const struct history_entry *entry, struct decoded *decoded,
                          bool is_committed, bool as_json)
 {
     if (as_json) {
@@ -145,20 +146,22 @@ static void format_entry(struct buf *out, const struct history_entry *entry, str
         json_add_uint(out, "term", entry->term);
         json_add_bool(out, "committed", is_committed);
         json_add_bool(out, "checked", entry->is_sure);
-        json_add_string(out, "user", told->user);
-        json_add_string(out, "kind", told->kind);
-        buf_append_bytes(json_key(out, "request"), buf_bytes(&told->json));
+        json_add_string(out, "user", decoded->user);
+        json_add_string(out, "kind", decoded->kind);
+        buf_append_bytes(json_key(out, "request"), buf_bytes(&decoded->json));
         json_close_line(out, '}');
         return;
     }
-    buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, told->kind);
-    if (strcmp(buf_string(&told->json), "{}") != 0) {
+
+    buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, decoded->kind);
+    if (strcmp(buf_string(&decoded->json), "{}") != 0) {
         buf_append_byte(out, ' ');
-        print_visible(out, buf_bytes(&told->json));
+        print_visible(out, buf_bytes(&decoded->json));
     }
-    if (told->user[0] != 0) {
+
+    if (decoded->user[0] != 0) {
         buf_append_string(out, " by ");
-        text_go_quote(out, bytes_from_string(told->user));
+        text_go_quote(out, bytes_from_string(decoded->user));
     }
     buf_printf(out, "%s%s\n", is_committed ? "" : " (not known to be committed)",
                entry->is_sure ? "" : " (doubtful)");
@@ -171,10 +174,11 @@ static struct error *print_entries(struct shell *shell, const struct flag_set *f
     uint64_t last = flag_uint(flags, "to") == 0 ? UINT64_MAX : flag_uint(flags, "to");
     size_t first = history_position(history, flag_uint(flags, "from"));
     struct arena *arena = arena_new();
-    struct told told = {0};
+    struct decoded decoded = {0};
     struct buf out = {0};
     struct error *error = NULL;
     if (!as_json) shell_print(shell, "%8s %5s  %s\n", "INDEX", "TERM", "REQUEST");
+
     for (size_t at = first; error == NULL && at < history->count && history->items[at].index <= last; at++) {
         const struct history_entry *entry = &history->items[at];
         if (at > first && entry->index != entry[-1].index + 1)
@@ -182,12 +186,13 @@ static struct error *print_entries(struct shell *shell, const struct flag_set *f
                               entry[-1].index + 1, entry->index - 1);
         arena_reset(arena);
         buf_clear(&out);
-        tell(entry, flag_bool(flags, "values"), arena, &told);
-        format_entry(&out, entry, &told, entry->index <= history->commit, as_json);
+        decode_entry(entry, flag_bool(flags, "values"), arena, &decoded);
+        format_entry(&out, entry, &decoded, entry->index <= history->commit, as_json);
         error = shell_print_checked(shell, buf_bytes(&out));
     }
+
     buf_deinit(&out);
-    buf_deinit(&told.json);
+    buf_deinit(&decoded.json);
     arena_free(arena);
     return error;
 }

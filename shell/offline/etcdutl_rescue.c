@@ -1,4 +1,5 @@
-/* doctor and rescue. Both build the same result (rescue/rescue.h); doctor throws it away. */
+/* The commands `etcdutl doctor` and `etcdutl rescue`. Both rebuild a database (rescue/rescue.h), but doctor only reports
+ * on it. */
 #include "base/shell_word.h"
 #include "base/temporary.h"
 #include "fs/replacement.h"
@@ -15,8 +16,8 @@
 
 enum {
     EXIT_DAMAGED = 2,
-    SHOWN = 10,       /* keys of a kind, on the terminal */
-    JSON_VERSION = 1, /* of both commands' output */
+    SHOWN = 10,       /* how many keys of each kind the terminal shows */
+    JSON_VERSION = 1, /* the format version of both commands' JSON */
 };
 
 #define REPORT_NAME "member/rescue-report.txt"
@@ -41,8 +42,8 @@ struct sources {
     struct rescue_source **items;
     struct snapshot_input *inputs;
     size_t count;
-    char *folder;        /* a temporary one; NULL: it could not be made, and most work needs none */
-    const char *scratch; /* a file in it */
+    char *folder;        /* a temporary folder; NULL if it could not be made, which rarely matters */
+    const char *scratch; /* the path of a database in that folder */
 };
 
 static const char *wal_of(const struct sources *sources, size_t position)
@@ -120,7 +121,7 @@ static struct error *print_text(struct shell *shell, struct buf *text)
     return error;
 }
 
-/* Takes the reference. */
+/* Prints the object as one line, and releases it. */
 static struct error *print_json(struct shell *shell, json_t *object)
 {
     char *text = json_dumps(object, JSON_COMPACT | JSON_PRESERVE_ORDER);
@@ -146,7 +147,7 @@ static void say_result(struct buf *out, const char *subject, const struct rescue
 
 struct finding {
     struct rescue_outcome outcome;
-    const char *hopeless; /* why there is no outcome, or NULL */
+    const char *failure; /* why there is no outcome, or NULL */
     enum rescue_verdict verdict;
     const struct rescue_source *better_copy; /* another directory of the same member, or NULL */
 };
@@ -167,12 +168,12 @@ static struct error *try_rescue(const struct examination *examination, struct re
     if (error != NULL && error->system != 0)
         return error_wrap(error, "the trial rescue failed (set TMPDIR to choose its directory)");
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-    if (error != NULL) finding->hopeless = arena_printf(arena, "%s", error->text);
+    if (error != NULL) finding->failure = arena_printf(arena, "%s", error->text);
     error_free(error);
     /* A member that waits to be healed has nothing to rescue, and needs nothing to start. */
     bool needs_data = count > 1 || !sources[0]->must_heal;
     finding->verdict =
-        finding->hopeless != NULL && needs_data ? RESCUE_NEEDED : rescue_judge(sources[0], &finding->outcome);
+        finding->failure != NULL && needs_data ? RESCUE_NEEDED : rescue_judge(sources[0], &finding->outcome);
     return NULL;
 }
 
@@ -218,7 +219,8 @@ static struct error *examine(struct examination *examination)
     return NULL;
 }
 
-/* As after a copy with sudo. The member runs as the owner of its directory, unless that is root. */
+/* Warns of files that the directory's owner cannot write, as after a copy with sudo. The member runs as that owner,
+ * unless it is root. */
 static void say_other_owner(struct buf *out, const struct rescue_source *source)
 {
     struct stat root, file;
@@ -303,11 +305,11 @@ static void say_replace_command(struct buf *out, const struct rescue_source *sou
     buf_append_string(out, "    # with --local on another member's host\n");
 }
 
-/* Of the voters that the furthest directory knows. Learners, former members and second copies do not count. */
+/* Counts of the voters that the most up-to-date directory lists. Learners, former members and second copies are left out. */
 struct votes {
     size_t all; /* 0: unknown */
     size_t starting, broken;
-    size_t healing; /* of those that start */
+    size_t healing; /* starting voters that must catch up before they vote */
 };
 
 static struct votes count_votes(const struct examination *examination)
@@ -315,12 +317,14 @@ static struct votes count_votes(const struct examination *examination)
     const struct sources *sources = &examination->sources;
     const struct rescue_source *knowing = furthest_of(sources);
     struct votes votes = {0};
-    size_t without_log = 0; /* and so without an id */
+    size_t without_log = 0; /* directories without a log, whose member id is unknown */
+
     for (size_t i = 0; i < sources->count; i++) {
         if (!sources->items[i]->is_directory) continue;
         if (knowing == NULL || knowing->voters == 0) knowing = sources->items[i];
         without_log += sources->items[i]->log.member_id == 0 && examination->findings[i].better_copy == NULL;
     }
+
     for (; knowing != NULL && votes.all < knowing->voters; votes.all++) {
         bool is_there = false, starts = false;
         for (size_t i = 0; i < sources->count; i++) {
@@ -361,7 +365,7 @@ static bool needs_replacing(const struct examination *examination, size_t positi
     return source->is_directory && !source->is_removed && finding->better_copy == NULL && !can_start(finding);
 }
 
-/* Returns whether there is such a member. */
+/* Advises keeping the directories of fenced members, which may have unique writes. Returns whether there are any. */
 static bool warn_of_other_histories(struct buf *out, const struct examination *examination)
 {
     bool found = false;
@@ -403,7 +407,8 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
         repairing +=
             can_start(&examination->findings[i]) && examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
-    /* Those that heal need a quorum without them, or every voter. */
+
+    /* Members that must heal need a quorum of the others, or all voters running. */
     size_t voting = votes.starting == votes.all ? votes.all : votes.starting - votes.healing;
     bool has_quorum = votes.all == 0 ? starting > 0 : voting > votes.all / 2;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
@@ -412,12 +417,14 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
                                 starting > 1 ? "members" : "member");
     if (repairing > 0) advise_on_original(out, examination, votes.all != 1);
     if (broken == 0 || !may_live) return has_quorum;
+
     bool loses_nothing = !warn_of_other_histories(out, examination);
     rescue_report_paragraph(out, "", "%s%s Run this against one of them:",
                             has_quorum
                                 ? "Start the members that can start, and replace the others."
                                 : "If the cluster's other members still have a quorum, replace this one.",
                             loses_nothing ? " That loses nothing." : "");
+
     for (size_t i = 0; i < sources->count; i++)
         if (needs_replacing(examination, i)) say_replace_command(out, sources->items[i]);
     return has_quorum;
@@ -429,13 +436,15 @@ static void advise(struct buf *out, const struct examination *examination)
     const struct rescue_source *furthest = furthest_of(sources);
     const struct finding *overall = examination->overall, *best = NULL;
     size_t directories = 0;
-    int64_t reached = 0; /* by a directory alone */
+    int64_t reached = 0; /* the highest revision that one directory gives alone */
+
     for (size_t i = 0; i < sources->count; i++) {
         if (sources->items[i] == furthest) best = &examination->findings[i];
         if (sources->items[i]->is_directory && examination->findings[i].outcome.revision > reached)
             reached = examination->findings[i].outcome.revision;
         directories += sources->items[i]->is_directory;
     }
+
     if (furthest != NULL && directories > 1)
         rescue_report_paragraph(out, "",
                                 "%s is the most up to date: its log reaches entry %" PRIu64
@@ -445,6 +454,7 @@ static void advise(struct buf *out, const struct examination *examination)
     size_t before = out->size;
     bool has_quorum = advise_on_members(out, examination);
     if (has_quorum && overall->outcome.revision <= reached) return;
+
     if (has_quorum) {
         rescue_report_paragraph(out, "",
                                 "But that gives only revision %" PRId64
@@ -457,8 +467,8 @@ static void advise(struct buf *out, const struct examination *examination)
                                 "If its cluster has permanently lost quorum, start the member of %s once "
                                 "with --force-new-cluster, and add the others again.",
                                 furthest->path);
-    } else if (overall->hopeless != NULL) {
-        rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->hopeless);
+    } else if (overall->failure != NULL) {
+        rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->failure);
     } else {
         rescue_report_paragraph(out, "", "%s a new cluster from these files:",
                                 out->size > before ? "Otherwise create" : "Make");
@@ -477,7 +487,7 @@ static struct error *show_findings(struct shell *shell, const struct examination
     struct buf out = {0};
     for (size_t i = 0; i < sources->count; i++) {
         const struct finding *finding = &examination->findings[i];
-        rescue_report_source(&out, sources->items[i], finding->hopeless == NULL ? &finding->outcome : NULL);
+        rescue_report_source(&out, sources->items[i], finding->failure == NULL ? &finding->outcome : NULL);
         say_verdict(&out, sources->items[i], finding);
         buf_append_byte(&out, '\n');
     }
@@ -487,7 +497,7 @@ static struct error *show_findings(struct shell *shell, const struct examination
 
 static json_t *finding_json(const struct finding *finding)
 {
-    return finding->hopeless != NULL ? json_null() : rescue_report_outcome_json(&finding->outcome);
+    return finding->failure != NULL ? json_null() : rescue_report_outcome_json(&finding->outcome);
 }
 
 static struct error *show_findings_json(struct shell *shell, const struct examination *examination)
@@ -633,6 +643,7 @@ static void plan_member(struct rescuing *rescuing, struct arena *arena)
     const char *urls =
         or_else(flag_string(flags, "initial-advertise-peer-urls"), first->peer_urls, "http://localhost:2380");
     struct buf members = {0};
+
     for (const char *url = urls; *url != 0; url += strcspn(url, ","), url += *url == ',')
         buf_printf(&members, "%s%s=%.*s", members.size > 0 ? "," : "", name, (int)strcspn(url, ","), url);
     rescuing->restore = (struct restore_options){

@@ -33,8 +33,8 @@
 struct plan {
     bool is_newest; /* the operator has named no state, so no host may know a later one */
     struct archive_point point;
-    int64_t revision; /* at which the cluster goes on */
-    uint32_t check;   /* of that revision and the members' URLs */
+    int64_t revision; /* the revision at which the restored cluster starts */
+    uint32_t check;   /* a hash of that revision and the members' URLs */
 };
 
 struct job {
@@ -51,7 +51,7 @@ struct job {
     const char *list;
     struct cluster_initial members;
     const struct cluster_initial_member *own; /* NULL only in a dry run */
-    const char *answering;                    /* restore_members_probe */
+    const char *answering;                    /* a line for each member that still accepts connections */
 };
 
 static const char *option(const struct job *job, const char *name)
@@ -153,7 +153,8 @@ static struct error *check_plan(const struct job *job)
                          : "");
 }
 
-/* Other hosts may have started, also with an earlier plan, so only the first one counts what followed a restore. */
+/* Whether `revision` is newer than the restored state. Only the first host counts revisions that followed a restore:
+ * later hosts may see those of members that have already started. */
 static bool is_later(const struct job *job, int64_t revision)
 {
     return revision > job->state.revision &&
@@ -203,7 +204,7 @@ static struct error *choose_members(struct job *job)
     struct error *error = cluster_initial_parse(job->list, &job->members);
     if (error != NULL) return error_wrap(error, "--members takes NAME=PEER-URL,NAME=PEER-URL");
 
-    /* On later hosts, those that answer may be restored already. */
+    /* Only the first host probes for running members. For later hosts, those may be restored already. */
     const char *everybody = job->list, *others[] = {job->backup.all, job->site.members.all};
     for (size_t i = 0; i < 2; i++)
         if (others[i][0] != '\0') everybody = TEXT("%s,%s", everybody, others[i]);

@@ -95,7 +95,8 @@ static bool is_copied(const struct copy *copy, const char *name)
     return false;
 }
 
-/* For a directory that something else copies, such as a cron job. */
+/* Whether the copy has any series or backup of the original. This is the only check if something else, such as cron, does
+ * the copying. */
 static bool shares_files(const struct copy *copy, const char *original)
 {
     struct archive_series *all;
@@ -114,7 +115,8 @@ static bool shares_files(const struct copy *copy, const char *original)
     return shares;
 }
 
-/* One old backup can be restored, too, and so can the files of another cluster. Neither makes a copy of this directory. */
+/* Checks that the copy has every shipped file. A test restore alone would also pass on one old backup, or on another
+ * cluster's files. */
 static struct error *compare(const struct copy *copy, const char *original, const struct shipped *shipped)
 {
     const char *example = NULL;

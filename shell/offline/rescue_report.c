@@ -80,6 +80,7 @@ static void report_part(struct buf *out, const struct rescue_part *part, const s
     const char *name = strrchr(part->path, '/');
     int64_t revision = revision_of(part, outcome);
     struct buf reach = {0};
+
     if (part->first_index != 0)
         buf_printf(&reach, "entries %" PRIu64 " to %" PRIu64, part->first_index, part->index);
     else if (part->index != 0)
@@ -94,6 +95,7 @@ static void report_part(struct buf *out, const struct rescue_part *part, const s
                : part->condition == RESCUE_MISSING               ? "MISSING"
                                                                  : "intact",
                buf_string(&reach));
+
     const char *detail = is_disproved ? "its content does not match the log" : part->detail;
     if (detail != NULL) rescue_report_paragraph(out, "                       ", "%s", detail);
     buf_deinit(&reach);
@@ -184,7 +186,7 @@ json_t *rescue_report_source_json(const struct rescue_source *source)
                      json_sprintf("%" PRIx64, source->log.cluster_id), "parts", parts);
 }
 
-/* Like etcdctl's readable JSON. */
+/* A key that is not UTF-8 becomes "key_base64", as in etcdctl's readable JSON. */
 static json_t *key_json(const struct rescue_key *key)
 {
     struct buf encoded = {0};

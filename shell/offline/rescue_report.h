@@ -7,12 +7,12 @@
 
 #include <jansson.h>
 
-/* Who it is, and a line for each part. `outcome` is from this source alone; NULL: it has none. */
+/* Appends the source's identity, and a line for each of its files. `outcome` is from this source alone, or NULL. */
 void rescue_report_source(struct buf *out, const struct rescue_source *source,
                           const struct rescue_outcome *outcome);
 /* What is lost or doubtful, with at most `most` losses, and as many keys of each kind. */
 void rescue_report_losses(struct buf *out, const struct rescue_outcome *outcome, size_t most);
-/* Appends a sentence or more, broken into lines that begin with `indent`. */
+/* Appends a wrapped paragraph. Each line begins with `indent`, which must consist of blanks. */
 void rescue_report_paragraph(struct buf *out, const char *indent, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -18,7 +18,7 @@ struct stored_members {
     size_t count;
 };
 
-/* After an error the lists are "". */
+/* Reads the members of a database file. After an error, the lists are "". */
 struct error *restore_members_read(const char *database, struct arena *arena, struct stored_members *members)
     __attribute__((warn_unused_result));
 

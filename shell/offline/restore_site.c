@@ -51,8 +51,8 @@ static const char *quoted(const struct restore_site *site, const char *word)
 
 /* ---- the member's settings ---- */
 
-/* 0: the options mean another member. A package that is only installed ranks lowest, and then comes a file of
- * settings without data, which may be only a part of a unit's. */
+/* Ranks how likely `member` is the one to restore; 0: the options exclude it. A package that is merely installed ranks
+ * lowest. Next comes a configuration file without data, which may be only part of a unit's settings. */
 static int rank_of(const struct restore_site *site, const struct host_member *member)
 {
     const char *data = member->settings[HOST_DATA_DIR];
@@ -141,7 +141,7 @@ static struct error *take_member(struct restore_site *site, const struct host *h
     return NULL;
 }
 
-/* ---- its files ---- */
+/* ---- the member's files ---- */
 
 /* Damage is the usual reason for a restore, so it is no error. */
 static struct changes_position read_position(const char *data, struct past_restore *past)
@@ -247,6 +247,7 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
         .aside = "",
         .lock = -1,
     };
+
     struct host host;
     host_init(&host, getenv(HOST_ROOT_VARIABLE));
     host_scan(&host);
@@ -256,7 +257,7 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
     return error;
 }
 
-/* ---- whose they are ---- */
+/* ---- which cluster the files belong to ---- */
 
 static bool has_id(const struct past_restore *list, uint64_t id)
 {
@@ -271,7 +272,7 @@ static void add_ids(struct past_restore *list, const uint64_t *ids, size_t count
         if (!has_id(list, ids[i])) list->replaced[list->replaced_count++] = ids[i];
 }
 
-/* Its members, and then those that they have replaced. */
+/* Adds the ids of this host's cluster, and then those of the members that it has replaced. */
 static void add_own_ids(const struct restore_site *site, struct past_restore *list)
 {
     add_ids(list, site->members.ids, site->members.count);
@@ -287,7 +288,7 @@ bool restore_site_is_foreign(const struct restore_site *site, const struct store
     return site->members.count > 0 && backup->count > 0;
 }
 
-/* ---- replacing them ---- */
+/* ---- replacing the files ---- */
 
 struct error *restore_site_check_stopped(const struct restore_site *site)
 {
@@ -306,7 +307,7 @@ static struct error *make_folder(const struct restore_site *site, const char *fo
     return datadir_make_folder(fs_real(), folder);
 }
 
-/* It may be left from a restore that was interrupted. */
+/* Creates an empty scratch folder. An interrupted restore may have left an old one. */
 static struct error *make_scratch(const char *folder)
 {
     if (exists(folder)) TRY(fs_remove_tree(fs_real(), folder));
@@ -331,7 +332,7 @@ struct error *restore_site_prepare(struct restore_site *site)
     return make_scratch(parent_of(site, site->new_wal));
 }
 
-/* Gives the member's user `folder`, the parents that were created for it, and all in `new_files`. */
+/* Makes the member's user the owner of `folder`, of the parents created for it, and of everything in `new_files`. */
 static struct error *give_away(const struct restore_site *site, const char *folder, const char *created,
                                const char *new_files)
 {
@@ -373,7 +374,7 @@ static struct error *record(const struct restore_site *site, int64_t revision,
 {
     struct past_restore restore = {.revision = revision};
     add_ids(&restore, backup->ids, backup->count);
-    /* If the backup was the wrong one, those of this host's cluster must not expire. */
+    /* If a foreign backup was restored by mistake, the backups of this host's cluster must not expire. */
     if (!restore_site_is_foreign(site, backup)) add_own_ids(site, &restore);
 
     struct member member = {.wal_options.fs = fs_real()};

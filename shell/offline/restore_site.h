@@ -18,22 +18,22 @@
 
 #include <sys/types.h>
 
-/* No text is NULL; "": none, or not known. They lie in the arena. */
+/* All texts are in the arena. None is NULL; "" means none or unknown. */
 struct restore_site {
     struct arena *arena;
     const char *origin; /* the unit, manifest or file with the member's settings */
     const char *name, *data, *wal, *backups;
     const char *peer_urls, *initial_cluster;
-    const char *stop, *start; /* commands */
+    const char *stop, *start; /* the shell commands that stop and start the member */
     bool is_running;
     uid_t owner;
     gid_t group;
 
-    /* What its files know, also those that an earlier restore has set aside. */
+    /* Read from the member's files, including those that an earlier restore has set aside. */
     struct stored_members members;
     struct past_restore past; /* the restore that made the present files */
-    int64_t revision;         /* 0: none can be read */
-    int64_t current;          /* that of the files which the member runs on */
+    int64_t revision;         /* the highest revision in any of them; 0: unreadable */
+    int64_t current;          /* the revision of the files in use */
     bool is_unused;           /* the member has not run since it was restored */
 
     /* Set by restore_site_prepare and restore_site_install. */

@@ -46,6 +46,7 @@ struct error *snapshot_input_open(struct snapshot_input *input, struct shell *sh
     bool is_standard = strcmp(word, "-") == 0;
     *input =
         (struct snapshot_input){.shell = shell, .name = is_standard ? "standard input" : word, .spool = -1};
+
     /* Without O_NONBLOCK, opening a named pipe would wait for its writer without a word. */
     input->descriptor = is_standard ? fcntl(shell->streams.in.descriptor, F_DUPFD_CLOEXEC, 0)
                                     : open(word, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -54,6 +55,7 @@ struct error *snapshot_input_open(struct snapshot_input *input, struct shell *sh
         input->path = word;
         return is_standard ? error_new(ERROR_INVALID, "there is no standard input here: name a file") : NULL;
     }
+
     if (S_ISDIR(status.st_mode))
         return error_new(ERROR_INVALID,
                          "%s is a directory, not a snapshot. Name a file in it, or use `etcdutl rescue %s "
@@ -64,6 +66,7 @@ struct error *snapshot_input_open(struct snapshot_input *input, struct shell *sh
     if (is_standard) return NULL;
     (void)fcntl(input->descriptor, F_SETFL, 0);
     if (!S_ISREG(status.st_mode)) return NULL;
+
     uint8_t first[HEAD_SIZE];
     ssize_t size = pread(input->descriptor, first, sizeof(first), 0);
     struct bytes head = bytes_of(first, size < 0 ? 0 : (size_t)size);
@@ -94,7 +97,7 @@ static struct error *check_end(const struct snapshot_input *input, gzFile from, 
     return error_new(ERROR_INVALID, "%s is empty: did the command that writes it fail?", input->name);
 }
 
-/* zlib passes on unchanged what is not packed. */
+/* zlib passes uncompressed input through unchanged. */
 static struct error *copy_unpacked(const struct snapshot_input *input, gzFile from, struct fs_file *to)
 {
     struct fs_output output = {.file = to};
@@ -117,7 +120,8 @@ struct error *snapshot_input_unpack(struct snapshot_input *input, const char *to
     input->descriptor = -1;
     struct error *error = fs_open(fs_real(), to, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file);
     if (error == NULL) error = copy_unpacked(input, from, file);
-    if (file != NULL) error_free(fs_file_close(file)); /* whoever uses it reads it back */
+    /* The caller reads the file back, and so finds errors. */
+    if (file != NULL) error_free(fs_file_close(file));
     (void)gzclose(from);
     return error;
 }

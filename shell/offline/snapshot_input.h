@@ -1,5 +1,6 @@
-/* snapshot_input: a snapshot as its user hands it over: a file or a pipe ("-" is the standard input), plain or
- * packed with gzip. Directories, archives and other packings are refused with the command that would work.
+/* snapshot_input: opens the snapshot that a command names: a file or a pipe ("-" is standard input), plain or gzipped.
+ *
+ * Directories, tar and zip files and other compressions are refused, with a command that would work.
  */
 #ifndef SHELL_OFFLINE_SNAPSHOT_INPUT_H
 #define SHELL_OFFLINE_SNAPSHOT_INPUT_H
@@ -14,14 +15,14 @@ struct snapshot_input {
     int descriptor, spool; /* private */
 };
 
-/* A file that cannot be opened is left to those who read `path`. Call snapshot_input_close after an error,
+/* A file that cannot be opened is no error here; reading `path` reports it. Call snapshot_input_close after an error,
  * too. */
 struct error *snapshot_input_open(struct snapshot_input *input, struct shell *shell, const char *word)
     __attribute__((warn_unused_result));
 /* Writes the plain snapshot to a new file, which is not synced. Only once, and only while `path` is NULL. */
 struct error *snapshot_input_unpack(struct snapshot_input *input, const char *to)
     __attribute__((warn_unused_result));
-/* Copies it to a new database, as snapshot_file_copy does. Only once. */
+/* Copies the snapshot to a new database, as snapshot_file_copy does. Call it at most once. */
 struct error *snapshot_input_to_database(struct snapshot_input *input, const char *to, bool skip_digest)
     __attribute__((warn_unused_result));
 /* Makes sure that `path` is set, if necessary with a file in $TMPDIR that lasts until the input is closed. */

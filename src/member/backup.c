@@ -77,7 +77,7 @@ static struct error *read_members(const struct bolt_tx *tx, enum backend_bucket 
     return NULL;
 }
 
-/* That of the last row, unless a compaction has removed it. */
+/* Reads the database's revision: that of the last row, or the compacted revision if it is higher. */
 static struct error *read_revision(const struct bolt_tx *tx, int64_t *revision)
 {
     struct mvcc_revision last = {0}, compacted = {0};
@@ -111,7 +111,7 @@ void backup_origin_deinit(struct backup_origin *origin)
     buf_deinit(&origin->members);
 }
 
-/* Reads a few pages only. */
+/* Reads the members, revision and index of a backup. This touches only a few pages. */
 static struct error *origin_of_file(const struct backup_place *place, const char *name,
                                     struct backup_origin *origin)
 {
@@ -156,7 +156,7 @@ bool backup_has_member(struct fs *fs, const char *path, uint64_t id)
     return has_it;
 }
 
-/* Counts the heir of a backup among its members. */
+/* Adds the member in the backup's .heir file to its members, so that the restored cluster treats it as its own. */
 static void add_heir(const struct backup_place *place, const char *name, struct backup_origin *origin)
 {
     char *path = mem_printf("%s/%s" HEIR, place->directory, name);
@@ -167,7 +167,7 @@ static void add_heir(const struct backup_place *place, const char *name, struct 
     free(path);
 }
 
-/* If it fails, the backup merely stays. */
+/* Writes the backup's .heir file. If that fails, the backup merely never expires. */
 static void write_heir(const struct backup_place *place, const char *name, uint64_t heir)
 {
     char *path = mem_printf("%s/%s" HEIR, place->directory, name),
@@ -204,7 +204,8 @@ void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uin
     buf_deinit(&id);
 }
 
-/* In one log, each revision takes an entry. A restore starts the index again. */
+/* Whether a restore lies between two backups. Within one log each revision takes an entry, but a restore resets the
+ * index. */
 static bool is_former(const struct backup_origin *older, const struct backup_origin *newer)
 {
     int64_t first = older->revision > 1 ? older->revision : 1;
@@ -254,11 +255,11 @@ static bool goes_on(const struct making *making)
     return making->source == NULL || making->source->goes_on(making->source->context);
 }
 
-/* Old files that stay do not make the backup fail. */
-static void note_untidy(const struct making *making, struct error *error)
+/* Records the first failure to remove an old file. It does not make the backup fail. */
+static void note_cleanup_error(const struct making *making, struct error *error)
 {
-    if (making->made->untidy == NULL && !error_is(error, ERROR_NOT_FOUND))
-        making->made->untidy = error;
+    if (making->made->cleanup_error == NULL && !error_is(error, ERROR_NOT_FOUND))
+        making->made->cleanup_error = error;
     else
         error_free(error);
 }
@@ -279,11 +280,11 @@ static void remove_file(const struct making *making, const char *name, const cha
     struct fs_file *file;
     error_free(fs_open(fs, path, FS_WRITE, &file));
     if (file == NULL)
-        note_untidy(making, fs_remove(fs, path));
+        note_cleanup_error(making, fs_remove(fs, path));
     else if (is_part(name) && !lock(file, FS_LOCK_EXCLUSIVE))
         error_free(fs_file_close(file));
     else
-        note_untidy(making, fs_remove_large(fs, path, file));
+        note_cleanup_error(making, fs_remove_large(fs, path, file));
     free(path);
 }
 
@@ -291,61 +292,63 @@ static void remove_parts(const struct making *making)
 {
     char **names;
     size_t count;
-    note_untidy(making, fs_list(making->place->fs, making->place->directory, &names, &count));
+    note_cleanup_error(making, fs_list(making->place->fs, making->place->directory, &names, &count));
     for (size_t i = 0; i < count; i++)
         if (is_part(names[i]) && goes_on(making)) remove_file(making, names[i], "");
     fs_names_free(names, count);
 }
 
 /* Counts the days or the weeks that have a backup, from the newest backwards. */
-struct rota {
+struct rotation {
     uint64_t wanted, count;
     int64_t period;
     bool has_gap;
 };
 
-/* What lies after a gap may have the date of a wrong clock. So the count begins again there, once. */
-static bool takes_place(struct rota *rota, int64_t period)
+/* Whether a backup is the one to keep for its day or week. Backups newer than a gap may be dated by a wrong clock, so the
+ * count restarts at the first gap. */
+static bool takes_place(struct rotation *rotation, int64_t period)
 {
-    if (rota->count > 0 && period == rota->period) return false;
-    if (rota->count > 0 && rota->count <= rota->wanted && period < rota->period - 1 && !rota->has_gap) {
-        rota->has_gap = true;
-        rota->count = 0;
+    if (rotation->count > 0 && period == rotation->period) return false;
+    if (rotation->count > 0 && rotation->count <= rotation->wanted && period < rotation->period - 1 &&
+        !rotation->has_gap) {
+        rotation->has_gap = true;
+        rotation->count = 0;
     }
-    rota->period = period;
-    return rota->count++ < rota->wanted;
+    rotation->period = period;
+    return rotation->count++ < rotation->wanted;
 }
 
 /* 1970 began on a Thursday, and weeks begin on Monday. */
-static bool is_on_rota(struct rota *days, struct rota *weeks, const char *name)
+static bool is_in_rotation(struct rotation *days, struct rotation *weeks, const char *name)
 {
     int64_t day = backup_time(name) / SECONDS_PER_DAY;
     bool is_daily = takes_place(days, day), is_weekly = takes_place(weeks, (day + 3) / 7);
     return is_daily || is_weekly;
 }
 
-/* Sets has_expired[i] for those that `newest` makes unnecessary. Backups with a later time are neither counted nor
- * removed: one of the two clocks was wrong, and it is unknown which. A worthless file goes when its turn has come, but
- * takes the place of no other. */
+/* Sets has_expired[i] for the backups that `newest` makes unnecessary. Those with a later time are neither counted nor
+ * removed: one of the two clocks was wrong, and it is unknown which. An unusable file expires like a backup, but does not
+ * count as one to keep. */
 static void find_expired(const struct making *making, const char *newest, char *const *names, size_t count,
                          bool *has_expired)
 {
     const struct backup_place *place = making->place;
     struct backup_origin origin = {0};
-    struct rota days = {.wanted = place->daily}, weeks = {.wanted = place->weekly};
+    struct rotation days = {.wanted = place->daily}, weeks = {.wanted = place->weekly};
     size_t good = 1, all = 1;
     struct error *error = place->keep == 0 ? NULL : origin_of_file(place, newest, &origin);
-    is_on_rota(&days, &weeks, newest);
+    is_in_rotation(&days, &weeks, newest);
     for (size_t i = count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(making);) {
         if (!is_backup(names[i]) || strcmp(names[i], newest) >= 0) continue;
         enum worth worth = worth_beside(place, names[i], &origin);
         if (worth == IRREPLACEABLE) continue;
         all++;
         good += worth == SUPERSEDED;
-        has_expired[i] = worth == SUPERSEDED ? !is_on_rota(&days, &weeks, names[i]) && good > place->keep
+        has_expired[i] = worth == SUPERSEDED ? !is_in_rotation(&days, &weeks, names[i]) && good > place->keep
                                              : all > place->keep;
     }
-    note_untidy(making, error);
+    note_cleanup_error(making, error);
     backup_origin_deinit(&origin);
 }
 
@@ -362,7 +365,7 @@ void backup_remove(struct fs *fs, const char *directory, const char *name)
     const struct backup_place place = {fs, .directory = directory};
     struct backup_made made = {0};
     remove_backup(&(const struct making){.place = &place, .made = &made}, name);
-    error_free(made.untidy);
+    error_free(made.cleanup_error);
 }
 
 static void remove_old(const struct making *making)
@@ -370,7 +373,7 @@ static void remove_old(const struct making *making)
     const struct backup_place *place = making->place;
     char **names;
     size_t count;
-    note_untidy(making, fs_list(place->fs, place->directory, &names, &count));
+    note_cleanup_error(making, fs_list(place->fs, place->directory, &names, &count));
     bool *has_expired = mem_zalloc(count + 1, sizeof(bool));
     find_expired(making, making->made->name, names, count, has_expired);
     for (size_t i = count; i-- > 0 && goes_on(making);) {
@@ -402,7 +405,7 @@ size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes)
         error_free(lack);
     }
     free(has_expired);
-    error_free(made.untidy);
+    error_free(made.cleanup_error);
     fs_names_free(names, count);
     return removed;
 }
@@ -488,7 +491,7 @@ static struct error *fill_and_rename(struct making *making)
     TRY(snapshot_file_save(making->file, making->source, digest));
     TRY(reopen_for_reading(making));
     if (goes_on(making)) TRY(snapshot_file_verify(fs, making->part, false));
-    /* A backup must not keep the place of the database in the page cache. */
+    /* The backup must not push the database out of the page cache. */
     fs_file_advise(making->file, 0, INT64_MAX, FS_DONT_NEED);
     if (!goes_on(making)) return error_new(ERROR_CANCELED, "it was canceled");
     TRY(write_digest(making->place, making->made->name, digest));

@@ -27,10 +27,10 @@ struct backup_place {
     uint64_t reserve; /* bytes that must stay free on its disk */
     uint64_t daily,
         weekly; /* beyond `keep`: the last backup of so many days and weeks that have one; in UTC */
-    /* Those from before a restore stay, because it may have gone to the wrong moment. */
+    /* Keep the backups from before a restore, because it may have gone to the wrong moment. */
     bool spares_former_history;
-    int64_t former_until; /* those up to this time stay: they have data that the cluster has lost */
-    /* May be NULL. Whether a backup stays although its turn has come. */
+    int64_t former_until; /* keep backups up to this time: the cluster has lost their data */
+    /* Returns true to keep a backup that has expired. May be NULL. */
     bool (*stays)(const struct backup_place *place, const char *path);
 };
 
@@ -51,7 +51,7 @@ struct backup_made {
     char name[BACKUP_NAME_SIZE];
     int64_t at; /* seconds since 1970 */
     uint64_t size;
-    struct error *untidy; /* why an old file could not be removed, or NULL; the caller frees it */
+    struct error *cleanup_error; /* why an old file could not be removed, or NULL; the caller frees it */
 };
 
 /* Creates a backup of `source`, and removes old ones. `now` is the time in seconds since 1970; if its name is
@@ -75,7 +75,7 @@ uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory);
 struct backup_origin {
     struct buf members; /* their ids, each between two line feeds */
     int64_t revision;
-    uint64_t index; /* of the log */
+    uint64_t index; /* the raft index */
 };
 
 /* Call backup_origin_deinit even after an error. */

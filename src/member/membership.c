@@ -38,25 +38,26 @@ static bool are_same(const struct cluster *a, const struct cluster *b)
 
 /* ---- votes ---- */
 
-/* Restores lost votes. A voter never becomes a learner again. If `told` has a learner that was a voter in
+/* Restores lost votes. A voter never becomes a learner again. If `logged` has a learner that was a voter in
  * an earlier snapshot, then a server that relied on the rows written by etcd 3.5 has demoted it and
  * passed this on. */
-static void restore_votes(const struct membership_sources *sources, struct cluster *told)
+static void restore_votes(const struct membership_sources *sources, struct cluster *logged)
 {
     struct wal_snapshots past = {0};
     uint64_t index = sources->snapshot->index, since = index > LOOKED_BACK ? index - LOOKED_BACK : 0;
-    if (sources->wal == NULL || cluster_voter_count(told) == cluster_member_count(told)) return;
+    if (sources->wal == NULL || cluster_voter_count(logged) == cluster_member_count(logged)) return;
     /* The older segments are not needed otherwise, so errors in them are ignored. */
     error_free(wal_valid_snapshots(sources->wal, sources->wal_directory, since, &past));
-    for (size_t i = 0; i < past.count; i++) cluster_set_votes(told, &past.items[i].conf_state.voters, true);
+    for (size_t i = 0; i < past.count; i++) cluster_set_votes(logged, &past.items[i].conf_state.voters, true);
     wal_snapshots_deinit(&past);
 }
 
 /* Logs etcd's message, which tools search for. */
-static void log_promoted(const struct cluster *rows, const struct cluster *told, const struct logger *logger)
+static void log_promoted(const struct cluster *rows, const struct cluster *logged,
+                         const struct logger *logger)
 {
-    for (size_t i = 0; i < cluster_member_count(told); i++) {
-        const struct cluster_member *member = cluster_member_at(told, i);
+    for (size_t i = 0; i < cluster_member_count(logged); i++) {
+        const struct cluster_member *member = cluster_member_at(logged, i);
         const struct cluster_member *row = cluster_member(rows, member->id);
         if (row != NULL && row->is_learner && !member->is_learner)
             cluster_log_member(logger, LOG_WARN, "Syncing member in v3store", member);
@@ -65,11 +66,12 @@ static void log_promoted(const struct cluster *rows, const struct cluster *told,
 
 /* Logs members that are only in the database. For example, etcdctl 3.4 also restores the members of the
  * cluster in which the snapshot was taken. */
-static void log_strangers(const struct cluster *rows, const struct cluster *told, const struct logger *logger)
+static void log_stale_members(const struct cluster *rows, const struct cluster *logged,
+                              const struct logger *logger)
 {
     for (size_t i = 0; i < cluster_member_count(rows); i++) {
         const struct cluster_member *row = cluster_member_at(rows, i);
-        if (cluster_member(told, row->id) == NULL)
+        if (cluster_member(logged, row->id) == NULL)
             cluster_log_member(logger, LOG_WARN, "Removing zombie member from v3store", row);
     }
 }
@@ -77,36 +79,36 @@ static void log_strangers(const struct cluster *rows, const struct cluster *told
 /* ---- correcting ---- */
 
 static struct error *replay(const struct membership_sources *sources, uint64_t up_to,
-                            const struct cluster *rows, struct cluster *told)
+                            const struct cluster *rows, struct cluster *logged)
 {
-    struct cluster_replay replay = {.cluster = told, .rows = rows, .logger = sources->logger};
+    struct cluster_replay replay = {.cluster = logged, .rows = rows, .logger = sources->logger};
     const struct raft_entries *entries = sources->entries;
     for (size_t i = 0; entries != NULL && i < entries->count && entries->items[i].index <= up_to; i++)
         TRY(cluster_replay_entry(&replay, &entries->items[i]));
     return NULL;
 }
 
-static struct error *store(struct backend *backend, const struct cluster *rows, struct cluster *told,
+static struct error *store(struct backend *backend, const struct cluster *rows, struct cluster *logged,
                            const struct logger *logger)
 {
     struct version version;
     /* The snapshot in a restored directory contains only the members. */
-    if (!cluster_version(told, &version) && cluster_version(rows, &version))
-        cluster_set_version(told, NULL, version);
-    cluster_set_downgrade(told, NULL, cluster_downgrade(rows));
-    if (are_same(rows, told)) return NULL;
-    log_strangers(rows, told, logger);
+    if (!cluster_version(logged, &version) && cluster_version(rows, &version))
+        cluster_set_version(logged, NULL, version);
+    cluster_set_downgrade(logged, NULL, cluster_downgrade(rows));
+    if (are_same(rows, logged)) return NULL;
+    log_stale_members(rows, logged, logger);
     log_info(logger,
              "the members in the database differ from those in the snapshot and the log; correcting them",
              LOG_STRING("path", backend_path(backend)));
-    return cluster_store(told, backend);
+    return cluster_store(logged, backend);
 }
 
 /* Returns false if the snapshot does not contain the members, so that those in the database are used. */
-static bool begin(const struct membership_sources *sources, struct cluster *told)
+static bool begin(const struct membership_sources *sources, struct cluster *logged)
 {
     bool found = false;
-    struct error *error = cluster_snapshot_read(told, sources->snapshot, &found);
+    struct error *error = cluster_snapshot_read(logged, sources->snapshot, &found);
     if (error != NULL)
         log_warn(sources->logger, "cannot read the snapshot's members; using those in the database",
                  LOG_UINT("snapshot-index", sources->snapshot->index), LOG_STRING("error", error->text));
@@ -117,16 +119,16 @@ static bool begin(const struct membership_sources *sources, struct cluster *told
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
 {
     const struct cluster_options options = {.logger = NULL};
-    struct cluster *rows = cluster_new(&options), *told = cluster_new(&options);
+    struct cluster *rows = cluster_new(&options), *logged = cluster_new(&options);
     struct error *error = cluster_load(rows, backend);
-    if (error == NULL && begin(sources, told)) {
-        restore_votes(sources, told);
-        log_promoted(rows, told, sources->logger);
-        error = replay(sources, backend_consistent_index(backend), rows, told);
-        if (error == NULL) error = store(backend, rows, told, sources->logger);
+    if (error == NULL && begin(sources, logged)) {
+        restore_votes(sources, logged);
+        log_promoted(rows, logged, sources->logger);
+        error = replay(sources, backend_consistent_index(backend), rows, logged);
+        if (error == NULL) error = store(backend, rows, logged, sources->logger);
     }
     cluster_free(rows);
-    cluster_free(told);
+    cluster_free(logged);
     return error;
 }
 
@@ -144,7 +146,7 @@ static bool knows_any(const struct cluster *cluster, const struct cluster *other
     return false;
 }
 
-static bool are_strangers(const struct cluster *a, const struct cluster *b)
+static bool are_disjoint(const struct cluster *a, const struct cluster *b)
 {
     return cluster_member_count(a) > 0 && cluster_member_count(b) > 0 && !knows_any(a, b) && !knows_any(b, a);
 }
@@ -167,7 +169,7 @@ static bool is_just_restored(struct backend *backend, const struct cluster *rows
     return has_keys;
 }
 
-/* True also if the log cannot tell. */
+/* Whether the log begins with a restore. Also true if it cannot be read. */
 static bool may_begin_with_restore(const struct membership_sources *sources)
 {
     struct wal_snapshots all = {0};
@@ -191,10 +193,10 @@ static bool has_published(const struct cluster *cluster)
 static bool may_have_former_members(struct backend *backend, const struct membership_sources *sources,
                                     const struct cluster *rows)
 {
-    struct cluster *told = cluster_new(&(const struct cluster_options){.logger = NULL});
-    if (begin(sources, told)) error_free(replay(sources, backend_consistent_index(backend), rows, told));
-    bool is_early = !has_published(told) && backend_consistent_term(backend) != CLUSTER_FIRST_TERM;
-    cluster_free(told);
+    struct cluster *logged = cluster_new(&(const struct cluster_options){.logger = NULL});
+    if (begin(sources, logged)) error_free(replay(sources, backend_consistent_index(backend), rows, logged));
+    bool is_early = !has_published(logged) && backend_consistent_term(backend) != CLUSTER_FIRST_TERM;
+    cluster_free(logged);
     return is_early && may_begin_with_restore(sources);
 }
 
@@ -203,7 +205,7 @@ static bool contains(struct bytes data, struct bytes part)
     return part.size == 0 || bytes_find(data, part) != NULL;
 }
 
-/* Errs on the side of yes. */
+/* Whether one of the first `count` entries may have written the row. False positives are possible. */
 static bool may_have_put(const struct raft_entries *entries, size_t count, const struct mvcc_key_value *row)
 {
     const struct bytes ignore_value = BYTES_LITERAL("\x28\x01"); /* that field of a PutRequest */
@@ -216,7 +218,7 @@ static bool may_have_put(const struct raft_entries *entries, size_t count, const
     return false;
 }
 
-/* Damage is reported by those who use the rows. */
+/* Returns the row's value, or nothing after an error. Whoever loads the database later reports the damage. */
 static struct bytes row_or_empty(struct backend *backend, enum backend_bucket bucket, struct bytes key)
 {
     struct bytes value = BYTES_EMPTY;
@@ -225,8 +227,8 @@ static struct bytes row_or_empty(struct backend *backend, enum backend_bucket bu
     return found ? value : BYTES_EMPTY;
 }
 
-/* Ids follow from addresses, so a cluster that was founded or restored again has the same ones. But its database is
- * never older than its origin, and while the log has every entry since, they have made the later rows. */
+/* Whether the database is from another history than the log. Ids cannot tell, since they follow from addresses. But a
+ * database is never older than its cluster's origin, and a complete log must contain the puts of its later rows. */
 static bool has_other_history(struct backend *backend, const struct membership_sources *sources)
 {
     const struct raft_snapshot *snapshot = sources->snapshot;
@@ -239,12 +241,14 @@ static bool has_other_history(struct backend *backend, const struct membership_s
         return false;
     /* The origin is noted at the first start, so until then the file may be that of an earlier member. */
     if (entries->count == 0 || (snapshot->index > 0 && sources->origin == 1)) return false;
+
     struct error *error = member_newest_revision(backend, &newest);
     error_free(error);
     if (error != NULL) return false;
     (void)mvcc_row_key_parse(row_or_empty(backend, BUCKET_META, MVCC_META_SCHEDULED), &compacted, NULL);
     if (newest < sources->origin && compacted.main < sources->origin) return true;
     if (snapshot->term > CLUSTER_FIRST_TERM || !sources->compares_rows) return false;
+
     for (int64_t main = newest; main > sources->origin && main > newest - REVISIONS_COMPARED; main--) {
         const struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){.main = main}, false);
         struct mvcc_key_value row;
@@ -258,29 +262,30 @@ static bool has_other_history(struct backend *backend, const struct membership_s
 }
 
 static bool is_pair(struct backend *backend, uint64_t id, const struct membership_sources *sources,
-                    const struct cluster *rows, const struct cluster *told)
+                    const struct cluster *rows, const struct cluster *logged)
 {
-    if (are_strangers(rows, told) && !may_have_former_members(backend, sources, rows)) return false;
+    if (are_disjoint(rows, logged) && !may_have_former_members(backend, sources, rows)) return false;
     if (has_other_history(backend, sources)) return false;
     if (!is_just_restored(backend, rows)) return true;
     /* The .snap files of two restores have the same name, so each log accepts both. */
-    return sources->snapshot->term == CLUSTER_FIRST_TERM ? knows(told, id) : may_begin_with_restore(sources);
+    return sources->snapshot->term == CLUSTER_FIRST_TERM ? knows(logged, id)
+                                                         : may_begin_with_restore(sources);
 }
 
 struct error *membership_check_pair(struct backend *backend, uint64_t id,
                                     const struct membership_sources *sources)
 {
     const struct cluster_options options = {.logger = NULL};
-    struct cluster *rows = cluster_new(&options), *told = cluster_new(&options);
+    struct cluster *rows = cluster_new(&options), *logged = cluster_new(&options);
     struct membership_sources quiet = *sources;
     quiet.logger = &log_discard;
-    bool has_members = begin(&quiet, told);
+    bool has_members = begin(&quiet, logged);
     struct error *error = cluster_load(rows, backend);
-    if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, told);
-    bool fits = error != NULL || !has_members || is_pair(backend, id, &quiet, rows, told);
+    if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, logged);
+    bool fits = error != NULL || !has_members || is_pair(backend, id, &quiet, rows, logged);
     error_free(error); /* damage is reported by those who use the rows */
     cluster_free(rows);
-    cluster_free(told);
+    cluster_free(logged);
     if (fits) return NULL;
     return error_new(
         ERROR_INVALID,

@@ -28,7 +28,8 @@ struct membership_sources {
     const char *wal_directory;
     const struct logger *logger;
     int64_t origin; /* past.h; 0: unknown */
-    /* Needs the data of all entries. A member does not: one whose rows were changed starts and gets an alarm. */
+    /* Also compare rows with entries, which must then have their data. A starting member does not: it gets an alarm if
+     * its rows were changed. */
     bool compares_rows;
 };
 

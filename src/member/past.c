@@ -202,7 +202,7 @@ struct fence {
     const char *reason;
 };
 
-/* A file that cannot be read counts as the worst. */
+/* A malformed file gives the strictest fence: until the member is replaced. */
 static struct fence parse_fence(const struct member *member, const char *text)
 {
     const struct fence unreadable = {FENCE_UNTIL_REPLACED, "the reason cannot be read"};
@@ -223,7 +223,7 @@ struct error *past_load_fence(struct member *member, uint64_t last_term)
     struct fence fence = {FENCE_NONE, NULL};
     struct error *error = load(member, "fenced", &content);
     if (error == NULL && content.size > 0) fence = parse_fence(member, buf_string(&content));
-    /* One that was restored has promised nothing with these data, and never heals. */
+    /* A freshly restored member has acknowledged nothing with its data, so it needs no fence. */
     if (fence.kind != FENCE_NONE && last_term <= CLUSTER_FIRST_TERM)
         fence.kind = member->recovery.snapshot_index > 0 ? FENCE_NONE : FENCE_UNTIL_HEALED;
     member->recovery.is_fenced = fence.kind == FENCE_UNTIL_HEALED;

@@ -29,7 +29,7 @@ struct error *past_save_origin(const struct member *member) __attribute__((warn_
  * takes it from the backend. Without the file, it is known only while the log begins with the first entry.
  * Also sets recovery.may_be_published: a new member without the file began under etcd or an early release. */
 struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
-/* Sets *origin to what the file says, if it says anything. */
+/* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
 struct error *past_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
 /* Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise sets
@@ -51,9 +51,9 @@ struct error *past_save_restore(const struct member *member, const struct past_r
 /* Returns zeros if the file cannot be read. */
 struct past_restore past_read_restore(const struct member *member);
 
-/* Any thread may call the following ones. */
+/* Any thread may call the functions below. */
 
-/* Both are durable when they return. */
+/* These create and remove the fence of a member that must heal. Both are durable when they return. */
 struct error *past_raise_fence(const struct member *member) __attribute__((warn_unused_result));
 struct error *past_lift_fence(const struct member *member) __attribute__((warn_unused_result));
 /* Fences the member until it is replaced, and returns the ERROR_FENCED to report, with the advice. If the file cannot

@@ -87,7 +87,7 @@ static bool mark_row(void *context, const struct mvcc_row *row)
     return true;
 }
 
-/* Keys that a deletion has left, because it was refused or in the other branch. */
+/* Marks the keys that a deletion has left, because it was refused or in a transaction's other branch. */
 static void mark_survivors(struct doubts *doubts, const struct mvcc_store *store, const struct write *write)
 {
     struct buf scratch = {0};
@@ -101,7 +101,7 @@ static void mark_survivors(struct doubts *doubts, const struct mvcc_store *store
     buf_deinit(&scratch);
 }
 
-/* Its effect is the same on any state that accepts it. */
+/* Whether the write has the same effect on any database that accepts it. */
 static bool is_unconditional(const struct write *write)
 {
     return write->condition == WRITE_ALWAYS && write->lease == 0;

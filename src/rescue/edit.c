@@ -8,7 +8,7 @@
 #include "node/replay.h"
 #include "raft/codec.h"
 #include "raft/memory_storage.h"
-#include "rescue/resets.h"
+#include "rescue/password_resets.h"
 #include "wal/snap.h"
 
 #include <stdlib.h>
@@ -23,7 +23,8 @@ static bool adds_further_learner(const struct cluster *cluster, const struct raf
     struct raft_conf_change change = {0};
     if (entry->type == RAFT_ENTRY_NORMAL || cluster_voter_count(cluster) == cluster_member_count(cluster))
         return false;
-    error_free(raft_decode_conf_change(&change, blob_bytes(entry->data))); /* applying it reports that */
+    /* The replay reports a malformed entry. */
+    error_free(raft_decode_conf_change(&change, blob_bytes(entry->data)));
     return change.type == RAFT_CONF_CHANGE_ADD_LEARNER_NODE;
 }
 
@@ -104,14 +105,15 @@ struct error *edit_close(struct edit *edit, struct error *error)
 struct error *edit_root_password(struct edit *edit, struct bytes hash)
 {
     struct fs *fs = edit->member.wal_options.fs;
-    TRY(resets_add(fs, edit->member.directory.member, edit->member.backend, hash));
+    TRY(password_resets_add(fs, edit->member.directory.member, edit->member.backend, hash));
     char *memory = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, edit->member.directory.member);
     struct error *error = fs_remove_tree(fs, memory);
     free(memory);
     return error != NULL ? error : fs_sync_directory(fs, edit->member.directory.member);
 }
 
-/* An entry, not only a change of rows: whoever applies the log again must accept the writes that follow. */
+/* Appends an AuthDisable entry. Changing the rows would not be enough: a replay of the log must accept the writes that
+ * follow. */
 static struct error *log_disabling(struct edit *edit, uint64_t auth_revision)
 {
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;

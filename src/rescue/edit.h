@@ -16,8 +16,8 @@ struct edit {
     struct raft_hard_state hard_state;
 };
 
-/* Of the options, the directories, `fs` and `logger` count. Changes nothing. Returns ERROR_LOCKED while the member
- * runs. After an error there is nothing to close. */
+/* Opens a data directory without changing it. It uses only the directories, `fs` and `logger` of the options. Returns
+ * ERROR_LOCKED while the member runs. After an error there is nothing to close. */
 struct error *edit_open(struct edit *edit, const struct member_options *options,
                         const struct node_config *node) __attribute__((warn_unused_result));
 /* Without an `error`, makes the changes durable. Returns `error`, or else its own. */
@@ -25,7 +25,7 @@ struct error *edit_close(struct edit *edit, struct error *error) __attribute__((
 
 /* Gives root this bcrypt hash, on this member. Only the member that answers a login compares passwords. */
 struct error *edit_root_password(struct edit *edit, struct bytes hash) __attribute__((warn_unused_result));
-/* Adds an entry to the log, which the next start applies. Refused if there are other members. */
+/* Turns authentication off with a log entry, which the next start applies. Refused if there are other members. */
 struct error *edit_disable_auth(struct edit *edit, bool *was_enabled) __attribute__((warn_unused_result));
 /* Gives members new peer addresses. They are named as in --initial-cluster, or by their ids. */
 struct error *edit_peer_urls(struct edit *edit, const struct cluster_initial *moved)

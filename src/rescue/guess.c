@@ -11,14 +11,14 @@
 
 enum {
     NEIGHBOURS = 4,         /* rows that are compared with the log after a hole */
-    VISITS_MAX = 200000000, /* of keys, for deletions of ranges and revocations */
+    VISITS_MAX = 200000000, /* keys visited for range deletions and lease revocations */
 };
 
 struct key {
     struct bytes key;
-    const struct state_row *newest; /* NULL: it has no row */
+    const struct state_row *newest; /* the key's newest row, or NULL */
     const struct write *guess;      /* takes the place of that row; NULL: none */
-    /* A deletion after this entry ends it, although there is no row to show that; 0: it is not watched. */
+    /* A deletion from this entry on removes the key, although no row shows it; 0: the key is not tracked. */
     uint64_t watched_from;
     UT_hash_handle hh;
 };
@@ -41,8 +41,8 @@ struct guessing {
     } watched;
     uint64_t visits;
     int64_t logged_after;  /* the log has the entries of all later revisions; 0: unknown */
-    size_t next_row;       /* the first one after the beginning of the last hole */
-    uint64_t passed_index; /* of the entry that made the last row before it */
+    size_t next_row;       /* the first row after the start of the last hole */
+    uint64_t passed_index; /* the entry that made the row before next_row */
 };
 
 static struct key *key_of(struct guessing *guessing, struct bytes name)
@@ -86,14 +86,14 @@ static void read_keys(struct guessing *guessing)
             guessing->logged_after = state_row_change(&rows->items[i]).revision.main;
     }
     for (struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
-        if (key->newest->lender == 0) continue;
+        if (key->newest->donor == 0) continue;
         doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
         if (newest_of(key).revision.main <= guessing->state->compacted)
             watch(guessing, key, span_of(guessing, key->newest).last);
     }
 }
 
-/* Holes come in the order of their revisions. */
+/* Finds the entries that may have made a hole's rows. Call it for the holes in the order of their revisions. */
 static struct stretch find_stretch(struct guessing *guessing, struct state_hole hole)
 {
     const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
@@ -105,6 +105,7 @@ static struct stretch find_stretch(struct guessing *guessing, struct state_hole 
         if (first > guessing->passed_index || (first != 0 && span_of(guessing, row).last == first))
             guessing->passed_index = first;
     }
+
     struct stretch stretch = {.first = guessing->passed_index,
                               .last = guessing->state->index,
                               .before = hole.before,
@@ -113,6 +114,7 @@ static struct stretch find_stretch(struct guessing *guessing, struct state_hole 
     while (after < rows->count &&
            mvcc_revision_compare(state_row_change(&rows->items[after]).revision, hole.before) < 0)
         after++;
+
     for (size_t i = after, found = 0, tried = 0; i < rows->count && found < NEIGHBOURS; i++) {
         struct write_span span = span_of(guessing, &rows->items[i]);
         found += span.last != 0;
@@ -128,7 +130,7 @@ static bool may_be_lost(const struct key *key, const struct stretch *stretch)
 {
     if (stretch == NULL) return false;
     if (key->newest == NULL) return true;
-    if (stretch->is_compacted && key->newest->lender == 0) return false;
+    if (stretch->is_compacted && key->newest->donor == 0) return false;
     return mvcc_revision_compare(newest_of(key).revision, stretch->before) < 0;
 }
 
@@ -162,7 +164,7 @@ static bool is_altered(const struct guessing *guessing, const struct key *key, c
 {
     const struct state_change newest = newest_of(key);
     return guessing->logged_after != 0 && newest.revision.main > guessing->logged_after &&
-           !newest.is_deletion && key->newest->lender == 0 && write->condition != WRITE_UNLIKELY &&
+           !newest.is_deletion && key->newest->donor == 0 && write->condition != WRITE_UNLIKELY &&
            newest.key_value.value.size == write->value.size && span_of(guessing, key->newest).last == 0;
 }
 
@@ -191,7 +193,7 @@ static void end_key(struct guessing *guessing, struct key *key, const struct wri
         write->lease != (key->guess != NULL ? key->guess->lease : newest_of(key).key_value.lease))
         return;
     bool is_watched = key->watched_from != 0 && write->index >= key->watched_from &&
-                      (key->guess != NULL || key->newest == NULL || key->newest->lender != 0);
+                      (key->guess != NULL || key->newest == NULL || key->newest->donor != 0);
     if (is_believed(guessing, write)) {
         if (is_watched || may_be_lost(key, stretch)) key->guess = write;
     } else if (may_be_lost(key, stretch) && guessing->is_located && !newest_of(key).is_deletion) {
@@ -235,6 +237,7 @@ static void add_rows(struct guessing *guessing)
     struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY], added = {0};
     struct mvcc_revision next = {.main = guessing->state->revision};
     if (rows->count > 0) next.sub = state_row_change(&rows->items[rows->count - 1]).revision.sub + 1;
+
     for (const struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
         const struct state_change newest = newest_of(key);
         const struct write *write = key->guess;

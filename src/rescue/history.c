@@ -69,11 +69,11 @@ struct raft_entry history_raft_entry(const struct history_entry *entry)
 struct reading {
     struct history_log *log;
     struct arena *arena;
-    const char *name; /* of the segment */
+    const char *name; /* the current segment's file name */
     /* Records were lost since the last entry, when the commit index was `commit_at_fault`. */
     bool follows_fault;
     uint64_t commit_at_fault;
-    uint64_t snapshot_index; /* of the last record of a snapshot */
+    uint64_t snapshot_index; /* the index in the last snapshot record */
     bool is_received;        /* that snapshot replaces the entries before it, once the log goes on from it */
 };
 
@@ -235,7 +235,7 @@ static bool have_parted(const struct history *history, const struct history *oth
     return false;
 }
 
-/* Another member's entry is the right one if it is committed, or has the term of the next own one. */
+/* An entry of `other` is accepted if it is committed, or has the same term as the next entry of `history`. */
 bool history_merge(struct history *history, const struct history *other)
 {
     if (have_parted(history, other)) return false;
@@ -243,6 +243,7 @@ bool history_merge(struct history *history, const struct history *other)
     size_t own = 0;
     merged.items = NULL;
     merged.count = 0;
+
     for (size_t i = 0; i < other->count; i++) {
         const struct history_entry *lent = &other->items[i];
         for (; own < history->count && history->items[own].index < lent->index; own++)
@@ -255,6 +256,7 @@ bool history_merge(struct history *history, const struct history *other)
         ARRAY_ADD(merged.items, merged.count, *lent);
         own += is_there;
     }
+
     for (; own < history->count; own++) ARRAY_ADD(merged.items, merged.count, history->items[own]);
     if (other->commit > merged.commit) merged.commit = other->commit;
     if (other->snapshot_index > merged.snapshot_index) merged.snapshot_index = other->snapshot_index;

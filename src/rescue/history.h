@@ -1,5 +1,7 @@
-/* history: the entries of a log, or of several members' logs, with gaps where they are lost. Private to
- * src/rescue. */
+/* history: reads the entries of a write-ahead log that may be damaged, and merges the logs of several members.
+ *
+ * Unlike a starting member, it reads on past damage. Lost entries leave gaps, and uncertain ones are marked.
+ */
 #ifndef RESCUE_HISTORY_H
 #define RESCUE_HISTORY_H
 
@@ -17,10 +19,10 @@ struct history_entry {
 
 /* Zero-initialised means empty. */
 struct history {
-    struct history_entry *items; /* by index */
+    struct history_entry *items; /* sorted by index */
     size_t count;
     uint64_t commit;         /* the highest index that is known as committed */
-    uint64_t snapshot_index; /* of the newest committed snapshot */
+    uint64_t snapshot_index; /* the index of the newest committed snapshot */
     /* Not 0: its cluster began with a restored database, which counts as the state at this index. */
     uint64_t restored_index;
 };
@@ -28,9 +30,9 @@ struct history {
 struct history_log {
     struct history history;
     uint64_t member_id, cluster_id; /* 0: unknown */
-    const char *fault;              /* the first, or NULL */
+    const char *fault;              /* the first damage found, or NULL */
     bool has_segments;
-    bool has_sound_end; /* nothing shows that it once went on */
+    bool has_sound_end; /* nothing suggests that the log has lost its end */
     struct {
         struct fs_content *items;
         size_t count;
@@ -49,18 +51,18 @@ bool history_merge(struct history *history, const struct history *other);
 
 /* The position of the first entry from `index` on; `count` if there is none. */
 size_t history_position(const struct history *history, uint64_t index);
-/* NULL if it is missing. */
+/* Returns the entry with this index, or NULL. */
 const struct history_entry *history_find(const struct history *history, uint64_t index);
 /* These are 0 if there are no entries. */
 uint64_t history_last_index(const struct history *history);
 uint64_t history_last_term(const struct history *history);
-/* How far sure entries lead on from the state at `index`, without a gap. */
+/* Returns the last index that can be reached from `index` without a missing or uncertain entry. */
 uint64_t history_reach(const struct history *history, uint64_t index);
 /* The first of the entries that lead to `index` without a gap; index + 1 if that one is missing. */
 uint64_t history_reach_back(const struct history *history, uint64_t index);
 /* Takes note of a sign that the cluster was restored at this index. Offline edits leave such signs at later ones. */
 void history_note_restore(struct history *history, uint64_t index);
-/* With a reference to a copy of the data, which the caller drops. */
+/* Converts an entry for raft. The caller releases the copied data with blob_unref. */
 struct raft_entry history_raft_entry(const struct history_entry *entry);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-/* Each trial may match a checksum of 32 bits by chance. */
+/* Limits the repairs that are tried, because each may match the 32-bit checksum by chance. */
 enum { TRIALS_MAX = 4096 };
 
 static struct mvcc_revision revision_of(const struct state_row *row)
@@ -17,13 +17,13 @@ static struct mvcc_revision revision_of(const struct state_row *row)
     return revision;
 }
 
-/* ---- borrowing ---- */
+/* ---- taking rows from donors ---- */
 
 static int compare_rows(const void *a, const void *b)
 {
     const struct state_row *first = a, *second = b;
     int order = bytes_compare(state_row_key(first), state_row_key(second));
-    return order != 0 ? order : first->lender - second->lender;
+    return order != 0 ? order : first->donor - second->donor;
 }
 
 /* Sorts the rows, and keeps the most trusted of those whose keys begin with the same `significant` bytes. */
@@ -39,15 +39,15 @@ static void settle_rows(struct state_rows *rows, size_t significant)
                                        : bytes_equal(state_row_key(last), state_row_key(row));
         if (!is_same)
             rows->items[++kept] = *row;
-        else if (row->lender < last->lender)
+        else if (row->donor < last->donor)
             *last = *row;
     }
     rows->count = kept + 1;
 }
 
-static uint8_t rank_of(size_t lender)
+static uint8_t rank_of(size_t donor)
 {
-    return lender < UINT8_MAX ? (uint8_t)(lender + 1) : UINT8_MAX;
+    return donor < UINT8_MAX ? (uint8_t)(donor + 1) : UINT8_MAX;
 }
 
 static int compare_with_hole(const void *key, const void *item)
@@ -61,12 +61,12 @@ static int compare_with_hole(const void *key, const void *item)
 static void borrow_keys(const struct mending *mending, const struct state_holes *holes,
                         struct state_rows *rows)
 {
-    for (size_t i = 0; i < mending->lender_count && holes->count > 0; i++) {
-        const struct state_rows *lent = mending->lenders[i].keys;
+    for (size_t i = 0; i < mending->donor_count && holes->count > 0; i++) {
+        const struct state_rows *lent = mending->donors[i].keys;
         for (size_t k = 0; k < lent->count; k++) {
             struct state_row row = lent->items[k];
             struct mvcc_revision revision = revision_of(&row);
-            row.lender = rank_of(i);
+            row.donor = rank_of(i);
             if (bsearch(&revision, holes->items, holes->count, sizeof(holes->items[0]), compare_with_hole))
                 ARRAY_ADD(rows->items, rows->count, row);
         }
@@ -76,12 +76,12 @@ static void borrow_keys(const struct mending *mending, const struct state_holes 
 
 static void borrow_bucket(const struct mending *mending, enum backend_bucket bucket, struct state_rows *rows)
 {
-    for (size_t i = 0; i < mending->lender_count; i++) {
-        const struct state *lender = mending->lenders[i].state;
-        if (lender == NULL || lender->is_incomplete[bucket]) continue;
-        for (size_t k = 0; k < lender->buckets[bucket].count; k++) {
-            struct state_row row = lender->buckets[bucket].items[k];
-            row.lender = rank_of(i);
+    for (size_t i = 0; i < mending->donor_count; i++) {
+        const struct state *donor = mending->donors[i].state;
+        if (donor == NULL || donor->is_incomplete[bucket]) continue;
+        for (size_t k = 0; k < donor->buckets[bucket].count; k++) {
+            struct state_row row = donor->buckets[bucket].items[k];
+            row.donor = rank_of(i);
             ARRAY_ADD(rows->items, rows->count, row);
         }
         settle_rows(rows, 0);
@@ -101,6 +101,7 @@ static void drop_compacted(struct state *state)
     struct arena *arena = arena_new();
     struct seen_key *keys = NULL, *seen;
     size_t first = rows->count;
+
     for (size_t i = rows->count; i > 0; i--) {
         const struct state_row row = rows->items[i - 1];
         const struct state_change change = state_row_change(&row);
@@ -115,15 +116,16 @@ static void drop_compacted(struct state *state)
                 HASH_ADD_KEYPTR(hh, keys, key.data, key.size, seen);
             }
         }
-        if (row.lender == 0 || !is_removed) rows->items[--first] = row;
+        if (row.donor == 0 || !is_removed) rows->items[--first] = row;
     }
+
     rows->count -= first;
     if (first > 0) memmove(rows->items, rows->items + first, rows->count * sizeof(rows->items[0]));
     HASH_CLEAR(hh, keys);
     arena_free(arena);
 }
 
-/* ---- proving ---- */
+/* ---- matching the checksum ---- */
 
 static uint32_t checksum_of(const struct state_row *row)
 {
@@ -133,7 +135,7 @@ static uint32_t checksum_of(const struct state_row *row)
 struct proof {
     const struct mending *mending;
     struct state *state;
-    uint32_t lacking; /* what the sum of the rows lacks; 0: they are right */
+    uint32_t lacking; /* the checksum minus the sum of the rows; 0: they match */
     size_t trials;
 };
 
@@ -153,7 +155,7 @@ static void try_shorter(struct proof *proof)
     struct state_rows *rows = &proof->state->buckets[BUCKET_KEY];
     uint32_t lacking = proof->lacking;
     size_t count = rows->count;
-    while (lacking != 0 && count > 0 && rows->items[count - 1].lender != 0 && proof->trials++ < TRIALS_MAX)
+    while (lacking != 0 && count > 0 && rows->items[count - 1].donor != 0 && proof->trials++ < TRIALS_MAX)
         lacking += checksum_of(&rows->items[--count]);
     if (lacking != 0) return;
     rows->count = count;
@@ -176,18 +178,17 @@ static void try_copy(struct proof *proof, struct state_rows *rows, const struct 
     proof->lacking = 0;
 }
 
-static void try_copies(struct proof *proof, const struct mend_lender *lender)
+static void try_copies(struct proof *proof, const struct mend_donor *donor)
 {
     for (enum backend_bucket bucket = 0; bucket < BUCKET_COUNT; bucket++) {
-        if (bucket != BUCKET_KEY && lender->state == NULL) continue;
-        const struct state_rows *copies =
-            bucket == BUCKET_KEY ? lender->keys : &lender->state->buckets[bucket];
+        if (bucket != BUCKET_KEY && donor->state == NULL) continue;
+        const struct state_rows *copies = bucket == BUCKET_KEY ? donor->keys : &donor->state->buckets[bucket];
         for (size_t i = 0; i < copies->count && may_try(proof); i++)
             try_copy(proof, &proof->state->buckets[bucket], &copies->items[i]);
     }
 }
 
-/* A put whose value no row has may be that of a row whose value no put has. */
+/* Tries to repair a row with a logged put of the same sizes that has its key or its value. */
 static void try_logged_value(struct proof *proof, const struct state_row *row)
 {
     const struct writes *writes = proof->mending->writes;
@@ -215,12 +216,12 @@ static bool is_in_log(const struct writes *writes, const struct state_row *row)
 /* Goes back from the newest row, and ends where the rows are older than the log. */
 static void try_logged_values(struct proof *proof)
 {
-    enum { STRANGERS_MAX = 64 };
+    enum { UNLOGGED_MAX = 64 };
     const struct state_rows *rows = &proof->state->buckets[BUCKET_KEY];
-    for (size_t i = rows->count, strangers = 0; i > 0 && strangers < STRANGERS_MAX && may_try(proof); i--) {
+    for (size_t i = rows->count, unlogged = 0; i > 0 && unlogged < UNLOGGED_MAX && may_try(proof); i--) {
         const struct state_row *row = &rows->items[i - 1];
         if (row->key_size == MVCC_TOMBSTONE_SIZE || is_in_log(proof->mending->writes, row)) continue;
-        strangers++;
+        unlogged++;
         try_logged_value(proof, row);
     }
 }
@@ -232,7 +233,7 @@ static bool prove(const struct mending *mending, struct state *state)
     add_up(&proof);
     try_shorter(&proof);
     proof.trials = 0;
-    for (size_t i = 0; i < mending->lender_count; i++) try_copies(&proof, &mending->lenders[i]);
+    for (size_t i = 0; i < mending->donor_count; i++) try_copies(&proof, &mending->donors[i]);
     try_logged_values(&proof);
     return proof.lacking == 0;
 }
@@ -262,7 +263,7 @@ static void find_open_parts(const struct mending *mending, const struct state *s
     for (;; ++*at, part.after = part.before, is_refilled = true) {
         part.before = *at < rows->count ? revision_of(&rows->items[*at]) : STATE_END;
         bool is_closed =
-            *at < rows->count ? state_revisions_adjoin(part.after, part.before) : mending->is_end_lent;
+            *at < rows->count ? state_revisions_adjoin(part.after, part.before) : mending->is_end_donated;
         bool continues = open->count > known && part.before.main <= state->compacted;
         if (continues)
             open->items[open->count - 1].before = part.before;
@@ -284,7 +285,7 @@ static void keep_only_version(struct state_rows *rows, struct bytes name)
     rows->count = is_valid;
 }
 
-/* These rows may be damaged too, and the new cluster does without them. It compacts everything anyway. */
+/* Drops alarms, members and compaction marks. They may be damaged too, and the new cluster does not need them. */
 static void drop_cluster_rows(struct state *state)
 {
     state->buckets[BUCKET_ALARM].count = 0;
@@ -302,11 +303,13 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     size_t at = 0;
     mending->doubts->is_unverified = true;
     if (is_incomplete[BUCKET_LEASE] || damaged->caveat != NULL) mending->doubts->has_lost_leases = true;
+
     for (size_t i = 0; i < damaged->holes.count; i++)
         find_open_parts(mending, mended, damaged->holes.items[i], &at, &open);
     if (!is_located) ARRAY_ADD(open.items, open.count, ((struct state_hole){.before = STATE_END}));
     mend_guess(mending, &open, is_located, mended);
     free(open.items);
+
     bool had_alarms = is_incomplete[BUCKET_ALARM] || mended->buckets[BUCKET_ALARM].count > 0;
     drop_cluster_rows(mended);
     if (!is_located)
@@ -315,6 +318,7 @@ static void account_for(const struct mending *mending, bool is_located, struct s
             "Something in %s differs from what was written, but its checksum cannot tell what. Any key, "
             "lease or user may be wrong or missing.",
             damaged->path);
+
     bool has_lost_users =
         is_incomplete[BUCKET_AUTH] || is_incomplete[BUCKET_AUTH_USERS] || is_incomplete[BUCKET_AUTH_ROLES];
     if (had_alarms || has_lost_users) mending->doubts->has_lost_rules = true;

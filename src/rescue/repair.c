@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* What only a running member has is left out. */
+/* Copies only those settings of the member that affect how entries are applied. */
 static struct node_config replay_config(const struct node_config *member)
 {
     struct node_config config = member_offline_config();
@@ -19,7 +19,8 @@ static struct node_config replay_config(const struct node_config *member)
     return config;
 }
 
-/* A database that is a link stays one. */
+/* Sets the damaged database aside, and installs the new one. `target` has its links resolved, so a symbolic link
+ * survives. */
 static struct error *replace(struct fs *fs, const char *built, const char *target)
 {
     char *damaged = mem_printf("%s" RESCUE_DAMAGED_SUFFIX, target), *folder = fs_parent(target);
@@ -43,6 +44,7 @@ static struct error *rebuild(const struct member_options *member, const struct r
     log_warn(member->logger, "the database cannot be used; trying to rebuild it from the log",
              LOG_STRING("path", database->path),
              LOG_STRING("reason", database->detail != NULL ? database->detail : "it is missing"));
+
     struct error *error = source->database == NULL ? datadir_make_folder(member->fs, folder) : NULL;
     if (error == NULL) error = rescue_build(options, &source, 1, built, &outcome);
     *is_repaired = error == NULL && outcome.is_exact;

@@ -9,14 +9,14 @@
 
 #include "member/member.h"
 
-/* For a member that is not open. *is_repaired stays false, and nothing changes, if the database is not what is
- * wrong or if there is no safe way. `node` is the configuration that it will run with. */
+/* Repairs the database of a member that is not open, and will run with the configuration `node`. Nothing changes, and
+ * *is_repaired stays false, if the database is not at fault or cannot be rebuilt safely. */
 struct error *rescue_repair(const struct member_options *options, const struct node_config *node,
                             uint64_t map_size, bool *is_repaired) __attribute__((warn_unused_result));
 
 /* Whether a start may have failed with this error because of damaged or missing files. */
 bool rescue_may_help(const struct error *error);
-/* Adds to such an error the command that finds the way out. */
+/* Adds to such an error the advice to run `etcdutl doctor`. */
 struct error *rescue_advise(const struct member_options *options, struct error *error)
     __attribute__((returns_nonnull, warn_unused_result));
 

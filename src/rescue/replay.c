@@ -55,7 +55,7 @@ struct lease_ids {
     size_t count;
 };
 
-/* Adds to *granted the number of those that did not exist. Leases that cannot be read count as lost. */
+/* Grants the leases that do not exist, and adds their number to *granted. Unreadable leases count as lost. */
 static struct error *grant_leases(struct backend *backend, const struct lease_ids *ids, size_t *granted)
 {
     const struct lessor_options options = {.min_ttl = 1};
@@ -77,8 +77,8 @@ struct seen_lease {
     UT_hash_handle hh;
 };
 
-/* The leases that later entries use, and whose grant may be lost. One that appears while the leases are still known
- * is missing for a reason. */
+/* Finds the leases that later entries use and whose grant may be lost. A lease that is missing while the data is still
+ * complete did not exist, and is skipped. */
 static void find_used_leases(const struct replay *replay, struct lease_ids *ids)
 {
     const struct writes *writes = replay->writes;
@@ -103,7 +103,7 @@ static void find_used_leases(const struct replay *replay, struct lease_ids *ids)
     arena_free(arena);
 }
 
-/* Without their leases, these keys would never expire. */
+/* Finds the missing leases of existing keys. Without them, these keys would never expire. */
 static struct error *find_attached_leases(struct mvcc_store *store, struct lease_ids *ids)
 {
     const struct mvcc_leases *leases = mvcc_leases(store);
@@ -196,11 +196,13 @@ static struct error *apply(struct run *run, const struct history_entry *entry)
         doubts_add_loss(replay->doubts, RESCUE_LOST_ENTRIES, replay->index + 1, entry->index - 1);
         replay->doubts->follows_gap = true;
     }
+
     if (count > 0 && should_waive_guard(run, writes)) waive_guard(&copy);
     struct error *error = node_replay_entry(run->node, &copy);
     blob_unref(copy.data);
     if (error != NULL && entry->is_sure) return error;
     error_free(error);
+
     if (count > 0)
         TRY(doubts_follow_entry(replay->doubts, node_store(run->node), before, writes, count,
                                 entry->is_sure));

@@ -1,4 +1,7 @@
-/* replay: applies a stretch of a history to a database file, with a node (node/replay.h). Private to src/rescue. */
+/* replay: applies a range of log entries to a database file, with an offline node (node/replay.h). Private to src/rescue.
+ *
+ * If the database has losses, it first grants the missing leases again, and then tracks which keys are uncertain.
+ */
 #ifndef RESCUE_REPLAY_H
 #define RESCUE_REPLAY_H
 
@@ -26,7 +29,7 @@ struct replay {
 
 struct error *replay_run(struct replay *replay) __attribute__((warn_unused_result));
 
-/* They would make the new cluster refuse writes. */
+/* Removes and counts the database's alarms, which would make the new cluster refuse writes. */
 struct error *replay_drop_alarms(const struct rescue_options *options, const char *path, size_t *count)
     __attribute__((warn_unused_result));
 

@@ -2,14 +2,14 @@
 
 #include "base/array.h"
 #include "rescue/mend.h"
+#include "rescue/password_resets.h"
 #include "rescue/replay.h"
-#include "rescue/resets.h"
 #include "rescue/selection.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A replay that differs from a damaged state in more rows has gone another way. */
+/* If a replay differs from a damaged state in more rows than this, they have different histories. */
 enum { DIFFERENCES_OF_DAMAGE = 8 };
 
 static const struct state empty_state = {.proof = STATE_PROVEN, .revision = 1};
@@ -23,7 +23,7 @@ struct rebuild {
     struct selection selection;
     const struct state *newest; /* NULL: there is no state */
     uint64_t until;             /* the last entry that may be applied */
-    /* Replays that lend their rows. Their files have no names any more. */
+    /* The results of replays, which donate rows to a damaged state. Their files may be unlinked already. */
     struct state_file reference, rewound;
 };
 
@@ -54,10 +54,10 @@ static uint64_t reach_of(const struct rebuild *rebuild, const struct state *stat
     return history_reach(&rebuild->selection.history, state->index);
 }
 
-/* ---- the exact way ---- */
+/* ---- exact replay ---- */
 
-/* Of those from which the log leads furthest, one that has a proof, and then the one with the least to apply. A
- * state of another source counts only if it leads further. */
+/* Chooses the intact database that the log can bring furthest. On a tie, it prefers a verified one, then one of the
+ * leading source, then the shorter replay. */
 static const struct state *choose_base(const struct rebuild *rebuild, const bool *is_rejected)
 {
     const struct selection *selection = &rebuild->selection;
@@ -105,7 +105,8 @@ static struct error *read_back(struct rebuild *rebuild, struct state_file *file)
     return state_file_read(rebuild->options->fs, rebuild->path, rebuild->arena, file);
 }
 
-/* Unlike that of a deletion, it is stored twice and so is not changed by damage. */
+/* Returns the revision of the newest put. A put stores its revision twice, unlike a deletion, so damage cannot change it
+ * unnoticed. */
 static int64_t last_put_revision(const struct state *state)
 {
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];
@@ -116,8 +117,8 @@ static int64_t last_put_revision(const struct state *state)
     return 0;
 }
 
-/* A database of etcd that seems whole has no proof, but the log has. Its rows may be altered, but if it has other
- * changes, it is the replay that is wrong. */
+/* Whether the replay agrees with the newest database. etcd's databases have no checksum, so the log wins if a few rows
+ * are altered. If the database has other changes, the replay is wrong. */
 static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
 {
     const struct state *newest = rebuild->newest;
@@ -172,8 +173,8 @@ static bool reaches_newest(const struct rebuild *rebuild, const struct replay *r
 
 /* ---- mending ---- */
 
-/* The revision and the entry of a moment after which the log has everything, and before which the state has all
- * rows that later entries can have seen. Returns false if there is none. */
+/* Finds a revision and an index to rewind to: the log must be complete after it, and the state must have all earlier rows
+ * that later entries can have seen. Returns false if there is none. */
 static bool find_moment(struct rebuild *rebuild, const struct state *state, struct state *moment)
 {
     const struct selection *selection = &rebuild->selection;
@@ -198,8 +199,8 @@ static bool find_moment(struct rebuild *rebuild, const struct state *state, stru
     return false;
 }
 
-/* Takes the damaged state back to where the log begins, and applies the log again. Leases and users cannot be taken
- * back, so the result only lends its rows, and only if it has made the surviving ones, too. */
+/* Rewinds the damaged state to where the log begins, and applies the log again. Leases and users cannot be rewound, so
+ * the result only donates rows, and only if it also reproduces the surviving ones. */
 static struct error *build_rewound(struct rebuild *rebuild, const struct state *damaged)
 {
     struct state moment = {0};
@@ -211,10 +212,13 @@ static struct error *build_rewound(struct rebuild *rebuild, const struct state *
     const struct state_change mark = {.revision = {moment.revision, MVCC_SUB_MAX}};
     struct state start;
     state_copy(&start, &moment);
-    const struct state_row row = state_row_of(&mark, 0, rebuild->arena); /* its own rows may be lost */
+
+    /* This row sets the revision, whose real rows may be lost. */
+    const struct state_row row = state_row_of(&mark, 0, rebuild->arena);
     ARRAY_ADD(start.buckets[BUCKET_KEY].items, start.buckets[BUCKET_KEY].count, row);
     struct error *error = write_state(rebuild, &start);
     state_deinit(&start);
+
     struct replay replay = replay_of(rebuild, 0);
     replay.until = damaged->index;
     replay.writes = selection_writes(&rebuild->selection);
@@ -222,6 +226,7 @@ static struct error *build_rewound(struct rebuild *rebuild, const struct state *
     if (error == NULL) error = replay_run(&replay);
     if (error == NULL) error = read_back(rebuild, &rebuild->rewound);
     if (error != NULL) return error;
+
     struct state_rows *made = &rebuild->rewound.states[0].buckets[BUCKET_KEY];
     made->count -= rows->count + 1;
     memmove(made->items, made->items + rows->count + 1, made->count * sizeof(made->items[0]));
@@ -230,39 +235,39 @@ static struct error *build_rewound(struct rebuild *rebuild, const struct state *
     return NULL;
 }
 
-struct lenders {
-    struct mend_lender *items;
+struct donors {
+    struct mend_donor *items;
     size_t count;
 };
 
-static void add_lender(struct lenders *lenders, const struct state *state, bool lends_all)
+static void add_donor(struct donors *donors, const struct state *state, bool donates_all)
 {
-    const struct mend_lender lender = {&state->buckets[BUCKET_KEY], lends_all ? state : NULL};
-    ARRAY_ADD(lenders->items, lenders->count, lender);
+    const struct mend_donor donor = {&state->buckets[BUCKET_KEY], donates_all ? state : NULL};
+    ARRAY_ADD(donors->items, donors->count, donor);
 }
 
 static void mend(struct rebuild *rebuild, const struct state *damaged, struct state *mended)
 {
     const struct selection *selection = &rebuild->selection;
-    struct lenders lenders = {0};
-    if (rebuild->reference.state_count > 0) add_lender(&lenders, &rebuild->reference.states[0], true);
+    struct donors donors = {0};
+    if (rebuild->reference.state_count > 0) add_donor(&donors, &rebuild->reference.states[0], true);
     for (size_t i = 0; i < selection->states.count; i++)
-        if (&selection->states.items[i] != damaged) add_lender(&lenders, &selection->states.items[i], true);
+        if (&selection->states.items[i] != damaged) add_donor(&donors, &selection->states.items[i], true);
     for (size_t i = 0; i < selection->loose.count; i++)
-        ARRAY_ADD(lenders.items, lenders.count, ((struct mend_lender){.keys = selection->loose.items[i]}));
-    if (rebuild->rewound.state_count > 0) add_lender(&lenders, &rebuild->rewound.states[0], false);
+        ARRAY_ADD(donors.items, donors.count, ((struct mend_donor){.keys = selection->loose.items[i]}));
+    if (rebuild->rewound.state_count > 0) add_donor(&donors, &rebuild->rewound.states[0], false);
     const struct mending mending = {
         .damaged = damaged,
-        .lenders = lenders.items,
-        .lender_count = lenders.count,
-        .is_end_lent = rebuild->rewound.state_count > 0,
+        .donors = donors.items,
+        .donor_count = donors.count,
+        .is_end_donated = rebuild->rewound.state_count > 0,
         .writes = selection_writes(&rebuild->selection),
         .unbroken_from = history_reach_back(&selection->history, damaged->index),
         .arena = rebuild->arena,
         .doubts = &rebuild->doubts,
     };
     mend_state(&mending, mended);
-    free(lenders.items);
+    free(donors.items);
 }
 
 static struct error *write_mended(struct rebuild *rebuild, const struct state *damaged, struct replay *replay)
@@ -319,7 +324,7 @@ static struct error *add_later_rows(struct rebuild *rebuild, const struct state 
     return write_mended(rebuild, &damaged, replay);
 }
 
-/* ---- the whole ---- */
+/* ---- building the result ---- */
 
 static const struct state *find_newest(const struct selection *selection)
 {
@@ -334,7 +339,7 @@ static const struct state *find_newest(const struct selection *selection)
     return newest;
 }
 
-/* Leaves the best state at the path, and in `replay` how far it is. */
+/* Writes the best state to rebuild->path, and its position to *replay. */
 static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
 {
     struct rescue_outcome *outcome = rebuild->outcome;
@@ -345,6 +350,7 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
         TRY(build_rewound(rebuild, rebuild->newest));
         return write_mended(rebuild, rebuild->newest, replay);
     }
+
     outcome->is_exact = base != NULL;
     outcome->base = base == NULL ? NULL : base->path;
     if (base == NULL) *replay = (struct replay){.revision = 1};
@@ -360,6 +366,7 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
     if (selection->history.count == 0)
         return error_new(ERROR_NOT_FOUND, "nothing in %s can be read: restore a backup",
                          selection->leading->path);
+
     if (!selection->begins_empty) {
         int64_t origin = selection->leading->origin;
         doubts_add_loss(&rebuild->doubts, RESCUE_LOST_REVISIONS, 2, origin > 1 ? (uint64_t)origin : 0);
@@ -376,11 +383,11 @@ static struct error *sync_file(struct fs *fs, const char *path)
     struct fs_file *file;
     TRY(fs_open(fs, path, FS_WRITE, &file));
     struct error *error = fs_file_sync(file);
-    error_free(fs_file_close(file)); /* it is synced or of no use */
+    error_free(fs_file_close(file)); /* only the result of the sync matters */
     return error;
 }
 
-/* The best that databases and logs give. */
+/* Builds the best result from the logs, and from the databases whose raft index is known. */
 static struct error *build_placed(struct rebuild *rebuild)
 {
     const struct rescue_options *options = rebuild->options;
@@ -395,6 +402,7 @@ static struct error *build_placed(struct rebuild *rebuild)
     state_file_deinit(&rebuild->reference); /* it may lock the file */
     if (replay.index < last && replay.index < rebuild->until) outcome->is_exact = false;
     if (!outcome->is_exact && options->is_repair) return NULL;
+
     if (!outcome->is_exact) {
         replay = replay_of(rebuild, last);
         replay.writes = selection_writes(&rebuild->selection);
@@ -404,12 +412,14 @@ static struct error *build_placed(struct rebuild *rebuild)
     }
     if (selection->history.commit > outcome->index)
         doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
+
     /* If a backup is further than the logs, they are old copies, and tell nothing about the end. */
     outcome->is_latest = selection->has_last_entry && outcome->index == last;
     return NULL;
 }
 
-/* No entry can be applied to it, but its keys are exact. The notes about the other result no longer hold. */
+/* Uses the state without a raft index instead. No entry can be applied to it, but its keys are exact. The notes about the
+ * previous result are dropped. */
 static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
 {
     const struct state *state = rebuild->selection.unplaced;
@@ -457,7 +467,7 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
     bool has_result = !options->is_trial && (outcome->is_exact || !options->is_repair);
     for (size_t i = 0; i < count && error == NULL && has_result; i++)
         if (sources[i]->is_directory)
-            error = resets_repeat(options->fs, sources[i]->member_folder, path, options->map_size);
+            error = password_resets_repeat(options->fs, sources[i]->member_folder, path, options->map_size);
     state_file_deinit(&rebuild.reference);
     state_file_deinit(&rebuild.rewound);
     selection_deinit(&rebuild.selection);

@@ -18,13 +18,13 @@
 #include "member/offline.h"
 #include "rescue/source.h"
 
-/* From the most to the least alarming. */
+/* Why a key is uncertain, from the most to the least alarming. */
 enum rescue_doubt {
-    RESCUE_KEY_MISSING, /* the result lacks it, but it may have existed */
+    RESCUE_KEY_MISSING, /* the result lacks the key, but it may have existed */
     RESCUE_KEY_GUESSED, /* its value is from an old page or from the log, and may be one that it never kept */
     RESCUE_KEY_REPLAYED,   /* the entry that wrote it was applied to data with losses */
     RESCUE_KEY_OUTDATED,   /* a lost change may have replaced or deleted it */
-    RESCUE_KEY_UNVERIFIED, /* nothing speaks against it, but it is from a damaged file, and no checksum holds */
+    RESCUE_KEY_UNVERIFIED, /* the key looks right, but is from a damaged file, and no checksum confirms it */
     RESCUE_DOUBTS,
 };
 
@@ -34,8 +34,8 @@ struct rescue_key {
 };
 
 enum rescue_loss_kind {
-    RESCUE_LOST_REVISIONS,     /* keys that only they wrote are missing, and cannot be named */
-    RESCUE_REFILLED_REVISIONS, /* they were lost, and have been found elsewhere, without a proof */
+    RESCUE_LOST_REVISIONS,     /* keys that only these revisions wrote are missing, and unknown */
+    RESCUE_REFILLED_REVISIONS, /* lost revisions were found elsewhere, but cannot be verified */
     RESCUE_LOST_ENTRIES,
 };
 
@@ -45,15 +45,15 @@ struct rescue_loss {
 };
 
 struct rescue_outcome {
-    uint64_t index; /* of the last entry that is in the result */
+    uint64_t index; /* the index of the last entry in the result */
     int64_t revision;
     uint64_t key_count;
-    bool is_exact; /* the cluster had exactly this at that index */
+    bool is_exact; /* the cluster had exactly this data at that index */
     /* The sources show that the cluster has acknowledged nothing later. Otherwise clients may have seen
      * higher revisions. */
     bool is_latest;
     const char *base;      /* the file that the result starts from; NULL: the log alone */
-    uint64_t replayed;     /* entries applied to that */
+    uint64_t replayed;     /* the number of entries applied to `base` */
     const char *disproved; /* a file that seems intact but contradicts the log, or NULL */
     struct {
         struct rescue_loss *items;
@@ -67,7 +67,7 @@ struct rescue_outcome {
         const char **items; /* sentences about anything else that the user has to know */
         size_t count;
     } notes;
-    /* It has chosen between histories, or has lost the users, so the operator may want other sources. A note says which. */
+    /* The rescue has chosen between histories or lost the users, so the operator must agree. A note says which. */
     bool needs_consent;
     struct arena *arena; /* private */
 };
@@ -75,7 +75,7 @@ void rescue_outcome_deinit(struct rescue_outcome *outcome);
 
 struct rescue_options {
     struct fs *fs;
-    struct node_config node; /* that of the member, or member_offline_config() */
+    struct node_config node; /* the member's configuration, or member_offline_config() */
     uint64_t map_size;       /* address space for a database; 0: the backend's default */
     bool is_trial;           /* only the outcome is wanted */
     /* The member goes on with its log: only committed entries count, alarms stay, and a result that is not exact
@@ -96,7 +96,7 @@ enum rescue_verdict {
     RESCUE_NEEDED,
     RESCUE_FENCED, /* its files are usable, but it must not join its cluster again */
 };
-/* `outcome` is from this source alone. */
+/* Decides what a source needs. `outcome` must come from a rescue of this source alone. */
 enum rescue_verdict rescue_judge(const struct rescue_source *source, const struct rescue_outcome *outcome);
 
 #endif

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Damage alters the rows at its two ends. More differences mean another history. */
+/* A damaged region alters the rows at its two ends. More differences than this mean another history. */
 enum { DIFFERENCES_OF_DAMAGE = 4 };
 
 const struct writes *selection_writes(struct selection *selection)
@@ -114,7 +114,7 @@ static bool has_put(struct selection *selection, uint64_t index)
     return false;
 }
 
-/* The snapshot that the cluster was restored from. Its index is that of the former cluster. */
+/* Whether the cluster was restored from this state. Its raft index is then that of the former cluster. */
 static bool is_origin(struct selection *selection, const struct state *state)
 {
     const struct history_entry *entry = history_find(&selection->history, state->index);
@@ -123,7 +123,8 @@ static bool is_origin(struct selection *selection, const struct state *state)
            has_put(selection, state->index);
 }
 
-/* A restore may have raised the revision of such a state to the origin. Only another state's checksum can prove it. */
+/* Returns an older state as a restore with a bumped revision would have left it. Only another state's checksum can
+ * confirm this guess. */
 static struct state raise_to_origin(const struct selection *selection, const struct state *state,
                                     struct arena *arena)
 {
@@ -132,6 +133,7 @@ static struct state raise_to_origin(const struct selection *selection, const str
     struct state raised = *state;
     struct state_row *items = arena_alloc(arena, (rows->count + 1) * sizeof(*items));
     struct state_hole *hole = arena_alloc(arena, sizeof(*hole));
+
     if (rows->count > 0) memcpy(items, rows->items, rows->count * sizeof(*items));
     items[rows->count] = state_row_of(&mark, 0, arena);
     *hole = (struct state_hole){.after = {state->revision + 1, 0}, .before = mark.revision};

@@ -1,8 +1,8 @@
-/* selection: what belongs together in several sources. Private to src/rescue.
+/* selection: picks the logs and databases that belong to one history from several sources. Private to src/rescue.
  *
- * Indexes and revisions mean something only within one history. A backup may be from another cluster, or from
- * before a restore, and a directory may have gone its own way with --force-new-cluster. The furthest log decides;
- * without a log, the highest revision.
+ * Indexes and revisions can be compared only within one history. A backup may be from another cluster or from before a
+ * restore, and a directory may have diverged through --force-new-cluster. The source with the furthest log leads, or
+ * without logs the one with the highest revision. Sources that contradict it are left out.
  */
 #ifndef RESCUE_SELECTION_H
 #define RESCUE_SELECTION_H
@@ -11,7 +11,7 @@
 
 struct selection {
     const struct rescue_source *leading;
-    struct history history; /* of all logs */
+    struct history history; /* all logs, merged */
     struct {
         struct state *items; /* those of the leading source first; they share their rows with the sources */
         size_t count;
@@ -21,14 +21,13 @@ struct selection {
         const struct state_rows **items;
         size_t count;
     } loose;
-    const struct state
-        *unplaced;        /* the newest of those without an index; its rows are among the loose ones */
-    bool begins_empty;    /* the history's first entry was applied to an empty database */
-    bool has_last_entry;  /* the logs show that no later entry was acknowledged */
-    struct writes writes; /* private */
+    const struct state *unplaced; /* the newest state without a raft index; its rows are in `loose` */
+    bool begins_empty;            /* the history's first entry was applied to an empty database */
+    bool has_last_entry;          /* the logs show that no later entry was acknowledged */
+    struct writes writes;         /* private */
 };
 
-/* Notes what it leaves out. Call selection_deinit after an error, too. */
+/* Adds a note to `doubts` for each source that is left out. Call selection_deinit after an error, too. */
 struct error *selection_init(struct selection *selection, struct rescue_source *const *sources, size_t count,
                              struct doubts *doubts) __attribute__((warn_unused_result));
 void selection_deinit(struct selection *selection);

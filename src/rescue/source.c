@@ -15,7 +15,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Of a folder of backups, the newest are read until so many are intact. */
+/* In a folder of backups, files are read from the newest on, until this many are intact. */
 enum { BACKUPS_WANTED = 2 };
 
 struct examination {
@@ -85,7 +85,8 @@ static struct error *read_restored(struct examination *examination, const struct
     TRY(read_file(examination, examination->scratch, &file));
     file->path = file->states[0].path = part->path;
     file->states[0].is_current = false;
-    if (file->fault == NULL) file->states[0].proof = STATE_PROVEN; /* by the checksums of the archive */
+    /* The archive's checksums have verified it. */
+    if (file->fault == NULL) file->states[0].proof = STATE_PROVEN;
     part->index = file->states[0].index = restored->index;
     file->states[0].term = 0;
     file->states[0].is_unplaced = restored->index == 0;
@@ -101,7 +102,7 @@ static struct error *read_restored(struct examination *examination, const struct
     return NULL;
 }
 
-/* Sets *time to that of its last state, if there is one. */
+/* Restores the last state of the folder's archive, if it has one, and sets *time to that state's time. */
 static struct error *read_archive(struct examination *examination, int64_t *time)
 {
     struct rescue_source *source = examination->source;
@@ -115,11 +116,13 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     if (examination->scratch != NULL)
         TRY(series_list(examination->fs, source->path, source->arena, &series, &count));
     if (count == 0) return NULL;
+
     struct error *error = archive_restore(&restore, source->arena, &restored);
     if (error != NULL && error->system != 0)
         return error_wrap(error,
                           "the archive in %s cannot be replayed (TMPDIR sets the directory used for this)",
                           source->path);
+
     part.detail = keep_text(source, error);
     error = part.detail == NULL ? read_restored(examination, &restored, &part) : NULL;
     error_free(fs_remove_tree(examination->fs, examination->scratch));
@@ -128,7 +131,7 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     return error;
 }
 
-/* The commands unpack only a file that is named to them. */
+/* Tells the user that a compressed backup is read only if it is named on the command line. */
 static struct error *mention_packed(struct rescue_source *source, const char *name)
 {
     const char *advice =
@@ -140,12 +143,12 @@ static struct error *mention_packed(struct rescue_source *source, const char *na
     return NULL;
 }
 
-/* The newest file comes first. */
+/* Reads the archive and the newest backups of a folder. The newest of them comes first in source->files. */
 static struct error *read_backups(struct examination *examination, char *const *names, size_t count)
 {
     struct rescue_source *source = examination->source;
     int64_t archived = 0;
-    const char *packed = NULL; /* the newest one, if no intact backup is newer */
+    const char *packed = NULL; /* the newest compressed backup, unless an intact one is newer */
     TRY(read_archive(examination, &archived));
     for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
@@ -263,7 +266,8 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     buf_deinit(&urls);
 }
 
-/* They are more reliable than the rows of etcd 3.5 (member/membership.h). */
+/* Takes the members from the snapshot and the log, which are more reliable than etcd 3.5's database
+ * (member/membership.h). */
 static void find_members_in_log(struct rescue_source *source, const struct raft_snapshot *snapshot)
 {
     const struct cluster_options options = {.max_learners = CLUSTER_MEMBERS_MAX};
@@ -280,7 +284,7 @@ static void find_members_in_log(struct rescue_source *source, const struct raft_
     }
     bool is_whole = history_reach(history, snapshot->index) >= history_last_index(history);
     if (error == NULL && found && source->log.has_segments) take_members(source, cluster);
-    if (!is_whole) source->voters = 0; /* lost entries may have changed them */
+    if (!is_whole) source->voters = 0; /* lost entries may have changed the voters */
     error_free(error);
     cluster_free(cluster);
     cluster_free(rows);
@@ -348,6 +352,7 @@ static struct error *check_log(struct examination *examination, struct raft_snap
     if (!source->log.has_segments) return error_new(ERROR_NOT_FOUND, "there is no log");
     TRY(member_find_snapshot(member, snapshot, &found));
     TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
+
     uint64_t last = snapshot->index + content.entries.count, commit = source->log.history.commit;
     const struct membership_sources log = {.snapshot = snapshot,
                                            .entries = &content.entries,
@@ -423,6 +428,7 @@ static void judge_start(struct examination *examination)
     struct raft_snapshot snapshot = {0};
     bool found = false;
     error_free(past_read_origin(member, &source->origin));
+
     source->log_refusal = keep_text(source, check_log(examination, &snapshot));
     source->has_usable_database = is_database_usable(examination, &snapshot);
     source->hides_damage = hides_damage(examination);
@@ -432,6 +438,7 @@ static void judge_start(struct examination *examination)
         source->parts.items[0].condition = RESCUE_DAMAGED;
         source->parts.items[0].detail = "it is an old copy: the log has a newer snapshot";
     }
+
     if (source->log_refusal != NULL) {
         raft_snapshot_deinit(&snapshot);
         snapshot = (struct raft_snapshot){0};
@@ -439,6 +446,7 @@ static void judge_start(struct examination *examination)
             snap_load_newest(&(const struct snap_options){.fs = examination->fs, .logger = &log_discard},
                              member->directory.snap, NULL, &snapshot, &found));
     }
+
     member->id = source->log.member_id;
     member->cluster_id = source->log.cluster_id;
     source->fence = keep_text(source, past_load_fence(member, history_last_term(&source->log.history)));
@@ -514,6 +522,7 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
     source->path = arena_string(source->arena, bytes_from_string(path));
     struct error *error = read_source(&examination, wal_directory);
     datadir_deinit(&examination.member.directory);
+
     const char *around = error == NULL ? find_directory_around(&examination) : NULL;
     if (around != NULL && !holds_anything(source))
         error = error_new(ERROR_NOT_FOUND, "%s is only one file of a member: give its data directory, %s",
@@ -531,6 +540,7 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
                           "%s contains no etcd data: it is not a snapshot, and has no backups (*.db) and no "
                           "database or log in a \"member\" directory",
                           path);
+
     for (size_t i = 0; error == NULL && i < source->files.count; i++)
         for (size_t k = 0; k < source->files.items[i]->state_count; k++)
             find_members_in_rows(source, &source->files.items[i]->states[k]);

@@ -18,33 +18,33 @@ struct rescue_part {
     const char *path;
     const char *detail;          /* what is damaged, or what cannot be told; may be NULL */
     uint64_t first_index, index; /* the entries that it holds or stands for; 0: unknown */
-    int64_t revision;            /* up to which it reaches; 0: unknown, or it has no keys */
+    int64_t revision;            /* the highest revision in it; 0: unknown, or it has no keys */
 };
 
-/* Everything in it lasts until it is freed. */
+/* The source owns all its texts and arrays. */
 struct rescue_source {
     const char *path;
-    bool is_directory; /* of a member */
-    const char *root;  /* of that; see datadir_find */
+    bool is_directory; /* the source is a member's data directory */
+    const char *root;  /* that directory's root (datadir_find) */
     bool is_renamed;   /* its folder "member" has another name */
     struct {
         struct rescue_part *items;
         size_t count;
     } parts;
-    const char *name, *peer_urls; /* of the member; NULL: unknown */
-    size_t voters;                /* of its cluster; 0: unknown */
+    const char *name, *peer_urls; /* the member's name and URLs; NULL: unknown */
+    size_t voters;                /* the number of voters in its cluster; 0: unknown */
     uint64_t *voter_ids;
-    const char *fence; /* why it must take no part in its cluster, or NULL */
+    const char *fence; /* why the member must not rejoin its cluster, or NULL */
     bool must_heal;    /* it starts, but has lost a part of its log (node/healing.c) */
-    bool is_removed;   /* from its cluster, which is such a reason */
+    bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
     bool has_rivals;   /* its archive has histories that the newest state does not continue */
-    bool has_v2_keys;  /* a member refuses them, and a rescue leaves them out */
+    bool has_v2_keys;  /* a member refuses v2 keys, and a rescue leaves them out */
     /* Why a member would refuse its log or lose committed entries of it, or NULL. */
     const char *log_refusal;
-    bool has_usable_database; /* a member would accept it, with that log */
+    bool has_usable_database; /* a member would accept the database together with the log */
     bool lacks_volume;        /* the database is a link to a missing file */
     bool hides_damage;        /* the database is damaged, but a member would start on it */
-    bool has_old_database;    /* it is intact, but the log's snapshot is newer */
+    bool has_old_database;    /* the database is intact, but older than the log's snapshot */
     struct history_log log;
 
     /* The rest is for src/rescue. */
@@ -54,13 +54,13 @@ struct rescue_source {
         struct state_file **items;
         size_t count;
     } files;
-    const struct state_file *database; /* the member's own, or NULL */
+    const struct state_file *database; /* the member's own database, or NULL */
     struct {
         uint64_t *items;
         size_t count;
-    } removed;           /* members, as far as it knows */
-    int64_t origin;      /* member/past.h; 0: unknown */
-    uint64_t snap_index; /* in the name of its newest .snap file */
+    } removed;           /* the ids of members known to be removed */
+    int64_t origin;      /* the revision at which the cluster began; 0: unknown */
+    uint64_t snap_index; /* the index of the newest .snap file */
 };
 
 /* `wal_directory` is that of a member with --wal-dir, or "". The last state of an archive is built at the path

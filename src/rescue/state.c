@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 enum {
-    ROOTS_TRIED = 4, /* of those that were found without a meta page */
+    ROOTS_TRIED = 4, /* how many root pages without a meta page are read */
     BATCH_BYTES = 32 << 20,
 };
 
@@ -46,7 +46,7 @@ struct state_change state_row_change(const struct state_row *row)
     return change;
 }
 
-struct state_row state_row_of(const struct state_change *change, uint8_t lender, struct arena *arena)
+struct state_row state_row_of(const struct state_change *change, uint8_t donor, struct arena *arena)
 {
     struct mvcc_row_key key = mvcc_row_key_of(change->revision, change->is_deletion);
     size_t size = mvcc_key_value_size(&change->key_value);
@@ -54,7 +54,7 @@ struct state_row state_row_of(const struct state_change *change, uint8_t lender,
     bytes_copy(data, bytes_of(key.data, key.size));
     mvcc_key_value_put(data + key.size, &change->key_value);
     return (
-        struct state_row){.data = data, .key_size = key.size, .value_size = (uint32_t)size, .lender = lender};
+        struct state_row){.data = data, .key_size = key.size, .value_size = (uint32_t)size, .donor = donor};
 }
 
 static int compare_with_row(const void *key, const void *row)
@@ -81,7 +81,7 @@ struct reading {
     struct arena *arena;
     bool wants_only_meta;
     bool is_listed[BUCKET_COUNT];
-    struct mvcc_revision last; /* of the last row of keys */
+    struct mvcc_revision last; /* the revision of the last row read */
     bool is_in_hole;
 };
 
@@ -266,7 +266,8 @@ static int newest_root_first(const void *a, const void *b)
     return (first < second) - (first > second);
 }
 
-/* The revision decides, because a restored file has roots with the higher indexes of the former cluster. */
+/* Adds the best state among the root pages that the scan has found. The revision decides, because a restored file still
+ * has roots with the former cluster's higher indexes. */
 static void add_found_state(struct scanning *scanning)
 {
     struct state_file *file = scanning->file;
@@ -302,7 +303,7 @@ static void read_other_states(const struct bolt_salvage *salvage, struct arena *
     free(scanning.roots.items);
 }
 
-/* For a snapshot of etcd, this is the only proof. */
+/* Checks a snapshot's SHA-256. etcd keeps no checksum of rows, so nothing else can verify its snapshots. */
 static void check_digest(struct fs *fs, struct state_file *file)
 {
     struct state *state = &file->states[0];

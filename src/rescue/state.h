@@ -1,7 +1,8 @@
-/* state: the rows that a database had at one index, as far as they can be read. Private to src/rescue.
+/* state: the rows that a database file had at one raft index, as far as they can be read. Private to src/rescue.
  *
- * A row of the bucket `key` never changes: it is the same in every state, page and member that has it. So one
- * state can lend rows to another, and a checksum of all rows then proves whether nothing is missing.
+ * A damaged file may hold several such states, because bolt leaves old pages in place. A row of the bucket `key` never
+ * changes: it is the same in every state, page and member that has it. So one state can donate rows to another, and a
+ * checksum of all rows then shows whether any is missing.
  */
 #ifndef RESCUE_STATE_H
 #define RESCUE_STATE_H
@@ -16,7 +17,7 @@ struct state_row {
     const uint8_t *data; /* the key, followed by the value */
     uint32_t value_size;
     uint16_t key_size;
-    uint8_t lender; /* 0: it is the state's own; lower ones are trusted more */
+    uint8_t donor; /* 0: the state's own row; otherwise its donor's rank, most trusted first */
 };
 
 struct state_rows {
@@ -24,7 +25,7 @@ struct state_rows {
     size_t count;
 };
 
-/* Rows between these two may be missing. */
+/* Rows between these two revisions may be missing. */
 struct state_hole {
     struct mvcc_revision after, before;
 };
@@ -38,24 +39,24 @@ struct state_holes {
 enum state_proof { STATE_UNCHECKED, STATE_PROVEN, STATE_DISPROVEN };
 
 struct state {
-    struct state_rows buckets[BUCKET_COUNT]; /* sorted */
+    struct state_rows buckets[BUCKET_COUNT]; /* each sorted by key */
     bool is_incomplete[BUCKET_COUNT];
-    struct state_holes holes; /* of the bucket `key` */
+    struct state_holes holes; /* the gaps in the bucket `key` */
     enum state_proof proof;
     bool has_checksum;
     uint32_t checksum; /* what the rows should add up to */
-    bool is_current;   /* the one that a member would open */
-    bool is_unplaced;  /* from an archive that does not know the log's indexes */
+    bool is_current;   /* a member would open this state of the file */
+    bool is_unplaced;  /* the state is from an archive that has no raft indexes */
     const char *path;
-    const char *fault;  /* the first that was found, or NULL */
-    const char *caveat; /* for the user, if the result is built on it; may be NULL */
+    const char *fault;  /* the first damage found, or NULL */
+    const char *caveat; /* a warning to show if the result is built on this state, or NULL */
     uint64_t index, term;
     int64_t revision;
     int64_t compacted;  /* rows up to here may have been removed; 0: none */
-    bool is_compacting; /* that has not been finished */
+    bool is_compacting; /* that compaction is unfinished */
 };
 
-/* A file, and the states in it. Of an intact one, only the current state is read. */
+/* A database file has up to three readable states. If it is intact, only the current one is read. */
 enum { STATE_FILE_STATES = 3 };
 struct state_file {
     const char *path;
@@ -81,14 +82,14 @@ void state_deinit(struct state *state);
 struct error *state_write(const struct state *state, struct fs *fs, const char *path,
                           const struct backend_options *options) __attribute__((warn_unused_result));
 
-/* Returns `error`, or else that of closing. */
+/* Closes the backend. Returns `error`, or else the error of closing. */
 struct error *state_close_backend(struct backend *backend, struct error *error)
     __attribute__((warn_unused_result));
 
 /* How the rows of keys differ between two states. */
 struct state_difference {
-    size_t altered; /* a revision has other bytes, but as many: damage looks like this */
-    size_t foreign; /* a revision is another change: another history looks like this */
+    size_t altered; /* revisions with the same size but other bytes: typical of damage */
+    size_t foreign; /* revisions with another size: typical of another history */
 
     size_t only_in_a, only_in_b; /* puts, up to the lower of the two revisions */
 };
@@ -104,7 +105,7 @@ static inline struct bytes state_row_value(const struct state_row *row)
     return bytes_of(row->data + row->key_size, row->value_size);
 }
 
-/* NULL if there is none. */
+/* Returns the row with this key, or NULL. */
 const struct state_row *state_find(const struct state_rows *rows, struct bytes key);
 /* A row of the bucket `key`. */
 struct state_change {
@@ -113,8 +114,8 @@ struct state_change {
     struct mvcc_key_value key_value;
 };
 struct state_change state_row_change(const struct state_row *row);
-/* Encodes it in the arena. */
-struct state_row state_row_of(const struct state_change *change, uint8_t lender, struct arena *arena);
+/* Encodes a change as a row, in the arena. */
+struct state_row state_row_of(const struct state_change *change, uint8_t donor, struct arena *arena);
 /* Whether no row can be missing between these two, as far as their numbers show. */
 bool state_revisions_adjoin(struct mvcc_revision after, struct mvcc_revision before);
 

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct writes_put {
-    uint64_t hash; /* of key and value */
+    uint64_t hash; /* the hash of key and value */
     struct write_span span;
     UT_hash_handle hh;
 };
@@ -148,7 +148,8 @@ static void add_txn(struct writes *writes, struct write write, const Etcdserverp
     if (request->n_compare > 0) add_branch(writes, write, request->failure, request->n_failure);
 }
 
-/* Draws the conclusions from the entry whose writes begin at `first`. One put with a revoked lease fails them all. */
+/* Notes which guards an entry makes out of date; its writes begin at `first`. One put with a revoked lease fails them
+ * all. */
 static void conclude(struct writes *writes, size_t first)
 {
     bool is_refused = false, makes_revision = false;

@@ -1,7 +1,7 @@
-/* writes: what the entries of a history ask for. Private to src/rescue.
+/* writes: decodes log entries into the puts, deletions and lease changes that they request. Private to src/rescue.
  *
- * Whether an entry had its effect shows only when it is applied to the right state. Where that state is lost,
- * the requests still tell which keys are concerned, and which entry may have made a row. 
+ * Whether an entry took effect shows only when it is applied to the right database. Where that is lost, the requests
+ * still tell which keys are concerned, and which entry may have made a row.
  */
 #ifndef RESCUE_WRITES_H
 #define RESCUE_WRITES_H
@@ -9,8 +9,8 @@
 #include "rescue/history.h"
 
 enum write_kind { WRITE_PUT, WRITE_DELETE, WRITE_GRANT, WRITE_REVOKE };
-/* WRITE_UNLIKELY: in the branch for failure, its guard seems out of date, or its lease was revoked.
- * WRITE_IN_PART: a put that keeps the value or the lease. */
+/* When a write takes effect. WRITE_UNLIKELY: it is in a transaction's failure branch, its guard seems out of date, or its
+ * lease was revoked. WRITE_IN_PART: it is a put that keeps the value or the lease. */
 enum write_condition { WRITE_ALWAYS, WRITE_ON_SUCCESS, WRITE_UNLIKELY, WRITE_IN_PART };
 
 struct write {
@@ -18,8 +18,8 @@ struct write {
     enum write_kind kind;
     enum write_condition condition;
     struct bytes key;
-    struct bytes value;     /* of a put */
-    struct bytes range_end; /* of a deletion */
+    struct bytes value;     /* only for a put */
+    struct bytes range_end; /* only for a deletion */
     int64_t lease;
     /* Not 0: it is in a transaction whose one condition is that guard_key was last written at this revision. */
     int64_t guard;
@@ -38,15 +38,15 @@ struct writes {
     struct writes_put *puts;
     struct writes_key *keys;
     struct writes_lease *leases;
-    int64_t revision; /* the cluster had reached at least this one */
+    int64_t revision; /* a lower bound of the cluster's revision */
     struct arena *arena;
 };
 
 /* `origin` is the revision with which the cluster began; 0: unknown. */
 void writes_init(struct writes *writes, const struct history *history, int64_t origin);
-/* Accepts a zero-initialised one. */
+/* Accepts a zeroed struct. */
 void writes_deinit(struct writes *writes);
-/* Both are 0 if there is no such entry. */
+/* Finds the entries that put this value under this key. Both indexes are 0 if there is none. */
 struct write_span writes_find_put(const struct writes *writes, struct bytes key, struct bytes value);
 /* The last entry that revokes the lease; 0 if there is none, or if it is granted again later. */
 uint64_t writes_find_revocation(const struct writes *writes, int64_t lease);

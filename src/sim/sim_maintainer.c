@@ -268,8 +268,8 @@ static struct error *back_up(struct sim_maintainer *maintainer, size_t member, s
     TRY(backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader));
     const struct snapshot_source source = {bolt_size(reader.tx), read_image, backup_goes_on, reader.tx};
     struct error *error = backup_make(&place, &source, time, made);
-    error_free(made->untidy);
-    made->untidy = NULL;
+    error_free(made->cleanup_error);
+    made->cleanup_error = NULL;
     backend_read_end(&reader);
     return error;
 }

@@ -459,7 +459,7 @@ static void back_up(struct run *run)
                              : (struct changes_position){0};
     run->has_lost_unshipped = run->has_lost_unshipped || loss.unshipped > 0;
     error_free(error);
-    error_free(made.untidy);
+    error_free(made.cleanup_error);
 }
 
 static void change_litter(struct run *run)

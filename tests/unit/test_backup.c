@@ -67,7 +67,7 @@ static struct error *try_backup(const struct backup_place *place, struct past pa
     must(backend_read_begin(backend, &reader));
     const struct snapshot_source source = {bolt_size(reader.tx), read_image, goes_on, reader.tx};
     struct error *error = backup_make(place, &source, (int64_t)(past.day - 1) * DAY, made);
-    must(made->untidy);
+    must(made->cleanup_error);
     backend_read_end(&reader);
     must(backend_close(backend));
     must(fs_remove(place->fs, "/db"));

@@ -19,7 +19,7 @@ static bool spans(const struct archive_series *series, const struct series_file 
     return compare_to(series, file->position, backup) <= 0 && compare_to(series, file->end, backup) >= 0;
 }
 
-/* `ends` caches how far each change file can be read. */
+/* Whether readable changes lead from a base to the backup's position. `ends` caches how far each file can be read. */
 static bool is_reached(struct fs *fs, const struct archive_series *series, const struct series_file *backup,
                        struct series_end *ends)
 {
@@ -36,15 +36,15 @@ static bool is_reached(struct fs *fs, const struct archive_series *series, const
     return compare_to(series, reach, backup) >= 0;
 }
 
-/* ---- whether it belongs to the series ---- */
+/* ---- whether a backup belongs to the series ---- */
 
 /* What one change file says about a backup. */
 struct evidence {
     const struct archive_series *series;
     const struct series_file *backup;
-    struct rows_sums sums;             /* of the backup */
-    uint32_t digest;                   /* of the last row of its revision, if a compaction has left one */
-    struct changes_mark before, after; /* the recorded states on both sides of it */
+    struct rows_sums sums;             /* the backup's hashes */
+    uint32_t digest;                   /* the digest of the backup's revision, unless it is compacted */
+    struct changes_mark before, after; /* the recorded states just before and after the backup */
     bool agrees, differs;
 };
 

@@ -1,7 +1,7 @@
-/* backup_base: lets a full backup stand in for a base, where a file of a series is lost or damaged.
+/* backup_base: lets a restore start from a full backup where a base snapshot or a change file of the archive is lost.
  *
- * Names and ids prove nothing, because a restored cluster may have the same. So the series' own changes must show that it
- * went through the backup's state: they have its newest key or its hash, and their log fits its index.
+ * The backup must belong to the same history. Names and ids do not prove that, because a restored cluster may have the
+ * same ones. So the recorded changes must contain the backup's newest key or its hash, and fit its raft index.
  */
 #ifndef ARCHIVE_FORMAT_BACKUP_BASE_H
 #define ARCHIVE_FORMAT_BACKUP_BASE_H

@@ -13,7 +13,7 @@
 
 enum { END = 'E', SECTOR = 512, FORMAT_NOW = 2 };
 
-/* By format, with their checksums. */
+/* The sizes of a file's header and of a block's head in each format version, including their checksums. */
 static const size_t header_sizes[] = {[1] = 44, [2] = 48}, head_sizes[] = {[1] = 40, [2] = 68};
 
 static const uint8_t bucket_letters[BUCKET_COUNT] = {

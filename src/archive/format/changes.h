@@ -64,12 +64,12 @@ struct changes_checksum {
 /* The end of a block: all changes up to this moment are recorded, and have led to this position. */
 struct changes_mark {
     struct changes_position position;
-    int64_t time;    /* by the writer's calendar, which may be wrong: nanoseconds since 1970 */
+    int64_t time;    /* the writer's wall clock, which may be wrong; nanoseconds since 1970 */
     uint32_t digest; /* changes_digest of the newest row of a key, to tell histories apart; 0: unknown */
     /* The series' own clock. It starts at the calendar's time, then runs only while a writer does, and never jumps.
      * It orders marks of one position, and measures ages for retention. */
     int64_t steady;
-    struct changes_checksum checksum; /* the newest so far */
+    struct changes_checksum checksum; /* the newest hash of the cluster so far */
 };
 
 uint32_t changes_digest(struct bytes row_key, struct bytes row_value);
@@ -87,11 +87,11 @@ struct changes_operation {
 };
 
 struct changes_entry {
-    struct changes_position position; /* after it */
-    int64_t earliest, time;           /* it happened between these two; `earliest` 0: unknown */
+    struct changes_position position; /* the state after the entry */
+    int64_t earliest, time;           /* the change happened between these times; `earliest` 0: unknown */
     /* Set by changes_next_entry; they point into its input. */
     struct bytes operations;
-    struct bytes last_row_key, last_row_value; /* of the bucket `key`; empty: it made no revision */
+    struct bytes last_row_key, last_row_value; /* the last row of the bucket `key`; empty: no new revision */
 };
 
 /* Whether changes of this row belong in the archive. The others differ among members or follow from these. */
@@ -103,9 +103,9 @@ void changes_end_entry(struct buf *entries, const struct changes_entry *entry);
  * entry is well-formed only if its rows of keys are those of its revision, in order. */
 bool changes_next_entry(struct bytes *entries, struct changes_entry *entry);
 bool changes_next_operation(struct bytes *operations, struct changes_operation *operation);
-/* Whether it changes more than the list of members, which a restore replaces. */
+/* Whether the entry changes more than the list of members, which a restore replaces anyway. */
 bool changes_affects_restore(const struct changes_entry *entry);
-/* Whether its writer has missed what happened before it. */
+/* Whether the entry was rebuilt from the database, because the writer had missed the original ones. */
 bool changes_fills_in(const struct changes_entry *entry);
 
 /* ---- files ---- */

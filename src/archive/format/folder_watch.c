@@ -14,7 +14,7 @@ uint32_t folder_watch_stamp(struct fs *fs, const char *path, uint32_t stamp)
 {
     if (fs != fs_real()) return 0;
 
-    /* Unlike stat, opening it makes a network file system ask its server. */
+    /* Unlike stat, opendir makes a network file system ask its server. */
     struct stat status;
     DIR *folder = opendir(path);
     if (folder == NULL) return stamp;

@@ -1,20 +1,20 @@
-/* folder_watch: tells from their timestamps that folders still have the same names, so that they need no new listing.
+/* folder_watch: avoids listing folders again and again, by checking whether their timestamps have changed.
  *
- * Timestamps are coarse, so they are trusted only once they have stood for a while. Some file systems keep none for
- * folders, so there is a listing every minute in any case. A simulated file system is always listed.
+ * Timestamps are coarse, so they are trusted only after they have stayed the same for a while. Some file systems keep
+ * none for folders, so a listing is due every minute in any case. A simulated file system is always listed.
  */
 #ifndef ARCHIVE_FORMAT_FOLDER_WATCH_H
 #define ARCHIVE_FORMAT_FOLDER_WATCH_H
 
 #include "fs/fs.h"
 
-/* Zeros make the next listing due. */
+/* A zeroed watch makes the next listing due. */
 struct folder_watch {
     uint32_t stamp;
     int64_t changed_at, listed_at; /* monotonic */
 };
 
-/* Adds a folder, which may be missing, to a stamp that began as 0. */
+/* Hashes a folder's timestamps into `stamp`, which starts as 0. The folder may be missing. */
 uint32_t folder_watch_stamp(struct fs *fs, const char *path, uint32_t stamp);
 /* Whether the folders of this stamp must be listed now. If that fails, set the watch to zeros. */
 bool folder_watch_is_due(struct folder_watch *watch, uint32_t stamp, int64_t clock);

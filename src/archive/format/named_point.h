@@ -1,8 +1,8 @@
-/* named_point: named points, such as "before-upgrade".
+/* named_point: restore points that the operator has named with `etcdutl snapshot keep`, such as "before-upgrade".
  *
  *     DIR/kept/NAME-REVISION-TIME.db
  *
- * Each is a snapshot file of its own. So it holds back no changes, no retention touches it, and any etcd can restore it.
+ * Each is a complete snapshot file. So it needs no change files, retention never removes it, and any etcd can restore it.
  */
 #ifndef ARCHIVE_FORMAT_NAMED_POINT_H
 #define ARCHIVE_FORMAT_NAMED_POINT_H
@@ -17,10 +17,10 @@ struct named_point {
     int64_t revision, time;
 };
 
-/* Results lie in `arena`. A directory without the folder has none. */
+/* Lists the named points, in `arena`. A missing folder "kept" is no error. */
 struct error *named_point_list(struct fs *fs, const char *directory, struct arena *arena,
                                struct named_point **all, size_t *count) __attribute__((warn_unused_result));
-/* ERROR_INVALID, or ERROR_EXISTS if it is taken. */
+/* Returns ERROR_INVALID for a malformed name, and ERROR_EXISTS for one that is taken. */
 struct error *named_point_check_name(struct fs *fs, const char *directory, const char *name)
     __attribute__((warn_unused_result));
 /* Copies the database, and sets point->path. */

@@ -24,6 +24,7 @@ bool point_parse(const char *text, struct archive_point *point)
     } parts[] = {{16, 8, UINT64_MAX}, {10, 1, INT64_MAX}, {10, 1, UINT64_MAX}, {16, 8, UINT32_MAX}};
     uint64_t numbers[4] = {0};
     size_t count = 0;
+
     for (char *end;; text = end + 1) {
         if (count == 4 || !isxdigit((unsigned char)*text)) return false;
         errno = 0;
@@ -34,6 +35,7 @@ bool point_parse(const char *text, struct archive_point *point)
         if (*end == '\0') break;
         if (*end != '-') return false;
     }
+
     if (count < 3 || numbers[1] == 0) return false;
     *point = (struct archive_point){numbers[0],
                                     {(int64_t)numbers[1], numbers[2]},

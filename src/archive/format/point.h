@@ -13,14 +13,14 @@ struct archive_point {
     uint64_t series;
     struct changes_position position; /* revision 0: there is no point */
     bool has_check;
-    uint32_t check; /* rows_sums.whole */
+    uint32_t check; /* the hash of the state: rows_sums.whole */
 };
 
 struct point_text {
     char text[72];
 };
 struct point_text point_text(struct archive_point point);
-/* The check may be left out. */
+/* Parses the form that point_text writes. The CHECK part is optional. */
 bool point_parse(const char *text, struct archive_point *point);
 
 #endif

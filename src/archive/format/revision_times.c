@@ -11,7 +11,7 @@
 
 #define FORMAT "times 1\n"
 
-/* Periods are joined up to these lengths: at once, and in the file. */
+/* Neighbouring periods are merged up to these lengths, in memory and in the file. */
 #define JOINED_IN_MEMORY (50 * MICROSECOND)
 #define JOINED_IN_FILE   (10 * MILLISECOND)
 
@@ -76,8 +76,8 @@ void revision_times_add(struct revision_times *times, struct revision_period per
     if (period.revision > revision_times_newest(times)) append(times, period);
 }
 
-/* If a revision has a time after `since`, all those become one period that ends now. */
-static bool blur(struct revision_times *times, int64_t since, int64_t now)
+/* Merges all periods after `since` into one that ends now. Returns false if there are none. */
+static bool merge_since(struct revision_times *times, int64_t since, int64_t now)
 {
     if (times->count == 0 || times->periods[times->count - 1].latest < since) return false;
     append(times, (struct revision_period){revision_times_newest(times), since - 1, now});
@@ -91,13 +91,13 @@ bool revision_times_read_clock(struct revision_times *times, int64_t now)
     if (before - now > JUMP_MIN) {
         times->set_back_from = before;
         times->set_back_to = now;
-        return blur(times, now, now);
+        return merge_since(times, now, now);
     }
     bool jumps_past = now - before > JUMP_MIN && before < times->set_back_from && times->set_back_from <= now;
-    return jumps_past && blur(times, times->set_back_to, now);
+    return jumps_past && merge_since(times, times->set_back_to, now);
 }
 
-/* ---- asking ---- */
+/* ---- lookups ---- */
 
 /* The first period that has a later revision, or ends at a later time. */
 static size_t first_after(const struct revision_times *times, bool is_time, int64_t value)

@@ -25,8 +25,8 @@
 enum {
     REVISION_TIMES_MAX = 65536,
     REVISION_TIMES_RECORD_SIZE = 28,
-    REVISION_TIMES_FILE_SIZE =
-        2 * REVISION_TIMES_MAX * REVISION_TIMES_RECORD_SIZE, /* a larger one is written anew */
+    /* A larger file is rewritten. */
+    REVISION_TIMES_FILE_SIZE = 2 * REVISION_TIMES_MAX * REVISION_TIMES_RECORD_SIZE,
 };
 
 /* Times are nanoseconds since 1970. */
@@ -41,12 +41,12 @@ struct revision_times {
     struct revision_period *periods;
     size_t count, capacity;
     int64_t known_until;                /* the cluster has made no further revision before this time */
-    int64_t reading;                    /* the last of the clock */
-    int64_t set_back_from, set_back_to; /* its last step back */
+    int64_t reading;                    /* the last reading of the wall clock */
+    int64_t set_back_from, set_back_to; /* the clock's last step backwards */
 };
 
 void revision_times_deinit(struct revision_times *times);
-/* 0 if it is empty. */
+/* Returns the newest revision in the map, or 0 if it is empty. */
 int64_t revision_times_newest(const struct revision_times *times);
 /* Call it with each reading of the clock, at least once a second. Returns whether periods have changed. */
 bool revision_times_read_clock(struct revision_times *times, int64_t now);
@@ -70,7 +70,7 @@ void revision_times_write(const struct revision_times *times, int64_t revision, 
 /* Reads into an empty map as far as the file is intact; nothing if it is that of another cluster. With
  * `cluster` 0, it may be of any. */
 void revision_times_read(struct revision_times *times, uint64_t cluster, struct bytes file);
-/* The same from the disk. A file that cannot be read leaves the map empty. */
+/* Reads the file at `path` with revision_times_read. An unreadable file leaves the map empty. */
 void revision_times_load(struct revision_times *times, uint64_t cluster, struct fs *fs, const char *path);
 
 #endif

@@ -24,7 +24,7 @@ static struct error *seek(const struct backend_reader *reader, int64_t revision,
     return bolt_cursor_seek(cursor, mvcc_row_key_bytes(&key));
 }
 
-/* 0 if there is no row. */
+/* Returns the revision of the cursor's row, or 0 if there is no row. */
 static int64_t revision_at(const struct bolt_cursor *cursor)
 {
     struct mvcc_revision revision = {0};
@@ -180,6 +180,7 @@ struct error *rows_read_sums(const struct backend_reader *reader, struct rows_su
     *sums = (struct rows_sums){0};
     bolt_cursor_init(&cursor, &root);
     TRY(bolt_cursor_first(&cursor));
+
     while (cursor.valid) {
         bucket.rows = 0;
         if (!is_named(cursor.key, BUCKET_KEY)) {
@@ -189,6 +190,7 @@ struct error *rows_read_sums(const struct backend_reader *reader, struct rows_su
         keys -= bucket.rows + bolt_salvage_bucket_checksum(cursor.key);
         TRY(bolt_cursor_next(&cursor));
     }
+
     if (!has_sum) {
         TRY(sum_bucket(reader, bytes_from_string(backend_bucket_name(BUCKET_KEY)), &bucket));
         keys = bucket.rows;

@@ -1,11 +1,14 @@
-/* rows: reads from a database what the archive needs: where it stands, its hash, and the changes that a writer has missed. */
+/* rows: reads what the archive needs from a database: its position, its hashes, and changes that a writer has missed.
+ *
+ * It reads bolt's rows directly, without the key index, so it works on snapshot files as well as on a running member.
+ */
 #ifndef ARCHIVE_FORMAT_ROWS_H
 #define ARCHIVE_FORMAT_ROWS_H
 
 #include "archive/format/changes.h"
 #include "fs/fs.h"
 
-/* The mark of the state, without a time, and the revision up to which its history may be gone; 0: none is. */
+/* Reads the database's position and digest into *mark, and its compacted revision into *compacted (0: none). */
 struct error *rows_read_mark(const struct backend_reader *reader, struct changes_mark *mark,
                              int64_t *compacted) __attribute__((warn_unused_result));
 struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
@@ -25,10 +28,10 @@ struct error *rows_read_digest(const struct backend_reader *reader, int64_t revi
 /* Hashes of a state. They take time only for leases and users, because bolt keeps a sum of all rows. Neither covers
  * the list of members. */
 struct rows_sums {
-    uint32_t shared; /* of what all members have alike: not passwords, or the time that a lease has left */
+    uint32_t shared; /* covers what is equal on all members: no passwords or remaining TTLs */
     uint32_t whole;
     uint64_t leases, users;
-    bool is_compacting; /* so the sums will change without an entry */
+    bool is_compacting; /* a compaction is running, so the sums will still change */
 };
 struct error *rows_read_sums(const struct backend_reader *reader, struct rows_sums *sums)
     __attribute__((warn_unused_result));

@@ -80,7 +80,7 @@ static bool has_suffix(const char *name, const char *suffix)
     return strlen(name) >= strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
 }
 
-/* Before there was a steady clock, names had only the time. */
+/* Parses the name of a base or a change file. Names in format 1 have no steady time, so the wall time stands in. */
 static bool parse_file(const char *at, struct series_file *file)
 {
     *file = (struct series_file){.end = SERIES_NO_LIMIT, .end_steady = INT64_MAX};
@@ -160,7 +160,7 @@ static bool are_twins(const struct series_file *a, const struct series_file *b)
     return a->writer == b->writer && series_compare(a->position, a->steady, b->position, b->steady) == 0;
 }
 
-/* Of twins, the finished one comes first. */
+/* Orders files by their start. The finished copy of an open file, its twin, comes before it. */
 static int compare_files(const void *first, const void *second)
 {
     const struct series_file *a = first, *b = second;
@@ -169,7 +169,7 @@ static int compare_files(const void *first, const void *second)
     return order != 0 ? order : (int)b->kind - (int)a->kind;
 }
 
-/* A writer begins its next file where the series ends. */
+/* An open file cannot reach beyond the start of its writer's next file. */
 static void bound_open_files(struct archive_series *series)
 {
     for (struct series_file *file = series->changes, *end = file + series->change_count; file < end; file++) {
@@ -189,6 +189,7 @@ struct error *series_list_files(struct fs *fs, struct arena *arena, struct archi
     series->bases = arena_alloc(arena, (count + 1) * sizeof(*series->bases));
     series->changes = arena_alloc(arena, (count + 1) * sizeof(*series->changes));
     series->links = arena_alloc(arena, (count + 1) * sizeof(*series->links));
+
     for (size_t i = 0; i < count; i++) {
         struct series_file file;
         const char *path = arena_printf(arena, "%s/%s", series->path, names[i]);
@@ -200,6 +201,7 @@ struct error *series_list_files(struct fs *fs, struct arena *arena, struct archi
                                    : &series->changes[series->change_count++]) = file;
     }
     fs_names_free(names, count);
+
     qsort(series->changes, series->change_count, sizeof(*series->changes), compare_files);
     bound_open_files(series);
     const struct series_file *first = series->changes;
@@ -262,7 +264,8 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
     return sum;
 }
 
-/* bolt adds to the name while it creates a file. Not every file system has locks. */
+/* The name may go on after ".part", because bolt adds a suffix while it creates a file. A locked file is in use, but not
+ * every file system has locks. */
 void series_remove_parts(struct fs *fs, const struct archive_series *series)
 {
     char **names;
@@ -374,7 +377,7 @@ struct error *series_read_content(struct fs *fs, const struct series_file *file,
     return error;
 }
 
-/* Takes over `error`, which says that the open file is gone. */
+/* Reads the finished copy of an open file that is gone. Takes over `error`, and returns it if there is no such copy. */
 static struct error *read_twin(struct fs *fs, const struct series_file *file, struct buf *content,
                                struct error *error)
 {

@@ -1,31 +1,34 @@
-/* series: the folders and files of a continuous archive, and how to read them. Begin here to learn the archive.
+/* series: the folders and files of the continuous archive, and how to read them. Begin here to learn the archive.
+ *
+ * The archive records every change of a cluster, so that any moment can be restored. Its code follows the steps: write/
+ * records changes, retain/ removes old ones, ship/ copies files off the host, and restore/ builds a database.
  *
  *     DIR/                                          --backup-dir, or that of `etcdctl backup follow`
  *       etcd-20260102T030405Z.db                    full backups (member/backup.h)
  *       kept/                                       named points (named_point.h)
- *       .shipped/                                   what has left the host (shipping.h)
+ *       .shipped/                                   which files have left the host (ship/shipping.h)
  *       archive/
  *         20260102T030405Z-CLUSTER-ID/              a series; with "-api" at the end if a client writes it
- *           POSITION-TIME-STEADY.db                 a base: a snapshot file of that position
- *           POSITION-STEADY-WRITER.changes          an open file: what happened after that position (changes.h)
- *           POSITION-STEADY-WRITER-POSITION-STEADY.changes.zst      a finished one, with its end; compressed
- *           after-ID-STEADY[-other]                 when this series began, that one had come so far
- *           restored-as-CLUSTER-STEADY              that cluster has taken its place (replaced_cluster.h)
- *           NUMBER.part                             a file that is being made
+ *           POSITION-TIME-STEADY.db                 a *base*: a snapshot file of that position
+ *           POSITION-STEADY-WRITER.changes          an *open* file: the changes after that position (changes.h)
+ *           POSITION-STEADY-WRITER-POSITION-STEADY.changes.zst      a *finished* file, with its end; compressed
+ *           after-ID-STEADY[-other]                 a *link*: how far series ID had come when this one began
+ *           restored-as-CLUSTER-STEADY              that cluster has replaced this one (retain/replaced_cluster.h)
+ *           NUMBER.part                             a temporary file
  *
- * A *series* is one history of one cluster, without a gap: its first base and its changes give every state since.
- * Later bases only shorten the replay, and let older files go. A writer that cannot prove that it continues a
- * series begins a new one: after changes were lost, a restore or an offline edit. So a *gap* is the time between two
- * series, and files of different series are never combined. One that begins with its cluster needs no file for its
- * first base.
+ * A *series* is one history of one cluster, without a gap: its first base and its changes give every state since. Later
+ * bases only shorten the replay, and allow older files to be removed. A writer that cannot prove that it continues a
+ * series begins a new one: after lost changes, a restore or an offline edit. So a *gap* is the time between two series,
+ * and files of different series are never combined. A series that begins with its cluster needs no file for its first
+ * base.
  *
- * No order depends on a calendar. Positions come from the log, the steady clock from the series (changes_mark), and a
- * new series gets a later name than those beside it, whatever the time is.
+ * No order depends on the wall clock. A POSITION is a revision and a raft index. STEADY is a reading of the series' own
+ * clock, which never jumps (changes_mark). A new series gets a later name than those beside it, whatever the time is.
  *
- * Each writer has files of its own, and begins one only at a position that the series has reached. Writers need no
- * locks: if two write at once, their files overlap, and readers skip what they have seen. Only an open file ever
- * changes, and its writer does not rely on it (writer.h). So directories can be copied into each other at any time.
- * Files with other names are never touched.
+ * Each writer has its own files, and begins one only at a position that the series has reached. Writers need no locks: if
+ * two write at once, their files overlap, and readers skip what they have seen. Only an open file ever changes, and its
+ * writer has a copy in memory (writer.h). So directories can be copied into each other at any time. Files with other
+ * names are never touched.
  */
 #ifndef ARCHIVE_FORMAT_SERIES_H
 #define ARCHIVE_FORMAT_SERIES_H
@@ -39,21 +42,21 @@
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})
 
-/* The content of a finished file, which a small file must not be able to exceed. */
+/* The limit of a finished file's uncompressed size, so that a small file cannot exhaust the memory. */
 enum { SERIES_FINISHED_MAX = 255 << 20 };
 
 enum series_kind { SERIES_BASE, SERIES_OPEN, SERIES_FINISHED };
 
 struct series_file {
-    const char *path; /* NULL: the empty base */
+    const char *path; /* NULL: the base is the empty database of a new cluster */
     enum series_kind kind;
     struct changes_position position;
     int64_t steady;
-    int64_t time;        /* of a base: all changes in it had happened by then */
-    uint64_t writer;     /* of changes */
-    uint32_t digest;     /* of a snapshot file outside a series (changes.h) */
-    bool is_full_backup; /* that stands in for a base (backup_base.h) */
-    /* Of a finished file. An open one does not reach beyond `end`, and its `end_steady` is INT64_MAX. */
+    int64_t time;        /* for a base: all its changes had happened by this time */
+    uint64_t writer;     /* for a change file: the id of its writer */
+    uint32_t digest;     /* for a snapshot outside a series: its digest (changes.h) */
+    bool is_full_backup; /* a full backup serves as this base (backup_base.h) */
+    /* Where a finished file ends. For an open file, `end` is an upper bound, and `end_steady` is INT64_MAX. */
     struct changes_position end;
     int64_t end_steady;
 };
@@ -62,7 +65,7 @@ struct series_link {
     const char *path;
     uint64_t id;
     int64_t steady;
-    bool is_other_history; /* as far as the writer knew */
+    bool is_other_history; /* the writer knew that the cluster does not continue that series */
 };
 
 struct archive_series {
@@ -70,14 +73,14 @@ struct archive_series {
     int64_t created;
     uint64_t cluster, id;
     bool is_from_api;
-    bool is_abandoned; /* it is a branch that fork.h has split off */
+    bool is_abandoned; /* this is the older branch of a forked series (restore/fork.h) */
                        /* Set by series_list_files; files are in the order of their positions. */
     struct series_file *bases, *changes;
     struct series_link *links;
     size_t base_count, change_count, link_count;
 };
 
-/* For points. Writers choose odd ids. */
+/* The id by which restore points name the series. Writers choose odd ids, so an abandoned branch gets the next even one. */
 static inline uint64_t series_point_id(const struct archive_series *series)
 {
     return series->id + series->is_abandoned;
@@ -94,14 +97,14 @@ struct error *series_list_files(struct fs *fs, struct arena *arena, struct archi
 void series_merge(struct archive_series *series, const struct archive_series *copy, struct arena *arena);
 void series_add_base(struct archive_series *series, const struct series_file *base, struct arena *arena);
 
-/* The paths for new ones. */
+/* These build the path of a series, of a file in it, and of a link. */
 const char *series_path(const char *directory, const struct archive_series *series, struct arena *arena);
 const char *series_file_path(const struct archive_series *series, const struct series_file *file,
                              struct arena *arena);
 const char *series_link_path(const struct archive_series *series, const struct series_link *link,
                              struct arena *arena);
 
-/* The bytes in these files. One that cannot be opened counts as empty. */
+/* Returns the total size of these files. A file that cannot be opened counts as empty. */
 uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count);
 /* Removes the temporary files that killed writers have left. */
 void series_remove_parts(struct fs *fs, const struct archive_series *series);
@@ -125,10 +128,10 @@ struct error *series_read_file(struct fs *fs, const struct archive_series *serie
 /* Reads a whole change file, only to find damage. */
 struct error *series_check_file(struct fs *fs, const struct archive_series *series,
                                 const struct series_file *file) __attribute__((warn_unused_result));
-/* Appends its bytes from `offset` on, uncompressed. ERROR_TORN: it has fewer. */
+/* Appends a change file's uncompressed bytes from `offset` on. ERROR_TORN: the file is shorter than `offset`. */
 struct error *series_read_content(struct fs *fs, const struct series_file *file, uint64_t offset,
                                   struct buf *content) __attribute__((warn_unused_result));
-/* What a finished file with this content holds. */
+/* Appends the compressed form of `content`, as a finished file stores it. */
 void series_compress(struct bytes content, struct buf *out);
 
 /* The last mark of a file. Begin with zeros; later calls read only what is new. Damage ends the file. */

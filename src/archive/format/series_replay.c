@@ -8,7 +8,7 @@
 struct reading {
     struct series_replay *replay;
     const struct series_file *file;
-    const char *flaw; /* of an entry, although the checksum of its block is right; NULL: none */
+    const char *flaw; /* what is wrong in a block whose checksum is right, or NULL */
 };
 
 static void advance(struct series_replay *replay, struct changes_position position, int64_t time)
@@ -32,7 +32,7 @@ static bool is_same_history(struct reading *reading, int64_t revision, uint32_t 
     const struct changes_mark *at = &reading->replay->at;
     if (revision != at->position.revision || !changes_digests_differ(digest, at->digest)) return true;
     reading->flaw = "it has a different history from the other files in its directory";
-    reading->replay->stranger = reading->file->path;
+    reading->replay->foreign_file = reading->file->path;
     return false;
 }
 
@@ -97,21 +97,22 @@ static struct error *read_file(struct series_replay *replay, const struct series
 static void begin(struct series_replay *replay, const struct series_file *base)
 {
     struct changes_mark own = {0};
-    if (base->path != NULL)
-        error_free(rows_read_file_mark(replay->fs, base->path, &own)); /* a restore names damage */
+    /* The restore reports a damaged base. */
+    if (base->path != NULL) error_free(rows_read_file_mark(replay->fs, base->path, &own));
     replay->at = (struct changes_mark){base->position, base->time, own.digest, .steady = base->steady};
     replay->whole = base->position;
     replay->bytes = 0;
     replay->is_stopped = false;
-    replay->stranger = NULL;
+    replay->foreign_file = NULL;
 }
 
 struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
 {
     assert(base->kind == SERIES_BASE);
     const struct archive_series *series = replay->series;
-    struct error *damage = NULL; /* it does not matter if another file leads on */
+    struct error *damage = NULL; /* dropped if another file covers the same changes */
     begin(replay, base);
+
     for (size_t i = 0; i < series->change_count && !replay->is_stopped; i++) {
         const struct series_file *file = &series->changes[i];
         struct changes_mark before = replay->at;

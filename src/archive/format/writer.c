@@ -15,23 +15,23 @@
 #define ORPHAN_AFTER (3 * SECOND)
 
 enum {
-    FILE_SIZE_MAX = 16 << 20, /* writer and readers hold a file in memory */
-    OPEN_FILES_READ = 16,     /* an earlier release finished none; of the older ones, the names must do */
+    FILE_SIZE_MAX = 16 << 20, /* writers and readers hold a whole file in memory */
+    OPEN_FILES_READ = 16,     /* format 1 left all files open; older ones are judged by their names */
     LINKS_MAX = 8,
-    FORMER_FILES_MAX = 16, /* at a time */
+    FORMER_FILES_MAX = 16, /* the files of an earlier series that one call finishes */
 };
 
 struct writer_known {
-    struct series_file file; /* without the path */
+    struct series_file file; /* its `path` must not be used */
     struct series_end end;
 };
 
 struct writer_file {
-    struct series_file file; /* without the path */
+    struct series_file file; /* its `path` is not set */
     struct fs_file *handle;
     struct buf content;
     struct series_end end;
-    int64_t changed_at; /* steady: it got its first entry; 0: it has none */
+    int64_t changed_at; /* the steady time of the file's first entry; 0: none yet */
 };
 
 static struct writer *writer_new(const struct writer_config *config, const struct archive_series *series,
@@ -118,7 +118,7 @@ static struct error *write_whole(struct writer *writer, const char *path, struct
     return error != NULL ? error : fs_sync_directory(fs, writer->series.path);
 }
 
-/* Whoever finishes the same content arrives at the same name. */
+/* Replaces an open file by a compressed one. The name follows from the content, so two writers may both do this. */
 static struct error *finish(struct writer *writer, const struct series_file *open, struct bytes content,
                             const struct changes_mark *end)
 {
@@ -147,7 +147,7 @@ struct error *writer_finish(struct writer *writer)
     return NULL;
 }
 
-/* A file that is intact can be finished later, as an orphan. */
+/* Finishes the open file. If that fails, the file stays behind, and is finished later as an orphan. */
 static void finish_or_leave(struct writer *writer)
 {
     error_free(writer_finish(writer));
@@ -211,7 +211,8 @@ struct error *writer_finish_orphan(struct writer *writer)
 
 /* ---- the tail ---- */
 
-/* A copy can only be shorter than the file, or as long until the next block. */
+/* Whether the open file on disk is still ours. The size tells: a copy put in its place is shorter, at the latest after
+ * the next block. */
 static bool is_in_place(struct writer *writer)
 {
     struct series_file file = writer->open->file;
@@ -224,7 +225,7 @@ size_t writer_block_size(const struct writer *writer)
     return writer->file_size < FILE_SIZE_MAX ? writer->file_size : FILE_SIZE_MAX;
 }
 
-static bool is_ripe(const struct writer *writer)
+static bool is_due_to_finish(const struct writer *writer)
 {
     const struct writer_file *open = writer->open;
     return open->content.size >= writer_block_size(writer) ||
@@ -233,7 +234,7 @@ static bool is_ripe(const struct writer *writer)
             writer->steady - open->changed_at >= writer->config.file_age);
 }
 
-/* Gives the newest open files their true ends. */
+/* Reads where the newest open files end, which their names do not say. */
 static struct error *read_open_files(struct writer *writer, struct writer_known *known, size_t *count)
 {
     for (size_t i = writer->series.change_count; i-- > 0 && *count < OPEN_FILES_READ;) {
@@ -297,7 +298,7 @@ static struct error *update_listing(struct writer *writer)
 {
     struct fs *fs = writer->config.fs;
     if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
-    if (writer->open != NULL && is_ripe(writer)) finish_or_leave(writer);
+    if (writer->open != NULL && is_due_to_finish(writer)) finish_or_leave(writer);
     if (!folder_watch_is_due(&writer->watch, folder_watch_stamp(fs, writer->series.path, 0), writer->clock) &&
         !has_lost_file(writer))
         return NULL;
@@ -337,7 +338,8 @@ static struct error *open_file(struct writer *writer, int64_t steady)
                    &open->handle);
 }
 
-/* A mere time may be lost. A position may not, because the next file can begin there. */
+/* Writes the open file from `offset` on. A block that moves the position is synced, because the next file may begin
+ * there. One that only records a time may be lost. */
 static struct error *write_from(struct writer *writer, size_t offset, bool moves)
 {
     assert(writer->open->handle != NULL && offset < writer->open->content.size);
@@ -347,8 +349,8 @@ static struct error *write_from(struct writer *writer, size_t offset, bool moves
     return offset == 0 ? fs_sync_directory(writer->config.fs, writer->series.path) : NULL;
 }
 
-/* After a failed sync the block can be read, but may not be on the disk. */
-static void take_back(struct writer *writer, size_t offset, const struct series_end *before)
+/* Undoes a failed append. After a failed sync, the block could be read although it may not be on the disk. */
+static void undo_append(struct writer *writer, size_t offset, const struct series_end *before)
 {
     assert(offset == 0 || offset == before->at.offset);
     struct writer_file *open = writer->open;
@@ -379,9 +381,10 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
 {
     if (entries.size > UINT32_MAX) return error_new(ERROR_LIMIT, "a single change is larger than 4 GiB");
     if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
-    if (writer->open != NULL &&
-        (is_ripe(writer) || changes_compare(writer->open->end.mark.position, writer->tail.position) != 0))
+    if (writer->open != NULL && (is_due_to_finish(writer) || changes_compare(writer->open->end.mark.position,
+                                                                             writer->tail.position) != 0))
         finish_or_leave(writer);
+
     const struct changes_mark mark = stamp(writer, *unstamped);
     size_t offset = writer->open == NULL ? 0 : writer->open->content.size;
     struct error *error = offset == 0 ? open_file(writer, mark.steady) : NULL;
@@ -392,9 +395,10 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     if (error == NULL)
         error = write_from(writer, offset, changes_compare(mark.position, writer->tail.position) != 0);
     if (error != NULL) {
-        take_back(writer, offset, &before);
+        undo_append(writer, offset, &before);
         return error;
     }
+
     if (open->changed_at == 0 && entries.size > 0) open->changed_at = mark.steady;
     writer->written += open->content.size - offset;
     writer->tail = open->end.mark = mark;
@@ -505,7 +509,7 @@ struct error *writer_create(const struct writer_config *config, uint32_t id, con
 
 struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
 {
-    /* So that it can go with its generation. */
+    /* End the change file here, so that retention can remove it together with the previous base. */
     if (writer->series.base_count > 0) finish_or_leave(writer);
     series_remove_parts(writer->config.fs, &writer->series);
     writer->part = arena_printf(writer->arena, "%s", writer_part_path(writer));
@@ -527,7 +531,7 @@ static struct error *name_base(struct writer *writer, struct changes_mark *mark)
     if (series->change_count > 0 && found.position.revision < series->changes[0].position.revision)
         return error_new(ERROR_UNAVAILABLE, "the snapshot is from a member that lags behind");
     TRY(fs_open(fs, writer->part, FS_READ, &file));
-    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* it must not push the database out of the cache */
+    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* keep the page cache for the database */
     error_free(fs_file_close(file));
     const struct series_file base = {.position = mark->position, .steady = mark->steady, .time = mark->time};
     expire_listing(writer);

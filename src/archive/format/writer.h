@@ -1,11 +1,12 @@
-/* writer: adds changes and bases to a series (series.h), and follows what other writers add to it.
+/* writer: appends changes and base snapshots to one series of the archive (series.h), and tracks the series' end, its
+ * *tail*, which other writers may move, too.
  *
- * It has at most one open file, and keeps that in memory, too. From there it *finishes* the file: when it is large or
- * old, and at once if somebody has replaced, shortened or removed it. So nothing that happens to an open file loses a
- * change while its writer lives.
+ * A writer has at most one open change file, and keeps a copy in memory. It *finishes* the file by writing that copy
+ * compressed: when the file is large or old, and at once if somebody has replaced, shortened or removed it. So no damage
+ * to an open file loses a change while its writer lives.
  *
- * It decides nothing else: member_archive.h and follow.h do. One thread uses a writer. Any call may take as long as the
- * directory does. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.
+ * write/member_archive.h and write/follow.h decide what to write. One thread uses a writer, and any call may block in the
+ * directory. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.
  */
 #ifndef ARCHIVE_FORMAT_WRITER_H
 #define ARCHIVE_FORMAT_WRITER_H
@@ -17,11 +18,11 @@ struct writer_config {
     struct fs *fs;
     const char *directory; /* borrowed */
     uint64_t cluster;
-    uint64_t id; /* of the writer; no two that run at once may have the same */
+    uint64_t id; /* unique among the writers that run at once */
     bool is_from_api;
-    bool has_other_history; /* the cluster is known to have another than the series before a new one */
+    bool has_other_history; /* the cluster is known not to continue the previous series */
     int64_t file_age;       /* a file is finished so long after its first change; 0: after ten minutes */
-    /* The members whose place a restore gave to this cluster (replaced_cluster.h); borrowed. */
+    /* The ids of the members that a restore has replaced by this cluster (replaced_cluster.h); borrowed. */
     const uint64_t *replaced;
     size_t replaced_count;
 };
@@ -30,27 +31,27 @@ struct writer {
     struct writer_config config;
     struct archive_series series; /* with its files, as of the last writer_refresh */
     struct changes_mark tail;     /* how far the series reaches */
-    bool has_tail;                /* this writer has written it; of several, the one with the lowest id */
-    bool is_tail_torn; /* unreadable bytes follow it, as after a power failure, until the next block */
-    int64_t steady;    /* the series' clock, as of the last writer_refresh */
-    uint64_t written;  /* bytes so far */
+    bool has_tail;                /* this writer wrote the tail; on a tie, the lowest id counts */
+    bool is_tail_torn;            /* unreadable bytes follow the tail, as after a power failure */
+    int64_t steady;               /* the series' clock, as of the last writer_refresh */
+    uint64_t written;             /* the bytes appended so far */
     /* The owner may set these. */
-    struct changes_checksum checksum; /* it goes into the marks once they have reached it */
+    struct changes_checksum checksum; /* recorded in the marks once they reach its position */
     uint64_t file_size;               /* a file is finished at this size, or at 16 MiB */
     /* These are private. */
     struct arena *arena, *listing;
-    struct arena *scratch; /* until the next writer_refresh */
+    struct arena *scratch; /* reset by each writer_refresh */
     struct folder_watch watch;
     int64_t clock;
     struct writer_known *known; /* the ends of the open files */
     size_t known_count;
-    struct writer_file *open; /* NULL: the next block begins a new one */
-    const char *part;         /* of the base that is being written */
-    struct buf
-        spare; /* the memory of the last file, if that was large: fresh pages cost more than compressing */
+    struct writer_file *open; /* NULL: the next block begins a new file */
+    const char *part;         /* the temporary path of the base that is being written */
+    /* The buffer of the last large file, for reuse: fresh pages cost more than compressing. */
+    struct buf spare;
 };
 
-/* Both need writer_free after success. `series` is copied. `id` must be random, and `start` is the state
+/* Both need writer_free after success. `series` is copied. `id` must be random and odd, and `start` is the state
  * before the first change. The series can be restored once it has a base. */
 struct error *writer_open(const struct writer_config *config, const struct archive_series *series,
                           int64_t clock, struct writer **writer) __attribute__((warn_unused_result));
@@ -67,7 +68,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     __attribute__((warn_unused_result));
 /* How many bytes of entries to append at once, so that a small volume can take them. */
 size_t writer_block_size(const struct writer *writer);
-/* Finishes its open file now. */
+/* Finishes the writer's open file now. */
 struct error *writer_finish(struct writer *writer) __attribute__((warn_unused_result));
 /* Finishes one open file that nobody writes any more, if there is one. Call it after writer_refresh. */
 struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_unused_result));

@@ -9,9 +9,9 @@
 
 enum { FORKS_MAX = 8 };
 
-/* What a file says. A damaged one says less. */
+/* What probe_file has read from a change file, up to any damage. */
 struct probe {
-    int64_t revision; /* whose digest is wanted */
+    int64_t revision; /* input: the revision whose digest is wanted */
     uint32_t digest;
     struct changes_mark start, end;
 };

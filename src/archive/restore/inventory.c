@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Retention may be removing a series. */
+/* Adds the series of one directory. One that vanishes meanwhile is skipped, since retention may be running. */
 static struct error *add_series(struct inventory *inventory, const char *directory)
 {
     struct archive_series *all;
@@ -63,7 +63,7 @@ static struct error *find_ends(struct inventory *inventory)
 static struct series_file snapshot_of(const struct inventory *inventory, const char *path, int64_t time)
 {
     struct changes_mark mark = {0};
-    error_free(rows_read_file_mark(inventory->fs, path, &mark)); /* a restore names damage */
+    error_free(rows_read_file_mark(inventory->fs, path, &mark)); /* the restore reports a damaged file */
     return (struct series_file){path, .position = mark.position, .time = time, .digest = mark.digest};
 }
 
@@ -130,7 +130,7 @@ struct error *inventory_read(const struct archive_place *place, struct arena *ar
     return find_ends(inventory);
 }
 
-/* Returns where it was, or SIZE_MAX. */
+/* Removes `file` from the array. Returns its former index, or SIZE_MAX if it was not there. */
 static size_t drop_from(struct series_file *files, size_t *count, const struct series_file *file)
 {
     for (size_t i = 0; i < *count; i++) {

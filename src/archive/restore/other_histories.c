@@ -14,7 +14,7 @@ struct copy {
     struct changes_mark end;
 };
 
-/* The series come first, and of either kind the newest. */
+/* Numbers all copies: first the series, then the full backups, each from newest to oldest. */
 static struct copy copy_at(const struct inventory *inventory, size_t number)
 {
     assert(number < inventory->count + inventory->backup_count);
@@ -51,7 +51,7 @@ static bool follows(const struct inventory *inventory, const struct copy *later,
     return later->began > earlier->end.time;
 }
 
-/* 0: unknown. A compaction may have removed the last row of its own revision. */
+/* Reads the digest of the revision in the mark `job`. A compacted revision has none: its last row may be gone. */
 static struct error *read_digest(const struct backend_reader *reader, void *job)
 {
     struct changes_mark *wanted = job, newest;
@@ -155,7 +155,7 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
     return (to_chosen != UNKNOWN ? to_chosen : to_next) == CONTRADICTS;
 }
 
-/* ---- the whole ---- */
+/* ---- listing the other histories ---- */
 
 /* One line stands for a history, although each member may have a series of it, and many backups. */
 static bool is_listed(const struct inventory *inventory, const struct copy *listed, size_t count,

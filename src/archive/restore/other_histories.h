@@ -1,18 +1,18 @@
-/* other_histories: finds the histories in a store that its newest state does not continue.
+/* other_histories: finds histories in the backups that the newest state does not continue. The code calls them *rivals*.
  *
- * "The newest" is what an operator wants only while there is one history. A member that has lost its volume starts
- * another, empty one, which is newer and soon has more revisions, too. The older history then shows in one of two ways:
- * something later has a lower revision, or it has other data at the same revision.
+ * "The newest state" is what an operator wants only while there is one history. A member that has lost its volume starts
+ * an empty one, which is newer and soon has more revisions, too. The older history shows in one of two ways: a later file
+ * has a lower revision, or different data at the same revision.
  *
- * A restore that has raised the revision ends all earlier histories on purpose, so they are no rivals.
+ * A restore that has raised the revision ends all earlier histories on purpose, so those are not reported.
  */
 #ifndef ARCHIVE_RESTORE_OTHER_HISTORIES_H
 #define ARCHIVE_RESTORE_OTHER_HISTORIES_H
 
 #include "archive/restore/restore_plan.h"
 
-/* Adds them, and a note about each, to a plan. If that is not for the newest state, only the histories count that
- * were lost before its own began. */
+/* Adds each other history to the plan, with a note. Unless the plan is for the newest state, only histories count that
+ * were lost before the plan's own began. */
 void other_histories_find(const struct inventory *inventory, struct restore_plan *plan, bool is_newest);
 
 #endif

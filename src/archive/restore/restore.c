@@ -15,7 +15,7 @@
 enum {
     BATCH_BYTES = 16 << 20,
     COMPACTION_ROWS = 10000,
-    UNKNOWN_TTL = 60, /* seconds, for a lease that came and went unseen */
+    UNKNOWN_TTL = 60, /* seconds, for a lease whose grant the archive has missed */
 };
 
 struct restoring {
@@ -27,9 +27,9 @@ struct restoring {
     struct series_replay replay;
     uint64_t made_leases;
     bool has_shrunk;
-    bool has_checksum;   /* that has not been passed */
-    bool is_settled;     /* nothing was replayed since the keys were last read and compacted */
-    struct error *error; /* of a callback */
+    bool has_checksum;   /* the replay has yet to reach a hash of the cluster */
+    bool is_compacted;   /* nothing was replayed since the keys were last read and compacted */
+    struct error *error; /* set by a callback that cannot return it */
 };
 
 const char *archive_find_note(const struct archive_notes *notes, unsigned kinds)
@@ -47,7 +47,7 @@ static struct error *report(const struct restoring *restoring, enum archive_step
     return error_new(ERROR_CANCELED, "it was canceled");
 }
 
-/* ---- settling and comparing ---- */
+/* ---- compacting, and comparing hashes ---- */
 
 /* A key whose lease is unknown would never expire. */
 static void require_lease(void *context, int64_t lease, struct bytes key)
@@ -118,12 +118,12 @@ static uint64_t count_keys(const struct mvcc_store *store)
 }
 
 /* Reads all keys as a member would, and carries out the compaction. */
-static struct error *settle(struct restoring *restoring)
+static struct error *load_and_compact(struct restoring *restoring)
 {
     const struct mvcc_options options = {.leases = {.context = restoring, .attach = require_lease}};
     const struct archive_series *series = restoring->plan.series;
     struct mvcc_store *store;
-    if (restoring->is_settled) return NULL;
+    if (restoring->is_compacted) return NULL;
     TRY(backend_commit_active(restoring->backend));
     TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
     TRY(mvcc_open(restoring->backend, &options, &store));
@@ -131,7 +131,7 @@ static struct error *settle(struct restoring *restoring)
     restoring->error = NULL;
     if (error == NULL && series != NULL && series->is_from_api) error = compare_hash_kv(restoring, store);
     restoring->has_shrunk = restoring->has_shrunk || mvcc_compacted_rows(store) > 0;
-    restoring->is_settled = true;
+    restoring->is_compacted = true;
     restoring->restored->keys = count_keys(store);
     mvcc_close(store);
     return error;
@@ -147,7 +147,8 @@ static struct error *read_sums(struct restoring *restoring, struct rows_sums *su
     return error;
 }
 
-/* The replay is at a member's checksum, unless a writer has missed the entries around it. */
+/* Compares the data with the hash that a member recorded at this position, unless the writer missed the entries around
+ * it. */
 static struct error *pass_checksum(struct restoring *restoring, struct changes_position at, bool is_missed)
 {
     assert(restoring->has_checksum && !restoring->plan.series->is_from_api);
@@ -156,7 +157,7 @@ static struct error *pass_checksum(struct restoring *restoring, struct changes_p
     if (is_missed || changes_is_partial(at) || at.revision != restoring->plan.at.checksum.position.revision)
         return NULL;
     TRY(read_sums(restoring, &sums));
-    if (sums.is_compacting) TRY(settle(restoring));
+    if (sums.is_compacting) TRY(load_and_compact(restoring));
     if (sums.is_compacting) TRY(read_sums(restoring, &sums));
     compare(restoring, sums.shared);
     return NULL;
@@ -185,7 +186,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
                                   seen = restoring->plan.at.checksum.position;
     if (restoring->has_checksum && changes_compare(entry->position, seen) > 0)
         TRY(pass_checksum(restoring, at, changes_fills_in(entry) && changes_compare(at, seen) < 0));
-    restoring->is_settled = false;
+    restoring->is_compacted = false;
+
     for (struct changes_operation operation; changes_next_operation(&rest, &operation);) {
         if (operation.kind == CHANGES_CLEAR) {
             TRY(member_clear_bucket(backend, operation.bucket));
@@ -199,6 +201,7 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
         }
     }
     restoring->restored->entries++;
+
     /* A batch sorts the rows of leases and users by insertion, so it must not have very many. */
     if (backend_pending_bytes(backend) < BATCH_BYTES &&
         backend_pending_operations(backend) < BATCH_BYTES / 512)
@@ -253,7 +256,7 @@ static struct error *finish(struct restoring *restoring)
     struct archive_restored *restored = restoring->restored;
     struct rows_sums sums;
     if (restoring->has_checksum) TRY(pass_checksum(restoring, plan->at.position, false));
-    TRY(settle(restoring));
+    TRY(load_and_compact(restoring));
     TRY(read_sums(restoring, &sums));
     restored->point.has_check = true;
     restored->point.check = sums.whole;
@@ -266,12 +269,12 @@ static struct error *finish(struct restoring *restoring)
     return NULL;
 }
 
-/* ---- the whole ---- */
+/* ---- running a restore ---- */
 
 /* With a large map, the file would grow in large steps, which a small volume may not have. */
 static const struct backend_options output_options = {.no_sync = true, .initial_map_size = 1 << 15};
 
-/* After ERROR_CORRUPT, another base may do. */
+/* Copies the plan's base snapshot to the output and opens it. After ERROR_CORRUPT, the caller may try another base. */
 static struct error *open_base(struct restoring *restoring)
 {
     assert(restoring->backend == NULL);
@@ -311,7 +314,7 @@ static void describe(const struct restore_plan *plan, struct archive_restored *r
     };
 }
 
-/* Sets *flaw if the base will not do. */
+/* Carries out the plan. Sets *flaw if its base snapshot is damaged. */
 static struct error *attempt(struct restoring *restoring, const char **flaw)
 {
     const struct archive_restore *restore = restoring->restore;
@@ -329,8 +332,8 @@ static struct error *attempt(struct restoring *restoring, const char **flaw)
     return restore->purpose == ARCHIVE_FOR_READING ? NULL : finish(restoring);
 }
 
-/* Hours of changes that were compacted away would otherwise fill the quota of the restored member. */
-static struct error *hand_over(struct restoring *restoring)
+/* Defragments and syncs a database for a member. The space of compacted changes would otherwise count against its quota. */
+static struct error *prepare_for_member(struct restoring *restoring)
 {
     bool is_fatal;
     if (restoring->restore->purpose != ARCHIVE_FOR_MEMBER) return NULL;
@@ -344,7 +347,7 @@ static struct error *run(const struct archive_restore *restore, struct inventory
 {
     const struct archive_point *point = &restore->target.point;
     const char *damage = NULL;
-    struct changes_position wanted = {0}; /* before any base had turned out to be damaged */
+    struct changes_position wanted = {0}; /* the position that the first plan had chosen */
     for (bool has_differed = false;;) {
         struct restoring restoring = {.restore = restore, .arena = inventory->arena, .restored = restored};
         const char *flaw = NULL;
@@ -368,7 +371,7 @@ static struct error *run(const struct archive_restore *restore, struct inventory
             restore_plan_note(&restored->notes, inventory->arena,
                               ARCHIVE_DOUBT_DAMAGE | (is_other_state ? ARCHIVE_DOUBT_CHOICE : 0),
                               "%s, so another base snapshot was used", damage);
-        error = close_backend(&restoring, error != NULL || differs ? error : hand_over(&restoring));
+        error = close_backend(&restoring, error != NULL || differs ? error : prepare_for_member(&restoring));
         if (flaw == NULL && !differs) return error;
         error_free(error);
         has_differed = has_differed || differs;
@@ -443,7 +446,7 @@ struct error *archive_adopt(struct fs *fs, const char *database, struct arena *a
 
     TRY(backend_open(fs, database, &output_options, &restoring.backend));
     struct error *error = finish(&restoring);
-    return close_backend(&restoring, error != NULL ? error : hand_over(&restoring));
+    return close_backend(&restoring, error != NULL ? error : prepare_for_member(&restoring));
 }
 
 struct error *archive_locate(const struct archive_place *place, struct archive_target target,

@@ -1,7 +1,8 @@
-/* restore: makes the database of one point from an archive (series.h), a full backup or a named point.
+/* restore: builds the database of one point in time from an archive (format/series.h), a full backup or a named point.
  *
- * It has the keys, history, leases, users and alarms that the cluster had then. What cannot be had exactly is
- * refused, or said in archive_restored.notes. On its way, it compares the data with the last hash that the cluster had.
+ * It lists the files (inventory.h), chooses a base snapshot (restore_plan.h), copies that and replays the changes. On the
+ * way, it compares the data with the last hash that the cluster recorded. The result has the keys, history, leases, users
+ * and alarms of that time. Whatever cannot be restored exactly is refused, or reported in archive_restored.notes.
  */
 #ifndef ARCHIVE_RESTORE_RESTORE_H
 #define ARCHIVE_RESTORE_RESTORE_H
@@ -10,15 +11,15 @@
 #include "base/arena.h"
 #include "fs/fs.h"
 
-/* Set at most one of the first four. With none, it is the newest point. */
+/* What to restore. Set at most one of the first four fields; with none, the target is the newest point. */
 struct archive_target {
-    int64_t revision; /* the moment at which it was made */
+    int64_t revision; /* the state just after this revision was made */
     int64_t time;     /* nanoseconds since 1970 */
     struct archive_point point;
-    const char *name;        /* named_point.h */
-    bool stops_at_damage;    /* the last state that can be read will do */
+    const char *name;        /* a named point (named_point.h) */
+    bool stops_at_damage;    /* accept the last state before a damaged file */
     bool leaves_out_backups; /* a newer full backup is only mentioned */
-    bool doubts_history;     /* look for rivals of a time or a revision, too (other_histories.h) */
+    bool doubts_history;     /* report other histories for a time or a revision, too */
 };
 
 /* Directories are read together, such as those of several members. */
@@ -41,7 +42,7 @@ struct archive_progress {
 
 enum archive_purpose {
     ARCHIVE_FOR_MEMBER,
-    ARCHIVE_FOR_TRIAL,   /* the same data, but neither defragmented nor synced */
+    ARCHIVE_FOR_TRIAL,   /* as for a member, but neither defragmented nor synced */
     ARCHIVE_FOR_READING, /* keeps all revisions since its base; there is no check, and nothing is compared */
 };
 
@@ -62,12 +63,12 @@ enum archive_doubt {
         2, /* changes may lie on the wrong side of the time, or there may be a newer point */
     ARCHIVE_DOUBT_CLOCK = 4,  /* the time fits another point, too */
     ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
-    /* Together with one of those, these make restore_checked.h refuse. */
+    /* These two are added to a kind above, and make archive_restore_checked refuse. */
     ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
     ARCHIVE_DOUBT_HASH = 32,
     /* Why there is a choice. */
     ARCHIVE_DOUBT_RIVAL = 64,     /* another history has ended, and nothing shows that this was meant */
-    ARCHIVE_DOUBT_GIVEN_UP = 128, /* a restore has ended it */
+    ARCHIVE_DOUBT_GIVEN_UP = 128, /* a restore has ended the other history */
 };
 
 struct archive_notes {
@@ -76,7 +77,7 @@ struct archive_notes {
     size_t count;
 };
 
-/* The first of one of these kinds, or NULL. */
+/* Returns the first note of any of these kinds, or NULL. */
 const char *archive_find_note(const struct archive_notes *notes, unsigned kinds);
 
 /* Other states that the operator may have meant. */
@@ -96,12 +97,12 @@ struct archive_extent {
 struct archive_restored {
     struct archive_point point;
     int64_t revision;
-    int64_t time;       /* at which the cluster had this state */
-    uint64_t index;     /* of the raft log; 0: unknown */
-    uint32_t digest;    /* of the revision (changes.h); 0: unknown */
-    const char *series; /* its folder; NULL: it is a snapshot file */
+    int64_t time;       /* when the cluster had this state */
+    uint64_t index;     /* the raft index; 0: unknown */
+    uint32_t digest;    /* the revision's digest (changes.h); 0: unknown */
+    const char *series; /* the series' folder; NULL: the source is a snapshot file */
     const char *base;   /* the snapshot file that it was made from; NULL: none was needed */
-    uint64_t entries;   /* replayed */
+    uint64_t entries;   /* how many were replayed */
     uint64_t keys, leases, users;
     int64_t agreed; /* the revision at which it had the cluster's hash; 0: none was compared */
     struct archive_notes notes;
@@ -112,7 +113,7 @@ struct archive_restored {
 /* Whether the directory has series, full backups or named points. */
 bool archive_is_directory(struct fs *fs, const char *path);
 
-/* The revision is 0 if nothing can be read. */
+/* Finds how far the directories reach. The revision is 0 if nothing can be read. */
 struct archive_extent archive_measure(const struct archive_place *place);
 
 /* The point that archive_restore would give, without its check, and without writing anything. Errors as below. */

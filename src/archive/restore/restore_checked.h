@@ -1,8 +1,8 @@
-/* restore_checked: a restore for an operator, in which a doubt is a refusal.
+/* restore_checked: a restore that refuses to guess which state the operator means.
  *
- * archive_restore gives the best state that it can, with notes, which suits a reader. A cluster must not start from a
- * state that its operator may not have meant. The refusal lists the states to choose from, with their times and
- * numbers of keys. Naming the point of one is the answer.
+ * archive_restore gives the best state that it can, with notes, which is enough for reading. But a cluster must not start
+ * from a state that its operator may not have meant. So the error here lists the candidates, with their times and numbers
+ * of keys, and the operator chooses one with --point.
  */
 #ifndef ARCHIVE_RESTORE_RESTORE_CHECKED_H
 #define ARCHIVE_RESTORE_RESTORE_CHECKED_H

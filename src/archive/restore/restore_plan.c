@@ -13,7 +13,8 @@
 
 /* Two series whose times of one revision differ by more than this have different histories. */
 #define CLOCK_TOLERANCE MINUTE
-/* A writer that has missed an election is in doubt for a few seconds. The operator may accept that. */
+/* A writer that has missed an election cannot time changes for a few seconds. The operator may accept that much
+ * uncertainty. */
 #define DOUBT_MAX (10 * SECOND)
 
 enum { SERIES_SHOWN = 8 };
@@ -63,7 +64,7 @@ static bool is_newest(struct archive_target target)
 
 struct search {
     struct series_replay replay;
-    struct archive_target target; /* without a time */
+    struct archive_target target; /* a revision or a point, never a time */
     uint64_t entries, made_by;
 };
 
@@ -122,6 +123,7 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     }
     error_free(error);
     if (!is_reached(&search) && !is_newest(target)) return NULL;
+
     plan->series = series;
     plan->base = base;
     plan->at = *at;
@@ -129,11 +131,12 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     plan->bytes = search.replay.bytes;
     plan->entries = search.entries;
     plan->made_by = series->is_from_api ? 0 : search.made_by;
-    if (search.replay.stranger != NULL)
+
+    if (search.replay.foreign_file != NULL)
         DOUBT(inventory, plan, DAMAGE,
               "%s was skipped because it has a different history: two copies of a host have continued this "
               "series",
-              search.replay.stranger);
+              search.replay.foreign_file);
     if (changes_is_partial(at->position))
         DOUBT(
             inventory, plan, REST,
@@ -180,8 +183,8 @@ static struct error *try_revision(const struct inventory *inventory, const struc
 struct scan {
     struct series_replay replay;
     struct timeline timeline;
-    struct error *damage;             /* the last that begins before the time */
-    struct changes_position readable; /* up to that damage */
+    struct error *damage;             /* the last damage that begins before the wanted time */
+    struct changes_position readable; /* the position just before that damage */
 };
 
 static bool scan_entry(void *context, const struct changes_entry *entry)
@@ -197,7 +200,7 @@ static void scan_mark(void *context, const struct changes_mark *mark)
     timeline_take_mark(&((struct scan *)context)->timeline, mark->position, mark->time);
 }
 
-/* No time says which files may be skipped, so all are read. */
+/* Feeds the whole series to the timeline. Clocks may have been wrong, so no file can be skipped by its time. */
 static void scan_series(struct scan *scan)
 {
     struct series_replay *replay = &scan->replay;
@@ -240,7 +243,7 @@ static struct error *refuse_crossings(const struct scan *scan)
     return error;
 }
 
-/* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
+/* Whether `time` is after the series' end only because the writer lags. If another series reaches it, it lies in a gap. */
 static bool is_within_lag(const struct inventory *inventory, const struct archive_series *series, int64_t end,
                           int64_t time)
 {
@@ -280,6 +283,7 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
     const struct timeline_crossing *crossing = timeline_choose(&scan->timeline);
     int64_t time = scan->timeline.time;
     if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan);
+
     plan->is_beyond_end = crossing->after == 0 && crossing->before < time;
     if (crossing->is_lost ||
         (plan->is_beyond_end &&
@@ -289,6 +293,7 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
         scan->damage = NULL;
         return damage;
     }
+
     plan->is_in_doubt =
         crossing->latest != 0 && crossing->earliest < time &&
         !moment_is_precise(crossing->earliest, crossing->latest, inventory_end(inventory, series)->time);
@@ -299,6 +304,7 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
             "%" PRId64 " only at %s: add the directory of another member, or use --rev",
             series->path, moment_text(time).text, crossing->position.revision,
             moment_text(crossing->latest).text);
+
     note_clocks(inventory, scan, crossing, plan);
     TRY(try_position(inventory, series,
                      (struct archive_target){.time = time, .point.position = crossing->position}, plan));
@@ -342,7 +348,7 @@ uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct 
     return plan.base != NULL && plan.at.position.revision == revision ? plan.at.digest : 0;
 }
 
-/* ---- which series ---- */
+/* ---- choosing a series ---- */
 
 int64_t restore_plan_start_time(const struct archive_series *series)
 {
@@ -365,7 +371,8 @@ static bool is_later(const struct inventory *inventory, const struct archive_ser
     return inventory_end(inventory, a)->time > inventory_end(inventory, b)->time;
 }
 
-/* A time in a series is never earlier than the change. So of two that have a time, the further one is right. */
+/* Whether plan `a` beats plan `b`. A change is never recorded with too early a time, so of two series that cover the
+ * target time, the one with the higher revision is right. */
 static bool is_better(const struct inventory *inventory, struct archive_target target,
                       const struct restore_plan *a, const struct restore_plan *b)
 {
@@ -414,7 +421,7 @@ static struct error *refuse_rivals(const struct restore_plan *a, const struct re
     return error;
 }
 
-/* Whether `other`, which has chosen another revision for the time, has the best one's at about that time. */
+/* Whether the clocks of two series agree: `other` must have the revision of `best` at about the same time. */
 static bool confirms(const struct inventory *inventory, int64_t time, const struct restore_plan *best,
                      const struct restore_plan *other)
 {
@@ -448,6 +455,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
                         *best = NULL;
     const struct archive_series *failed = NULL;
     struct error *failure = NULL;
+
     for (size_t i = 0; i < inventory->count; i++) {
         struct error *error = try_series(inventory, &inventory->series[i], target, &plans[i]);
         bool is_kept =
@@ -458,6 +466,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
         if (plans[i].base != NULL && (best == NULL || is_better(inventory, target, &plans[i], best)))
             best = &plans[i];
     }
+
     if (failure != NULL && (best == NULL || (is_newest(target) && hides_failure(inventory, best, failed)))) {
         plan->rivals = plans[failed - inventory->series].rivals;
         if (best != NULL) add_rival(plan, best->series, best->at.position);
@@ -466,6 +475,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
     if (error_is(failure, ERROR_INVALID))
         DOUBT(inventory, best, MOMENT, "the clock of %s was wrong about that time", failed->path);
     error_free(failure);
+
     for (const struct restore_plan *other = plans; best != NULL && other < plans + inventory->count;
          other++) {
         if (other->base == NULL || other == best || has_point(target)) continue;
@@ -483,6 +493,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
                       .text,
                   other->at.position.revision);
     }
+
     if (best == NULL) return NULL;
     *plan = *best;
     plan->rivals.count = 0; /* a later base has led around any damage */
@@ -572,7 +583,7 @@ static struct error *check_rival_backups(const struct inventory *inventory, cons
     return NULL;
 }
 
-/* ---- the whole ---- */
+/* ---- choosing the plan ---- */
 
 static void describe_inventory(struct buf *text, const struct inventory *inventory,
                                struct archive_target target)

@@ -1,7 +1,8 @@
-/* restore_plan: turns a target into a point and a base, by replays that write nothing.
+/* restore_plan: decides how to restore a time, a revision or a point: from which snapshot, and how far to replay.
  *
- * Each series offers what it has for the target. Of two offers, the one whose series succeeds the other's wins. Only
- * without such a link do the calendars decide. Whatever speaks for the loser becomes a note, or a refusal.
+ * Each series of the archive is replayed without writing anything, and yields a candidate. Of two candidates, the one
+ * whose series is linked as the other's successor wins; without a link, the wall clocks decide. Evidence for the loser
+ * becomes a note for the operator, or an error.
  */
 #ifndef ARCHIVE_RESTORE_RESTORE_PLAN_H
 #define ARCHIVE_RESTORE_RESTORE_PLAN_H
@@ -30,7 +31,7 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
 
 /* The time of the oldest state that the series has. */
 int64_t restore_plan_start_time(const struct archive_series *series);
-/* Its digest of this revision; 0: unknown. It takes a replay. */
+/* Replays the series to find the digest of this revision. Returns 0 if it is unknown. */
 uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct archive_series *series,
                                 int64_t revision);
 

@@ -1,8 +1,8 @@
-/* timeline: finds where in the log of a series a clock showed a given time. There is no I/O here.
+/* timeline: finds the position in a series of the archive that belongs to a wall-clock time. It does no I/O.
  *
- * It is fed the times of entries and marks in the order of the log. They need not rise: a clock may be set, and
- * writers may disagree. Each place at which they pass the wanted time is a *crossing*. A sound clock makes one, and
- * close readings on both sides.
+ * The caller feeds it the times of entries and marks in log order. They need not rise, because a clock may be set and
+ * writers may disagree. Each place where they pass the wanted time is a *crossing*. A correct clock gives exactly one,
+ * with close readings on both sides.
  */
 #ifndef ARCHIVE_RESTORE_TIMELINE_H
 #define ARCHIVE_RESTORE_TIMELINE_H
@@ -12,18 +12,18 @@
 enum { TIMELINE_CROSSINGS_MAX = 8 };
 
 struct timeline_crossing {
-    struct changes_position position; /* the state then */
+    struct changes_position position; /* the cluster's state at the wanted time */
     int64_t before, after;            /* the readings on both sides; `after` 0: the series ends first */
     bool is_lost;                     /* the files between the two readings cannot be read */
     /* The next change that matters happened between these two times; `latest` 0: there is none. */
     int64_t earliest, latest;
 };
 
-/* Set `time`, and zeros for the rest. */
+/* Initialize `time` to the wanted time, and the rest to zero. */
 struct timeline {
     int64_t time;
     struct timeline_crossing crossings[TIMELINE_CROSSINGS_MAX];
-    size_t count;     /* may be more than are kept */
+    size_t count;     /* all crossings seen; may exceed the array */
     int64_t set_back; /* the longest step backwards across `time` */
     /* These are private. */
     int64_t last, base;
@@ -38,11 +38,11 @@ void timeline_take_entry(struct timeline *timeline, struct changes_position stat
 void timeline_take_mark(struct timeline *timeline, struct changes_position state, int64_t time);
 void timeline_end(struct timeline *timeline, struct changes_position state);
 
-/* Whether a writer saw its clock pass the time there. */
+/* Whether the readings on both sides are so close that a writer was running at the wanted time. */
 bool timeline_is_close(const struct timeline_crossing *crossing);
 /* Whether a clock went back past the time. A series may begin with entries from just before its first mark. */
 bool timeline_is_ambiguous(const struct timeline *timeline);
-/* The crossing that is meant. NULL if there is none, or if several are as likely. */
+/* Returns the most plausible crossing, or NULL if there is none or several are equally likely. */
 const struct timeline_crossing *timeline_choose(const struct timeline *timeline);
 
 #endif

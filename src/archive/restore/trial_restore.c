@@ -17,7 +17,8 @@ struct trial_restore {
     struct trial_restore_config config;
     struct arena *arena;
     struct error *result;
-    atomic_int state; /* who changes it second frees the trial */
+    /* Both the thread and its owner may change the state. The second to do so frees the trial. */
+    atomic_int state;
 };
 
 static void free_trial(struct trial_restore *trial)

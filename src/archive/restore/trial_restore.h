@@ -1,7 +1,7 @@
-/* trial_restore: proves that the newest point of a series can be restored from its newest base, and has the cluster's hash.
+/* trial_restore: tests in the background that the archive's newest point can be restored, and has the cluster's hash.
  *
- * It restores into a temporary file beside the series, at a low priority. Without room for that, it checks the base as
- * a member would at its start, and reads the changes.
+ * A thread of low priority restores the newest base snapshot and its changes into a temporary file. Without room for that
+ * file, it checks the base as a starting member would, and reads the changes.
  */
 #ifndef ARCHIVE_RESTORE_TRIAL_RESTORE_H
 #define ARCHIVE_RESTORE_TRIAL_RESTORE_H
@@ -10,19 +10,20 @@
 
 struct trial_restore_config {
     struct fs *fs;
-    const char *series;  /* its folder; copied */
-    const char *scratch; /* copied; NULL: there is no room */
-    uint64_t reserve;    /* it does without the file rather than leave fewer bytes free */
-    bool is_inline;      /* it runs within trial_begin, for the simulator */
+    const char *series;  /* the series' folder; copied */
+    const char *scratch; /* the temporary file; copied. NULL: there is no room for one */
+    uint64_t reserve;    /* bytes that must stay free, or the temporary file is given up */
+    bool is_inline;      /* run without a thread, for the simulator */
 };
 
 struct trial_restore;
 
 struct trial_restore *trial_restore_begin(const struct trial_restore_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
-/* If it has ended, frees it and sets *result. ERROR_CORRUPT: the archive has failed. Other errors: the trial has. */
+/* If the trial has ended, frees it, sets *result and returns true. ERROR_CORRUPT means that the archive is damaged; any
+ * other error, that the trial could not be completed. */
 bool trial_restore_take_result(struct trial_restore *trial, struct error **result);
-/* Cancels it, and leaves its thread to itself. Accepts NULL. */
+/* Cancels the trial without waiting for its thread. Accepts NULL. */
 void trial_restore_abandon(struct trial_restore *trial);
 
 #endif

@@ -16,14 +16,14 @@ struct verification {
     const struct archive_progress *progress;
     struct archive_report *report;
     uint64_t done, total; /* bytes */
-    /* Of the series that is being replayed. */
+    /* These describe the series that is being replayed. */
     struct series_replay replay;
-    uint32_t *digests; /* of the newest row in each base */
-    size_t next_base;  /* the first that the replay has not passed */
+    uint32_t *digests; /* the digest of each base */
+    size_t next_base;  /* the first base that the replay has not passed */
     const char *flaw;
 };
 
-/* Takes over the error. Returns false if there is one. A file that retention has removed meanwhile is no problem. */
+/* Records an error as a problem, frees it and returns false. A file that retention has just removed is not recorded. */
 static bool check(struct verification *verification, struct error *error)
 {
     struct archive_report *report = verification->report;
@@ -131,13 +131,14 @@ static size_t find_span(struct verification *verification, const struct archive_
     verification->next_base = first + 1;
     verification->flaw = NULL;
     check(verification, series_replay_run(&verification->replay, base));
-    if (verification->replay.stranger != NULL)
+    if (verification->replay.foreign_file != NULL)
         check(verification,
               error_new(ERROR_CORRUPT, "%s has a different history from the other files in its directory",
-                        verification->replay.stranger));
+                        verification->replay.foreign_file));
     if (verification->flaw != NULL)
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
+
     const struct archive_span span = {
         .folder = series->path,
         .cluster = series->cluster,
@@ -163,7 +164,7 @@ static struct error *check_series(struct verification *verification, struct arch
     return NULL;
 }
 
-/* ---- the whole ---- */
+/* ---- the whole archive ---- */
 
 static int compare_spans(const void *first, const void *second)
 {
@@ -195,11 +196,13 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
     *report = (struct archive_report){0};
     TRY(inventory_read(place, arena, &verification.inventory));
     verification.total = series_size_of(inventory->fs, inventory->backups, inventory->backup_count);
+
     for (const struct archive_series *series = inventory->series;
          series < inventory->series + inventory->count; series++) {
         verification.total += series_size_of(inventory->fs, series->bases, series->base_count) +
                               series_size_of(inventory->fs, series->changes, series->change_count);
     }
+
     for (size_t i = 0; i < inventory->backup_count; i++) {
         TRY(count_file(&verification, &inventory->backups[i], &report->backups));
         check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));

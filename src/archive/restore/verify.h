@@ -10,7 +10,7 @@ struct archive_span {
     const char *folder;
     uint64_t cluster;
     int64_t first_revision, last_revision, first_time, last_time;
-    /* The end of what earlier spans of the cluster have, if this one begins later; otherwise 0. */
+    /* If a gap precedes this span, where the cluster's earlier spans end; otherwise 0. */
     int64_t gap_after_revision, gap_after_time;
 };
 
@@ -21,7 +21,7 @@ struct archive_report {
     size_t named_count;
     const char **problems; /* damaged and missing files */
     size_t problem_count;
-    size_t backups, bases, change_files; /* that were read */
+    size_t backups, bases, change_files; /* how many files of each kind were read */
     uint64_t entries;
 };
 

@@ -1,7 +1,7 @@
-/* full_backup: makes a full backup (member/backup.h) in a directory that also has an archive.
+/* full_backup: makes a full backup (member/backup.h) in a directory that it shares with the archive.
  *
- * If space is short, retention.h makes room. Backups that stayed only because they are not shipped go before the
- * archive's newest generation does.
+ * If space is short, it first removes old parts of the archive (retention.h), then expired backups that wait to be
+ * shipped, and only then the archive's newest base and changes.
  */
 #ifndef ARCHIVE_RETAIN_FULL_BACKUP_H
 #define ARCHIVE_RETAIN_FULL_BACKUP_H
@@ -10,11 +10,11 @@
 #include "member/backup.h"
 
 struct full_backup {
-    struct backup_place place; /* without `stays` */
+    struct backup_place place; /* leave its `stays` unset */
     uint64_t cluster;
     bool awaits_shipping;
     uint64_t member, series;          /* ids; the series is the one that this member continues, or 0 */
-    struct changes_position position; /* of the database */
+    struct changes_position position; /* the position of the database */
 };
 
 /* As backup_make. Adds to `loss` also after an error. */

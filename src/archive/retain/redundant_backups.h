@@ -1,4 +1,8 @@
-/* redundant_backups: finds the full backups of a writer's cluster that hold nothing which other files lack. */
+/* redundant_backups: finds full backups that can be removed without losing a restore point, when space is short.
+ *
+ * A backup is redundant if the next one has the same data, or if the archive can restore its state. Only backups of the
+ * writer's own cluster are considered.
+ */
 #ifndef ARCHIVE_RETAIN_REDUNDANT_BACKUPS_H
 #define ARCHIVE_RETAIN_REDUNDANT_BACKUPS_H
 

@@ -6,7 +6,7 @@
 
 #define NOTE "restored-as-%" PRIx64 "-"
 
-/* The steady time in the note about `cluster`; 0: there is none. */
+/* Returns the steady time in the series' marker for `cluster`, or 0 if there is no marker. */
 static int64_t read_note(struct fs *fs, const struct archive_series *series, uint64_t cluster)
 {
     char start[64], **names;
@@ -34,7 +34,7 @@ static bool was_replaced(const struct writer_config *place, const struct archive
     return false;
 }
 
-/* The first note stays: a later series of the same cluster has not seen the restore. */
+/* An existing marker is never replaced, because only the cluster's first series directly followed the restore. */
 static void write_note(const struct writer *writer, const struct archive_series *series, struct arena *arena)
 {
     const struct writer_config *place = &writer->config;

@@ -12,15 +12,15 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* A generation; or the rest of a series after its older generations. */
+/* Files that are removed together: a base and its changes up to the next base, or up to the end of the series. */
 struct unit {
     const struct archive_series *series;
-    const struct series_file *next_base; /* NULL: it is the rest */
-    struct series_file *files;           /* in the order in which they go */
+    const struct series_file *next_base; /* NULL: this is the last unit of its series */
+    struct series_file *files;           /* in the order of removal */
     size_t count;
     uint64_t bytes;
-    int64_t from, until; /* by the calendar */
-    int64_t end_steady;  /* of its series */
+    int64_t from, until; /* the wall-clock times that the unit can restore */
+    int64_t end_steady;  /* the steady time at which its series ends */
     enum retention_extent extent;
     bool is_own;
 };
@@ -33,7 +33,7 @@ struct survey {
     /* The writer's series; its id is 0 if there is none yet. */
     struct archive_series own;
     struct changes_mark tail;
-    struct changes_position position; /* of the cluster */
+    struct changes_position position; /* the cluster's current position */
     struct unit *units;               /* oldest first, and the writer's last */
     size_t count;
 };
@@ -53,7 +53,7 @@ static void add_file(struct survey *survey, struct unit *unit, const struct seri
     unit->bytes += series_size_of(survey->place->fs, file, 1);
 }
 
-/* The file with the tail stays in any case. */
+/* Whether a change file ends before `base`, and can go with the previous one. The file with the tail never does. */
 static bool ends_before(struct survey *survey, const struct archive_series *series, struct series_file *file,
                         const struct series_file *base, const struct changes_mark *tail)
 {
@@ -67,14 +67,15 @@ static bool ends_before(struct survey *survey, const struct archive_series *seri
            series_compare_marks(&end.mark, tail) < 0;
 }
 
-/* A crash in between leaves a series that is whole, only shorter: a generation loses its base first, and the rest of
- * a series its newest changes. */
+/* Divides a series into units. The order of their files keeps the series usable if a crash interrupts a removal: an older
+ * unit loses its base first, and the last unit its newest changes. */
 static void add_units(struct survey *survey, const struct archive_series *series,
                       const struct changes_mark *end, struct unit kind)
 {
     bool *is_taken = arena_zalloc(survey->arena, series->change_count + 1);
     kind.series = series;
     kind.end_steady = end->steady;
+
     for (const struct series_file *base = series->bases; base + 1 < series->bases + series->base_count;
          base++) {
         struct unit *unit = add_unit(survey, kind);
@@ -88,6 +89,7 @@ static void add_units(struct survey *survey, const struct archive_series *series
             add_file(survey, unit, &series->changes[i]);
         }
     }
+
     struct unit *rest = add_unit(survey, kind);
     rest->from = series->base_count > 0 ? series->bases[series->base_count - 1].time : end->time;
     rest->until = end->time;
@@ -103,8 +105,9 @@ static bool is_succeeded(const struct survey *survey, const struct archive_serie
     return link != NULL && end_steady <= link->steady;
 }
 
-/* One that has gone on beside the writer's may lead to any later position. A client does not know the index at
- * which its series ended, but the cluster's present one still shows a bumped revision. */
+/* Whether another series must stay because a restore may need it (retention.h). A series that has grown alongside the
+ * writer's may lead to any later position. A client does not know the raft index at which its series ended, but the
+ * cluster's present index still reveals a bumped revision. */
 static bool is_spared(const struct survey *survey, const struct archive_series *series,
                       const struct changes_mark *end)
 {
@@ -126,7 +129,8 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
     return has_data && (end->position.revision > survey->position.revision || (is_young && !leads_here));
 }
 
-/* Whether the writer's cluster has taken the place of that of `series`. It has not while any series of that one goes on. */
+/* Whether the writer's cluster has replaced the cluster of `series`. It has not if that cluster's newest series still
+ * grows. */
 static bool is_predecessor(const struct survey *survey, const struct archive_series *series,
                            const struct archive_series *all, size_t count)
 {
@@ -148,9 +152,10 @@ static struct error *add_other(struct survey *survey, struct archive_series *ser
     TRY(series_list_files(survey->place->fs, survey->arena, series));
     TRY(series_find_end(survey->place->fs, series, &end));
 
-    bool is_kin = series->cluster == survey->place->cluster ||
-                  replaced_cluster_is_marked(survey->place->fs, series, end.steady, survey->place->cluster);
-    if (is_kin && !is_spared(survey, series, &end))
+    bool is_same_lineage =
+        series->cluster == survey->place->cluster ||
+        replaced_cluster_is_marked(survey->place->fs, series, end.steady, survey->place->cluster);
+    if (is_same_lineage && !is_spared(survey, series, &end))
         add_units(survey, series, &end, (struct unit){.extent = RETENTION_OLD});
     else
         survey->has_spared = true;
@@ -188,8 +193,8 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
 
 /* ---- removing ---- */
 
-/* An open file among the writer's old ones is damaged, or has a finished twin. In another series it waits to be
- * finished. */
+/* Counts the files that wait to be shipped. Old open files in the writer's own series do not: they are damaged or have a
+ * finished copy. */
 static size_t count_unshipped(const struct survey *survey, const struct unit *unit)
 {
     size_t count = 0;
@@ -236,7 +241,8 @@ static bool has_expired(const struct survey *survey, const struct unit *unit)
 
 static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t *bytes)
 {
-    const struct archive_series *staying = NULL; /* its later generations need this one */
+    /* A series with a unit that stays, so its later units stay too. */
+    const struct archive_series *staying = NULL;
     for (const struct unit *unit = survey->units; unit < survey->units + survey->count; unit++) {
         if (unit->extent != RETENTION_OLD || unit->series == staying) continue;
         bool is_replaced = proved != 0 && (!unit->is_own || unit->next_base->steady <= proved);
@@ -279,7 +285,7 @@ struct error *retention_apply(const struct writer *writer, const struct retentio
 
 /* ---- lack of space ---- */
 
-/* A disk that does not tell is given a try. */
+/* Returns how many more bytes must be freed. If the free space is unknown, it returns 0. */
 static uint64_t lacking(const struct retention_need *need)
 {
     uint64_t free = UINT64_MAX;
@@ -291,7 +297,7 @@ static uint64_t lacking(const struct retention_need *need)
     return free >= need->bytes ? 0 : need->bytes - free;
 }
 
-/* Files take whole blocks. */
+/* Estimates the space that removing the unit frees. Files take whole blocks. */
 static uint64_t room_of(const struct unit *unit)
 {
     return unit->bytes + unit->count * 4096;

@@ -27,8 +27,8 @@
 #define RETENTION_SECOND_TRY DAY
 
 struct retention_policy {
-    int64_t age;        /* every moment of so many nanoseconds ago stays restorable */
-    uint64_t bytes_max; /* unless the files take more than this */
+    int64_t age;        /* every moment up to this many nanoseconds ago stays restorable */
+    uint64_t bytes_max; /* the size limit, which overrides `age` */
     bool awaits_shipping;
     bool keeps_former; /* the cluster has lost its data, so all series but the writer's stay */
 };
@@ -39,12 +39,12 @@ static inline int64_t retention_grace(const struct retention_policy *policy)
 }
 
 struct retention_state {
-    uint64_t bytes;                 /* of all series that are not spared */
-    uint64_t base_bytes, new_bytes; /* of the writer's newest base, and of the changes since */
+    uint64_t bytes;                 /* the size of all series that are not spared */
+    uint64_t base_bytes, new_bytes; /* the sizes of the newest base, and of the changes since */
 };
 
-/* Call it after writer_refresh. `proved` is the steady time of the newest base that has passed a trial. With a policy of
- * NULL, it only measures. */
+/* Removes what the policy allows, and measures the rest; with a NULL policy, it only measures. Call it after
+ * writer_refresh. `proved` is the steady time of the newest base that has passed a trial restore. */
 struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy,
                               int64_t proved, struct retention_state *state)
     __attribute__((warn_unused_result));
@@ -55,20 +55,20 @@ struct retention_need {
     const struct writer_config *place;
     /* Without a writer or a `series`, a new series is about to begin. */
     const struct writer *writer;
-    const struct changes_position *position; /* of the cluster */
+    const struct changes_position *position; /* the cluster's current position */
     const struct retention_policy *policy;
-    uint64_t bytes; /* that must be free, apart from what unfinished full backups have taken so far */
+    uint64_t bytes; /* the free space needed; unfinished full backups count as free */
     enum retention_extent extent;
-    uint64_t series; /* the id of the one that another thread writes */
+    uint64_t series; /* without `writer`: the id of the series that another thread writes */
 };
 
-/* Begin with zeros. */
+/* What was removed for lack of space. Initialize it to zero. */
 struct retention_loss {
     uint64_t bytes;
-    int64_t from, until,
-        span;         /* the first and the last moment that were given up, and how long all of them were */
-    size_t unshipped; /* files */
-    size_t backups;   /* full ones whose data other files have */
+    /* The first and the last restore time that were lost, and the total length of the lost periods. */
+    int64_t from, until, span;
+    size_t unshipped; /* files removed before they were shipped */
+    size_t backups;   /* redundant full backups removed */
     bool has_spared;  /* there is no room, and other clusters or histories take some */
 };
 

@@ -30,7 +30,7 @@ enum { OUTPUT_KEPT = 600, ANSWER_MAX = 2048, LOOK_MILLISECONDS = 20, STATUS_NOT_
 
 struct ship_command {
     int socket;
-    pid_t process; /* 0: it has ended, and a successor serves */
+    pid_t process; /* 0: the child has ended, and its spare has taken over */
     uint8_t serial;
     uint32_t checksum;
     bool lacks_placeholder;
@@ -42,10 +42,10 @@ struct runner {
     const char *directory;
     int64_t timeout;
     int socket;
-    bool lacks_placeholder; /* although it has arguments */
+    bool lacks_placeholder; /* the command has arguments, but no placeholder */
 };
 
-/* ---- the words ---- */
+/* ---- parsing the command ---- */
 
 /* Appends the character at *at, or the short form of the placeholder that begins there. Leaves *at at the last one taken. */
 static void take_character(const char **at, struct buf *word)
@@ -179,7 +179,7 @@ static int64_t now(void)
     return time.tv_sec * SECOND + time.tv_nsec;
 }
 
-/* Keeps its end, as one line. Returns false once the pipe is closed. */
+/* Reads the command's output, and keeps the last part as one line. Returns false once the pipe is closed. */
 static bool read_output(int pipe, struct buf *output)
 {
     uint8_t part[1 << 16];
@@ -208,6 +208,7 @@ static struct error *await(const struct runner *runner, pid_t process, int pipe,
         buf_deinit(&limit);
         return error;
     }
+
     if (poll(&watched[1], 1, 0) > 0) read_output(pipe, output);
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;
     return error_new(ERROR_OTHER, "%s ended with %s %d", runner->words[0],
@@ -261,7 +262,7 @@ static void serve(int socket, void *context)
     }
 }
 
-/* ---- its parent ---- */
+/* ---- functions for the parent process ---- */
 
 static struct error *start(struct runner *runner, const char *directory, struct arena *arena,
                            struct ship_command **command)

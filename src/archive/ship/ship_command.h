@@ -29,7 +29,7 @@ struct error *ship_command_run(struct ship_command *command, const char *name)
     __attribute__((warn_unused_result));
 /* A warning if the command seems to have lost its placeholders, or NULL. Static text. */
 const char *ship_command_warning(const struct ship_command *command);
-/* Of its text; never 0. */
+/* Returns a checksum of the command's text, which is never 0. */
 uint32_t ship_command_checksum(const struct ship_command *command);
 /* Kills a run that is under way, and makes all later ones fail. Any thread. */
 void ship_command_stop(struct ship_command *command);

@@ -19,11 +19,11 @@ struct shipper {
     shipper_tell *tell;
     void *context;
     metric_gauge waiting, waits_since, has_failed;
-    metric_gauge trial; /* shipping_read_trial */
+    metric_gauge trial; /* the last result of shipping_read_trial */
     struct folder_watch watch;
     bool has_noted_command;
 
-    pthread_mutex_t mutex; /* for the rest, and held during `tell` */
+    pthread_mutex_t mutex; /* guards the fields below, and is held during `tell` */
     pthread_cond_t has_changed;
     bool is_stopping, is_abandoned, has_ended;
 };
@@ -62,7 +62,8 @@ static struct error *ship(void *context, const char *name, size_t waiting)
     return ship_command_run(shipper->command, name);
 }
 
-/* Requires the mutex. What waits after a whole round was finished during it. */
+/* Updates the metrics, and reports when shipping fails or recovers. A successful round leaves nothing overdue. Requires
+ * the mutex. */
 static void end_round(struct shipper *shipper, const struct error *error)
 {
     bool had_failed = metric_gauge_read(&shipper->has_failed) != 0;
@@ -74,7 +75,8 @@ static void end_round(struct shipper *shipper, const struct error *error)
         metric_set(&shipper->waits_since, error == NULL ? 0 : now());
 }
 
-/* The command is noted at the start, and again in a folder that was removed meanwhile. */
+/* Reads whether the remote copy was tested. The command's checksum is recorded first: at startup, and whenever its file
+ * is missing. */
 static void read_trial(struct shipper *shipper)
 {
     if (!shipper->has_noted_command || !shipping_knows_command(fs_real(), shipper->directory)) {

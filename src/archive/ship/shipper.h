@@ -1,7 +1,7 @@
-/* shipper: the thread that gives finished files (shipping.h) to the operator's command (ship_command.h).
+/* shipper: the thread that copies finished backup files off the host, with the operator's command (ship_command.h).
  *
- * It looks every second. After a failure it waits, twice as long each time, up to a minute. The directory may hang,
- * so nobody waits long for the thread.
+ * It looks for new files every second (shipping.h). After each failure the pause doubles, up to a minute. The directory
+ * may hang, so nobody waits long for the thread.
  */
 #ifndef ARCHIVE_SHIP_SHIPPER_H
 #define ARCHIVE_SHIP_SHIPPER_H
@@ -11,7 +11,7 @@
 
 struct shipper;
 
-/* Runs on the thread when a trouble begins, and with NULL when it ends. */
+/* Called on the shipper's thread with the error when shipping begins to fail, and with NULL when it works again. */
 typedef void shipper_tell(void *context, const char *trouble);
 
 /* Takes over the command, and copies the directory. */

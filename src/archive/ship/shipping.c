@@ -22,18 +22,19 @@ struct queue {
     const struct shipping_round *round;
     struct arena *arena;
     const char *folder;
-    char **marks; /* sorted */
+    char **marks; /* the sorted names in DIR/.shipped */
     bool *is_used;
     size_t mark_count;
-    struct parcel {
+    struct item {
         const char *path;
-        const struct archive_series *series; /* these two for changes */
+        const struct archive_series *series; /* `series` and `file` are set only for a change file */
         const struct series_file *file;
-    } * parcels; /* that wait */
+    } * items; /* the files that wait to be shipped */
     size_t count;
 };
 
-/* Listings drop the slashes at the end of a directory. */
+/* Returns the name of a file's marker: its path below `directory`, with + for /. Listed paths lack the directory's
+ * trailing slashes. */
 static char *mark_of(const char *directory, const char *path, struct arena *arena)
 {
     size_t size = strlen(directory);
@@ -80,7 +81,7 @@ bool shipping_is_done(struct fs *fs, const char *directory, const char *path)
 
 enum { NUMBER_FILE_MAX = 64 };
 
-/* 0 if it cannot be read. */
+/* Returns the number in a file of DIR/.shipped, or 0 if it cannot be read. */
 static int64_t read_number(struct fs *fs, const char *directory, const char *name)
 {
     char *path = mem_printf("%s" FOLDER "/%s", directory, name);
@@ -136,17 +137,17 @@ struct error *shipping_use_command(struct fs *fs, const char *directory, uint32_
     return write_number(fs, directory, COMMAND, checksum);
 }
 
-/* ---- what waits ---- */
+/* ---- finding the files to ship ---- */
 
 static int compare_names(const void *name, const void *item)
 {
     return strcmp(name, *(char *const *)item);
 }
 
-static void offer_parcel(struct queue *queue, struct parcel parcel)
+static void enqueue_item(struct queue *queue, struct item item)
 {
-    assert(parcel.file == NULL || parcel.file->kind == SERIES_FINISHED);
-    const char *path = parcel.path;
+    assert(item.file == NULL || item.file->kind == SERIES_FINISHED);
+    const char *path = item.path;
     const char *mark = mark_of(queue->round->directory, path, queue->arena);
     char **found = queue->mark_count == 0
                        ? NULL
@@ -155,25 +156,25 @@ static void offer_parcel(struct queue *queue, struct parcel parcel)
         queue->is_used[found - queue->marks] = true;
         return;
     }
-    ARRAY_ADD(queue->parcels, queue->count, parcel);
+    ARRAY_ADD(queue->items, queue->count, item);
 }
 
-static void offer(struct queue *queue, const char *path)
+static void enqueue(struct queue *queue, const char *path)
 {
-    offer_parcel(queue, (struct parcel){.path = path});
+    enqueue_item(queue, (struct item){.path = path});
 }
 
-static void offer_series(struct queue *queue, const struct archive_series *series)
+static void enqueue_series(struct queue *queue, const struct archive_series *series)
 {
-    for (size_t i = 0; i < series->link_count; i++) offer(queue, series->links[i].path);
+    for (size_t i = 0; i < series->link_count; i++) enqueue(queue, series->links[i].path);
     for (size_t i = 0; i < series->base_count; i++)
-        if (series->bases[i].path != NULL) offer(queue, series->bases[i].path);
+        if (series->bases[i].path != NULL) enqueue(queue, series->bases[i].path);
     for (size_t i = 0; i < series->change_count; i++)
         if (series->changes[i].kind == SERIES_FINISHED)
-            offer_parcel(queue, (struct parcel){series->changes[i].path, series, &series->changes[i]});
+            enqueue_item(queue, (struct item){series->changes[i].path, series, &series->changes[i]});
 }
 
-static struct error *offer_backups(struct queue *queue)
+static struct error *enqueue_backups(struct queue *queue)
 {
     const struct shipping_round *round = queue->round;
     char **names;
@@ -181,10 +182,10 @@ static struct error *offer_backups(struct queue *queue)
     TRY(fs_list(round->fs, round->directory, &names, &count));
     for (size_t i = 0; i < count; i++) {
         if (backup_time(names[i]) == 0) continue;
-        offer(queue, arena_printf(queue->arena, "%s/%s", round->directory, names[i]));
+        enqueue(queue, arena_printf(queue->arena, "%s/%s", round->directory, names[i]));
         const char *digest = arena_printf(queue->arena, "%s" BACKUP_DIGEST, names[i]);
         if (bsearch(digest, names, count, sizeof(char *), compare_names) != NULL)
-            offer(queue, arena_printf(queue->arena, "%s/%s", round->directory, digest));
+            enqueue(queue, arena_printf(queue->arena, "%s/%s", round->directory, digest));
     }
     fs_names_free(names, count);
     return NULL;
@@ -201,40 +202,42 @@ static struct error *fill(struct queue *queue)
     TRY(series_list(round->fs, round->directory, queue->arena, &all, &count));
     for (size_t i = 0; i < count; i++) {
         TRY(error_ignore(ERROR_NOT_FOUND, series_list_files(round->fs, queue->arena, &all[i])));
-        offer_series(queue, &all[i]);
+        enqueue_series(queue, &all[i]);
     }
-    TRY(offer_backups(queue));
+    TRY(enqueue_backups(queue));
     TRY(named_point_list(round->fs, round->directory, queue->arena, &named, &count));
-    for (size_t i = 0; i < count; i++) offer(queue, named[i].path);
+    for (size_t i = 0; i < count; i++) enqueue(queue, named[i].path);
     return NULL;
 }
 
 /* ---- a round ---- */
 
-/* Somebody may still be copying it here, and half of it must not replace the whole at the other end. */
-static struct error *check_whole(struct fs *fs, const struct parcel *parcel)
+/* Verifies a file before shipping. Somebody may still be copying it here, and half a file must not replace a whole remote
+ * one. */
+static struct error *check_whole(struct fs *fs, const struct item *item)
 {
-    const char *extension = strrchr(strrchr(parcel->path, '/'), '.');
-    if (parcel->file != NULL) return series_check_file(fs, parcel->series, parcel->file);
+    const char *extension = strrchr(strrchr(item->path, '/'), '.');
+    if (item->file != NULL) return series_check_file(fs, item->series, item->file);
     if (extension == NULL) return NULL;
     struct error *error = NULL;
     if (strcmp(extension, BACKUP_DIGEST) != 0)
-        error = snapshot_file_verify(fs, parcel->path, false);
-    else if (series_size_of(fs, &(const struct series_file){.path = parcel->path}, 1) == 0)
+        error = snapshot_file_verify(fs, item->path, false);
+    else if (series_size_of(fs, &(const struct series_file){.path = item->path}, 1) == 0)
         error = error_new(ERROR_CORRUPT, "it is empty");
-    return error == NULL ? NULL : error_wrap(error, "%s", parcel->path);
+    return error == NULL ? NULL : error_wrap(error, "%s", item->path);
 }
 
-/* A mark that a power failure takes costs only a second copy. A file that has gone meanwhile is no failure. */
+/* Ships one file and creates its marker. The marker is not synced, since losing it only ships the file again. A file that
+ * was removed meanwhile is no failure. */
 static struct error *ship(struct queue *queue, size_t i)
 {
     const struct shipping_round *round = queue->round;
-    const char *mark = mark_of(round->directory, queue->parcels[i].path, queue->arena);
+    const char *mark = mark_of(round->directory, queue->items[i].path, queue->arena);
     const char *name = name_of(mark, queue->arena);
     struct fs_file *file;
     bool exists = true;
     struct error *error = round->ship(round->context, name, queue->count - i);
-    if (error != NULL) error_free(fs_exists(round->fs, queue->parcels[i].path, &exists));
+    if (error != NULL) error_free(fs_exists(round->fs, queue->items[i].path, &exists));
     if (error != NULL && exists) return error_wrap(error, "%s", name);
     error_free(error);
     if (!exists) return NULL;
@@ -254,13 +257,15 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
     error = NULL;
     if (is_taken && queue->round->watch != NULL) *queue->round->watch = (struct folder_watch){0};
     if (is_taken) return NULL;
+
     TRY(fill(queue));
     for (size_t i = 0; i < queue->mark_count; i++)
         if (!queue->is_used[i] && queue->marks[i][0] != '.')
             error_free(fs_remove(fs, arena_printf(queue->arena, "%s/%s", queue->folder, queue->marks[i])));
+
     struct error *damage = NULL;
     for (size_t i = 0; i < queue->count && error == NULL; i++) {
-        struct error *flaw = check_whole(fs, &queue->parcels[i]);
+        struct error *flaw = check_whole(fs, &queue->items[i]);
         if (flaw == NULL) error = ship(queue, i);
         if (damage == NULL && flaw != NULL && !error_is(flaw, ERROR_NOT_FOUND))
             damage = error_wrap(flaw, "a file is incomplete or damaged, and was skipped");
@@ -296,7 +301,7 @@ struct error *shipping_run(const struct shipping_round *round)
 
     if (lock != NULL) error_free(fs_file_close(lock));
     fs_names_free(queue.marks, queue.mark_count);
-    free(queue.parcels);
+    free(queue.items);
     arena_free(queue.arena);
     return error;
 }

@@ -1,9 +1,9 @@
-/* shipping: which finished files of a directory (series.h) have left the host, and which is next.
+/* shipping: tracks which finished files of a backup directory have been copied off the host, and picks the next ones.
  *
- * For each file that the operator's command has taken, there is an empty one in DIR/.shipped. Without that folder,
- * everything is shipped again. Members that share the directory take turns.
+ * Each shipped file has an empty marker in DIR/.shipped. If that folder is removed, everything is shipped again. Members
+ * that share the directory take turns.
  *
- * A command that succeeds proves nothing about the copy. Two more files there tell whether it was tested:
+ * A successful command proves nothing about the remote copy, so two more files there record whether it was tested:
  *
  *     .trial      "1 SECONDS": when a restore from the copy last passed; "1 -1": the last one failed
  *     .command    "1 CHECKSUM" of the command that ships. Another command needs another trial
@@ -16,7 +16,7 @@
 
 #define SHIPPING_FOLDER ".shipped"
 
-/* `path` begins with `directory`. */
+/* Whether the file has been shipped. `path` must begin with `directory`. */
 bool shipping_is_done(struct fs *fs, const char *directory, const char *path);
 
 struct shipping_round {
@@ -26,7 +26,7 @@ struct shipping_round {
     struct error *(*ship)(void *context, const char *name, size_t waiting);
     void *context;
     struct folder_watch *watch; /* kept between rounds, so that an idle one lists no files; may be NULL */
-    int64_t clock;              /* monotonic, for that */
+    int64_t clock;              /* the monotonic time, for `watch` */
 };
 
 /* Ships what waits: each series in the order of its log, bases first, and then full backups and named points. Stops

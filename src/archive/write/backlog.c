@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { CAPACITY_KEPT = BACKLOG_SIZE_MAX / 4 }; /* by an empty backlog */
+enum { CAPACITY_KEPT = BACKLOG_SIZE_MAX / 4 }; /* an empty backlog frees a larger buffer */
 
 void backlog_deinit(struct backlog *backlog)
 {
@@ -68,6 +68,7 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
     } else {
         buf_clear(&backlog->bytes);
     }
+
     backlog->head = 0;
     backlog->tail = backlog->bytes.size;
     backlog->to = newer->from = newer->to;
@@ -112,7 +113,7 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
     return BACKLOG_FITS;
 }
 
-/* Usually it is all entries, and then they need not be parsed. */
+/* Usually all entries fit into `size`, and then they need not be parsed. */
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark)
 {
     assert(size > 0);

@@ -1,4 +1,8 @@
-/* backlog: the entries that a member has applied, and that may not be in its archive yet. There is no I/O here. */
+/* backlog: buffers the changes that a member has applied until they are in the archive. It does no I/O.
+ *
+ * The node's thread fills one backlog, and the archiver's thread regularly moves its content to a second one. There it is
+ * compared with the end of the archive, because another member may have written the same changes already.
+ */
 #ifndef ARCHIVE_WRITE_BACKLOG_H
 #define ARCHIVE_WRITE_BACKLOG_H
 
@@ -14,7 +18,7 @@ struct backlog {
     struct buf bytes;
     size_t head, tail;       /* the entries are between these; the operations of the next one follow */
     uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
-    bool is_dropping;        /* the next entry */
+    bool is_dropping;        /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
 };
 
 void backlog_deinit(struct backlog *backlog);
@@ -36,9 +40,9 @@ enum backlog_fit {
     BACKLOG_FITS,      /* the member has been in that state, and has all entries since */
     BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
     BACKLOG_TOO_EARLY, /* the member has not come so far */
-    BACKLOG_DIFFERS,   /* it has another history */
+    BACKLOG_DIFFERS,   /* the member has another history */
 };
-/* With `drops`, a backlog that fits then begins at the tail. */
+/* Compares the backlog with a series' tail. If it fits and `drops` is set, the entries up to the tail are dropped. */
 enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark *tail, bool drops);
 
 /* The first entries, of about `size` bytes, and the mark after them. They are borrowed until the next change. */

@@ -18,9 +18,10 @@
 
 #define SLOW_POLL_INTERVAL (5 * SECOND) /* for leases, users and the size */
 #define CHECKSUM_INTERVAL  (10 * MINUTE)
-/* In less time than this, no cluster is stopped, restored and written to. A proxy may hide that from the watch. */
+/* A shorter outage cannot hide a restore of the cluster. A longer one ends the session, since a proxy may keep the watch
+ * open. */
 #define OUTAGE_MIN (2 * SECOND)
-/* A watch or a snapshot that owes something is given up after this time of silence. */
+/* A watch that is behind, or a snapshot, is given up after this long without data. */
 #define SILENCE_MAX (30 * SECOND)
 #define PAUSE_MAX   (8 * SECOND)
 
@@ -40,18 +41,20 @@ struct poll {
 
 struct session {
     bool is_open;
-    struct buf entries;              /* that follow the writer's tail */
-    struct changes_mark mark;        /* after them */
-    struct changes_position written; /* that tail */
-    struct poll complete;            /* all changes before this one have arrived */
-    int64_t next_revision;           /* of the watch. Up to the mark's, they are only compared */
+    struct buf entries;              /* received, but not yet written */
+    struct changes_mark mark;        /* the state after `entries` */
+    struct changes_position written; /* the state before `entries`: the writer's tail */
+    struct poll complete;            /* the last poll up to which all changes have arrived */
+    /* The next revision expected from the watch. Those up to `mark` are only compared with the series. */
+    int64_t next_revision;
     struct poll poll;
-    int64_t heard_at, slow_poll_at, flushed_at; /* monotonic; the last is that of `complete` */
+    int64_t heard_at, slow_poll_at, flushed_at; /* monotonic; flushed_at is `complete` at the last write */
     int64_t compacted;
     struct known_lease *leases;
     bool has_listed_leases;
-    struct fs_output base;       /* its file is NULL unless one is being received */
-    struct changes_mark base_at; /* the mark when it was asked for, and the times when it began to arrive */
+    struct fs_output base; /* the base snapshot being received; its file is NULL if none is */
+    /* The index at which the base was requested, and the times at which it began to arrive. */
+    struct changes_mark base_at;
 };
 
 struct follow {
@@ -59,24 +62,24 @@ struct follow {
     struct follow_cluster cluster;
     struct series_manager_view view;
     struct rng rng;
-    struct arena *arena; /* for one call */
+    struct arena *arena; /* reset after each call from the owner */
     struct series_manager *manager;
     struct writer *writer; /* NULL: there is no series */
     struct fs_file *lock;
-    uint64_t left_series; /* the id of one that cannot be continued */
+    uint64_t left_series; /* the id of a series that cannot be continued */
     uint64_t told_series;
     /* The last revisions of the series. */
     struct remembered {
         int64_t revision;
-        uint32_t digest, sum; /* of its last row, and of all; 0: unknown */
+        uint32_t digest, sum; /* hashes of the revision's last row and of all its rows; 0: unknown */
     } remembered[REMEMBERED];
     uint64_t auth_revision, raft_index; /* as a session last saw them */
-    /* Monotonic. */
+    /* Readings of the monotonic clock, and the pause before the next retry. */
     int64_t checksum_at, retry_at, pause;
-    int64_t returned_at;    /* from the last call */
+    int64_t returned_at;    /* when the last call from the owner returned */
     int64_t restored_until; /* until then, the cluster counts as newly restored */
     bool has_new_users, has_begun, has_failed, has_told_base;
-    struct error *failure; /* before it has begun */
+    struct error *failure; /* why following could not begin; follow_step returns it */
     struct session session;
 };
 
@@ -236,7 +239,7 @@ static struct error *flush(struct follow *follow)
 
 /* ---- leases ---- */
 
-/* A ttl of 0 removes it. */
+/* Records a lease, or its removal if `ttl` is 0. */
 static void add_lease_row(struct session *session, int64_t id, int64_t ttl)
 {
     struct buf row = {0};
@@ -343,12 +346,14 @@ static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *
         if (events[i]->kv->lease != 0 && !is_repeated) TRY(know_lease(follow, events[i]->kv->lease, &lease));
         digest = add_row(&session->entries, events[i], (int64_t)i);
     }
+
     uint32_t sum = sum_of_rows(bytes_of(session->entries.data + size, session->entries.size - size));
     if (!remember(follow, revision, digest, sum)) return leave_history(follow);
     if (is_repeated) {
         session->entries.size = size;
         return NULL;
     }
+
     session->mark.position.revision = revision;
     session->mark.digest = digest;
     end_entry(session, time != 0 ? time : session->complete.time, time != 0 ? time : follow->view.time);
@@ -403,7 +408,7 @@ static struct error *find_compaction(struct follow *follow)
                           &(const struct changes_operation){CHANGES_PUT, BUCKET_META, MVCC_META_SCHEDULED,
                                                             mvcc_row_key_bytes(&row)});
     session->compacted = oldest;
-    /* Hashes from before it cannot be compared any more. */
+    /* Hashes from before the compaction cannot be compared any more, so take a new one soon. */
     if (follow->checksum_at > session->slow_poll_at) follow->checksum_at = session->slow_poll_at;
     return NULL;
 }
@@ -445,7 +450,7 @@ static struct error *begin_base(struct follow *follow)
     return NULL;
 }
 
-/* Takes over the error. Once it has begun, following goes on without the base. */
+/* Takes over the error of a failed base snapshot. Only the first base is essential; later ones are tried again. */
 static struct error *fail_base(struct follow *follow, struct error *error)
 {
     if (!follow->has_begun) return error_wrap(error, "make a base");
@@ -475,7 +480,7 @@ static struct error *end_base(struct follow *follow, struct error *error)
                : leave_history(follow);
 }
 
-/* etcd 3.4 does not have the call. */
+/* Notices changes of users and roles, which need a new base. etcd 3.4 lacks the AuthStatus call. */
 static void look_at_users(struct follow *follow)
 {
     uint64_t changes = 0;
@@ -483,14 +488,15 @@ static void look_at_users(struct follow *follow)
     struct error *error = follow->cluster.auth_status(follow->cluster.context, &changes, &is_enabled);
     uint64_t revision = error != NULL ? follow->auth_revision : 2 * changes + (is_enabled ? 1 : 0);
     error_free(error);
-    /* Who has users may have changed them while nobody was following. */
+    /* A cluster that has users may have changed them while nobody was following it. */
     if (revision != follow->auth_revision && (follow->auth_revision != 0 || changes > 1))
         follow->has_new_users = true;
     follow->auth_revision = revision;
 }
 
-/* Until the cluster has shown that it has the same history, the series may be what it was restored from. */
-static struct error *keep_series(struct follow *follow, bool is_confirmed)
+/* Runs retention and starts a base when one is due. Nothing is removed until the cluster has confirmed the series'
+ * history, because it may have been restored from this series. */
+static struct error *manage_series(struct follow *follow, bool is_confirmed)
 {
     struct session *session = &follow->session;
     struct series_manager_view view = follow->view;
@@ -509,7 +515,7 @@ static struct error *keep_series(struct follow *follow, bool is_confirmed)
 
 /* ---- a session ---- */
 
-/* What changes without a revision. */
+/* Polls what a watch does not show: compactions, leases, the hash, users and the size. */
 static struct error *poll_rest(struct follow *follow)
 {
     struct session *session = &follow->session;
@@ -543,11 +549,13 @@ static struct error *poll_cluster(struct follow *follow)
     if (session->poll.cluster != before.cluster || session->poll.revision < session->mark.position.revision ||
         follow->view.clock - session->poll.clock > OUTAGE_MIN)
         return error_new(ERROR_EXISTS, "the cluster may have been replaced");
+
     bool is_behind = is_checking(session) || session->mark.position.revision < before.revision;
     if ((is_behind || session->base.file != NULL) && follow->view.clock - session->heard_at > SILENCE_MAX)
         return is_checking(session) ? leave_series(follow, "the cluster does not return that revision")
                                     : error_new(ERROR_TIMEOUT, "the cluster is not sending its data");
-    if (is_checking(session)) return keep_series(follow, false);
+    if (is_checking(session)) return manage_series(follow, false);
+
     if (session->mark.position.revision == session->poll.revision) session->complete = session->poll;
     if (!is_behind && session->flushed_at != 0) {
         if (follow->has_failed) tell(follow, "following again");
@@ -555,10 +563,10 @@ static struct error *poll_cluster(struct follow *follow)
         follow->pause = 0;
     }
     if (!is_behind) TRY(poll_rest(follow));
-    return keep_series(follow, true);
+    return manage_series(follow, true);
 }
 
-/* Not every file system has locks. */
+/* Keeps a second process from following the same cluster into this directory, if the file system has locks. */
 static struct error *lock_directory(struct follow *follow)
 {
     const struct writer_config *place = &follow->config.writer;
@@ -576,7 +584,7 @@ static struct error *lock_directory(struct follow *follow)
                     : NULL;
 }
 
-/* Leaves the writer NULL if there is none to continue. */
+/* Opens the cluster's newest series. The writer stays NULL if there is none to continue. */
 static struct error *open_series(struct follow *follow)
 {
     assert(follow->writer == NULL);
@@ -624,7 +632,8 @@ static struct error *compare_keys(struct follow *follow, int64_t last)
                                              : "its files cannot be compared with the cluster");
 }
 
-/* Sets the revision from which the watch must repeat the series. A compaction may have taken the rows of its own. */
+/* Chooses the revision from which the watch must repeat the series, to show that the history is the same. The compacted
+ * revision itself may have lost rows. */
 static struct error *plan_check(struct follow *follow)
 {
     struct session *session = &follow->session;
@@ -633,6 +642,7 @@ static struct error *plan_check(struct follow *follow)
     int64_t last = tail->position.revision, first = last;
     session->next_revision = last + 1;
     if (session->poll.revision < last) return leave_history(follow);
+
     if (tail->checksum.position.revision > 0)
         error_free(follow->cluster.hash(follow->cluster.context, tail->checksum.position.revision, &now));
     bool is_comparable = now.position.revision > (int64_t)now.position.index &&
@@ -641,6 +651,7 @@ static struct error *plan_check(struct follow *follow)
     if (last == 1 || (!remembers(follow, last) && is_comparable && now.position.revision == last))
         return NULL;
     if (!remembers(follow, last)) return compare_keys(follow, last);
+
     while (first > 2 && remembers(follow, first - 1)) first--;
     int64_t wanted = first;
     TRY(find_oldest(follow, first - 1, last, &first));
@@ -686,7 +697,7 @@ static struct error *begin_session(struct follow *follow)
     return NULL;
 }
 
-/* What has not been written is asked for again. */
+/* Drops the changes that were not written. The next session requests them again. */
 static void end_session(struct follow *follow)
 {
     struct session *session = &follow->session;
@@ -705,7 +716,7 @@ static void end_session(struct follow *follow)
 }
 
 /* Ends a call from the owner. An error, which it takes over, ends the session; ERROR_EXISTS is no trouble. */
-static void conclude(struct follow *follow, struct error *error)
+static void end_call(struct follow *follow, struct error *error)
 {
     arena_reset(follow->arena);
     read_clocks(follow);
@@ -731,7 +742,7 @@ static void conclude(struct follow *follow, struct error *error)
 /* ---- the interface ---- */
 
 /* Begins a call from the owner, and returns whether the session goes on. A pause of this process ends it. */
-static bool hear(struct follow *follow, bool is_from_stream)
+static bool begin_call(struct follow *follow, bool is_from_stream)
 {
     read_clocks(follow);
     if (follow->view.clock - follow->returned_at > OUTAGE_MIN) end_session(follow);
@@ -743,15 +754,15 @@ static bool hear(struct follow *follow, bool is_from_stream)
 static void look_meanwhile(struct follow *follow)
 {
     error_free(writer_refresh(follow->writer, follow->view.clock));
-    error_free(keep_series(follow, false));
+    error_free(manage_series(follow, false));
 }
 
 struct error *follow_step(struct follow *follow)
 {
-    if (hear(follow, false))
-        conclude(follow, poll_cluster(follow));
+    if (begin_call(follow, false))
+        end_call(follow, poll_cluster(follow));
     else if (follow->view.clock >= follow->retry_at && follow->failure == NULL)
-        conclude(follow, begin_session(follow));
+        end_call(follow, begin_session(follow));
     if (!follow->session.is_open && follow->writer != NULL) look_meanwhile(follow);
     struct error *failure = follow->failure;
     follow->failure = NULL;
@@ -760,31 +771,31 @@ struct error *follow_step(struct follow *follow)
 
 void follow_take_events(struct follow *follow, const Etcdserverpb__WatchResponse *response)
 {
-    if (hear(follow, true)) conclude(follow, take_events(follow, response));
+    if (begin_call(follow, true)) end_call(follow, take_events(follow, response));
 }
 
 void follow_take_snapshot(struct follow *follow, struct bytes part)
 {
     struct session *session = &follow->session;
-    if (!hear(follow, true)) return;
+    if (!begin_call(follow, true)) return;
     if (session->base_at.time == 0) {
         session->base_at.time = follow->view.time;
         session->base_at.steady = ++follow->writer->steady;
     }
-    conclude(follow, fs_output_write(&session->base, part.data, part.size));
+    end_call(follow, fs_output_write(&session->base, part.data, part.size));
 }
 
 void follow_end_snapshot(struct follow *follow, struct error *error)
 {
-    if (hear(follow, true))
-        conclude(follow, end_base(follow, error));
+    if (begin_call(follow, true))
+        end_call(follow, end_base(follow, error));
     else
         error_free(error);
 }
 
 void follow_end_watch(struct follow *follow, struct error *error)
 {
-    if (!hear(follow, true)) {
+    if (!begin_call(follow, true)) {
         error_free(error);
         return;
     }
@@ -795,7 +806,7 @@ void follow_end_watch(struct follow *follow, struct error *error)
         error = is_gap ? leave_series(follow, "the cluster has compacted its history past that point")
                        : error_new(ERROR_EXISTS, "compacted");
     }
-    conclude(follow, error != NULL ? error : error_new(ERROR_OTHER, "the watch has ended"));
+    end_call(follow, error != NULL ? error : error_new(ERROR_OTHER, "the watch has ended"));
 }
 
 struct follow *follow_new(const struct follow_config *config)

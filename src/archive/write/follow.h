@@ -21,7 +21,7 @@
 
 #include "rpc.pb-c.h"
 
-/* The calls wait for their answers. ERROR_NOT_FOUND stands for a compacted revision. */
+/* The calls to the cluster, which the owner implements. They block. ERROR_NOT_FOUND means a compacted revision. */
 struct follow_cluster {
     void (*read_clocks)(void *context, int64_t *monotonic, int64_t *time);
     /* A linearizable read at `at`; 0: the newest. */
@@ -39,9 +39,9 @@ struct follow_cluster {
     /* These begin streams, of all keys and of a snapshot. The watch must end when its connection does. */
     void (*watch)(void *context, int64_t from);
     void (*snapshot)(void *context);
-    /* Ends both. Nothing more of them may be passed on. */
+    /* Ends both streams. The owner must deliver no more of their messages. */
     void (*hang_up)(void *context);
-    /* A sentence for the operator. */
+    /* Shows a message to the operator. */
     void (*tell)(void *context, const char *text);
     void *context;
 };

@@ -25,6 +25,7 @@ void health_write_metrics(struct archive_health *health, bool has_archive, int64
     metrics_single(writer, "etcd_server_backup_unshipped_removed_total", "counter",
                    "Files that were removed for lack of space before they were shipped.",
                    (double)(metric_read(&health->unshipped_losses) + backups.unshipped_losses));
+
     const struct {
         const char *name, *type, *help;
         double value;

@@ -11,17 +11,18 @@
 /* Begin with zeros, and set `fresh_at` to the time of the start. */
 struct archive_health {
     metric_gauge is_restorable;
-    metric_gauge
-        fresh_at; /* monotonic: the cluster had the newest such point, or the last one that there was */
+    /* The monotonic time at which the cluster had the newest point that is, or last was, restorable. */
+    metric_gauge fresh_at;
     metric_gauge first_time, last_time, last_revision, bytes;
     metric_gauge is_writing, has_failed;
-    metric_gauge proved_at, has_failed_trial; /* by the calendar */
+    /* The wall time of the last passed trial; whether the last one failed. */
+    metric_gauge proved_at, has_failed_trial;
     metric_counter gaps, yields, unshipped_losses;
 };
 
-/* What the maker of full backups adds. */
+/* The figures of the full backups, which are reported together with the archive's. */
 struct health_backups {
-    double age; /* of the newest, in seconds; INFINITY: there is none */
+    double age; /* seconds since the newest backup; INFINITY: there is none */
     uint64_t yields, unshipped_losses;
 };
 

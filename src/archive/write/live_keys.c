@@ -7,7 +7,7 @@
 #include "mvcc/revision.h"
 
 struct live_key {
-    uint32_t hash; /* 0: it is deleted */
+    uint32_t hash; /* 0: the key is deleted */
     UT_hash_handle hh;
 };
 

@@ -1,11 +1,14 @@
-/* live_keys: a hash of the keys that exist at a revision. Unlike HashKV, it does not depend on compactions. */
+/* live_keys: a hash of the keys that exist at a revision. Unlike HashKV, it does not depend on compactions.
+ *
+ * follow.h uses it to check that a cluster still matches the archive when the shared history has been compacted.
+ */
 #ifndef ARCHIVE_WRITE_LIVE_KEYS_H
 #define ARCHIVE_WRITE_LIVE_KEYS_H
 
 #include "archive/format/series.h"
 #include "mvcc/store.h"
 
-/* The hash of a state is the sum of these. */
+/* Hashes one key. The hash of a state is the sum over its keys. */
 uint32_t live_keys_hash(const struct mvcc_key_value *key);
 
 /* Both hold all keys in memory, without their values. The revision must not be compacted. */

@@ -13,10 +13,10 @@
 
 /* Without changes, the writer notes this often that there were none. */
 #define MARK_INTERVAL SECOND
-/* How long the others wait for the writer to append a change. */
+/* How long a member waits for the usual writer to append a change, before it does so itself. */
 #define TAKE_OVER_AFTER SECOND
-/* How long a member waits for another one to do better, before it takes a step that costs or loses something. */
-#define PATIENCE          (5 * MARK_INTERVAL / 2)
+/* How long a member leaves the work to others, before it reads missed changes from its database or begins a new series. */
+#define WAIT_FOR_OTHERS   (5 * MARK_INTERVAL / 2)
 #define CHECKSUM_INTERVAL (2 * SECOND)
 
 struct member_archive {
@@ -25,18 +25,18 @@ struct member_archive {
     struct member_archive_view view;
     struct backlog backlog;
     struct rng rng;
-    struct writer *writer; /* NULL: the member has no series */
-    const char *why;       /* it has none */
+    struct writer *writer;        /* NULL: the member has no series */
+    const char *no_series_reason; /* for the log, when the next series begins */
     int64_t lost_after;
-    bool fits; /* the tail is a state of this member, as of this step */
+    bool fits; /* in this step, the series' tail was a state of this member */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
     struct changes_mark seen_tail;
     /* Readings of the monotonic clock. */
-    int64_t moved_at;   /* the tail has moved, or there was nothing to add to it */
-    int64_t marked_at;  /* the tail has changed at all */
-    int64_t current_at; /* the member has become current; 0: it is not */
+    int64_t moved_at;   /* when the tail's position last moved, or had no need to */
+    int64_t marked_at;  /* when the tail last got a new mark */
+    int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
     int64_t listed_at, checksummed_at;
 };
 
@@ -77,7 +77,7 @@ static struct error *end_reading(struct member_archive *archive, struct error *e
     return error;
 }
 
-/* ---- which series ---- */
+/* ---- choosing a series ---- */
 
 static void use_series(struct member_archive *archive, struct writer *writer)
 {
@@ -97,7 +97,7 @@ static void leave_series(struct member_archive *archive, const char *why, bool i
 {
     assert(archive->writer != NULL && why != NULL);
     archive->lost_after = is_gap ? archive->writer->tail.position.revision : 0;
-    archive->why = why;
+    archive->no_series_reason = why;
     use_series(archive, NULL);
 }
 
@@ -189,7 +189,8 @@ static struct error *read_checksum(const struct backend_reader *reader, void *jo
     return NULL;
 }
 
-/* The cluster had the tail until the first entry of the backlog, which this member's own clock has timed. */
+/* Reports how fresh the archive is. The tail was the cluster's state until the backlog's first entry, by this member's
+ * clock. */
 static void note_tail(struct member_archive *archive)
 {
     struct changes_mark mark;
@@ -219,8 +220,8 @@ static struct error *write_backlog(struct member_archive *archive)
     bool is_due =
         has_entries ? is_first || view->is_stopping || has_waited(archive, archive->moved_at, TAKE_OVER_AFTER)
                     : (view->is_stopping && is_first) ||
-                          (view->is_current &&
-                           has_waited(archive, archive->marked_at, is_first ? MARK_INTERVAL : PATIENCE));
+                          (view->is_current && has_waited(archive, archive->marked_at,
+                                                          is_first ? MARK_INTERVAL : WAIT_FOR_OTHERS));
     for (; is_due; is_due = backlog_size(&archive->backlog) > 0) {
         struct changes_mark mark;
         struct bytes entries = backlog_peek(&archive->backlog, writer_block_size(archive->writer), &mark);
@@ -236,7 +237,7 @@ struct catching_up {
     struct member_archive *archive;
     struct changes_mark mark, goal;
     int64_t compacted;
-    uint32_t digest; /* of the tail's revision in the database */
+    uint32_t digest; /* the database's digest of the tail's revision */
     struct buf entries;
 };
 
@@ -321,7 +322,7 @@ static struct error *continue_series(struct member_archive *archive)
     if (error_is(error, ERROR_NOT_FOUND)) leave_series(archive, "it was removed", true);
     if (error != NULL) return error;
     enum backlog_fit fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
-    bool is_abandoned = has_waited(archive, archive->moved_at, PATIENCE);
+    bool is_abandoned = has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS);
     if (fit == BACKLOG_TOO_LATE && (archive->writer->has_tail || is_abandoned)) {
         struct catching_up catching = {.archive = archive, .mark = archive->writer->tail};
         error = end_reading(archive, catch_up(archive, &catching));
@@ -329,14 +330,16 @@ static struct error *continue_series(struct member_archive *archive)
         if (error != NULL || archive->writer == NULL) return error;
         fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
     }
+
     if (fit == BACKLOG_FITS) {
-        error_free(take_checksum(archive)); /* the changes matter more */
+        error_free(take_checksum(archive)); /* a missing hash must not hold up the changes */
         TRY(write_backlog(archive));
         archive->fits = true;
     }
+
     if (fit == BACKLOG_DIFFERS) leave_series(archive, "it has a different history", false);
     if (fit == BACKLOG_TOO_EARLY && is_abandoned && archive->current_at != 0 &&
-        has_waited(archive, archive->current_at, PATIENCE))
+        has_waited(archive, archive->current_at, WAIT_FOR_OTHERS))
         leave_series(archive, "it has changes that the cluster has lost", false);
     return NULL;
 }
@@ -378,7 +381,7 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
     return read_database(base->archive, read_base_part, base);
 }
 
-/* Whatever else is wrong with the series is left to the next step. */
+/* Keeps appending changes while a base is written. Any other problem with the series is left to the next step. */
 static bool append_meanwhile(void *context)
 {
     struct base *base = context;
@@ -436,13 +439,13 @@ static struct error *begin_series(struct member_archive *archive)
     TRY(writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &base.mark,
                       archive->view.clock, &writer));
     use_series(archive, writer);
-    archive->config.member.has_series(archive->config.member.context, &writer->series, archive->why,
-                                      archive->lost_after);
+    archive->config.member.has_series(archive->config.member.context, &writer->series,
+                                      archive->no_series_reason, archive->lost_after);
     if (needs_base) end_base(archive, write_base(archive, &base));
     return NULL;
 }
 
-static struct error *keep_series(struct member_archive *archive)
+static struct error *manage_series(struct member_archive *archive)
 {
     const struct series_manager_view view = manager_view_of(archive);
     struct error *error = series_manager_step(archive->manager, archive->writer, &view);
@@ -467,19 +470,19 @@ struct error *member_archive_step(struct member_archive *archive)
     try_candidate(archive);
     struct error *error = archive->writer == NULL ? NULL : continue_series(archive);
     if (archive->writer == NULL && error == NULL && archive->current_at != 0 && !view->is_stopping &&
-        (view->is_leader || (has_waited(archive, archive->current_at, PATIENCE) &&
-                             has_waited(archive, archive->moved_at, PATIENCE))))
+        (view->is_leader || (has_waited(archive, archive->current_at, WAIT_FOR_OTHERS) &&
+                             has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS))))
         error = end_reading(archive, begin_series(archive));
     if (archive->writer == NULL) return error;
-    /* Also after an error, because old files may take the space. */
-    return error_first(error, view->is_stopping ? writer_finish(archive->writer) : keep_series(archive));
+    /* Retention also runs after an error, because old files may be what fills the disk. */
+    return error_first(error, view->is_stopping ? writer_finish(archive->writer) : manage_series(archive));
 }
 
 struct member_archive *member_archive_new(const struct member_archive_config *config)
 {
     struct member_archive *archive = mem_zalloc(1, sizeof(*archive));
     archive->config = *config;
-    archive->why =
+    archive->no_series_reason =
         config->series == 0 ? "this member knows of no series that it could continue" : "it was removed";
     rng_init(&archive->rng, config->seed);
     archive->manager = series_manager_new(

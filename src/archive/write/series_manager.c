@@ -9,30 +9,31 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define TIDY_INTERVAL_MAX MINUTE
-#define BASE_PAUSE_MIN    (5 * SECOND)
-#define BASE_PAUSE_MAX    (10 * MINUTE)
-#define STUCK_AFTER       (5 * SECOND)
-#define TRIAL_INTERVAL    DAY
-/* By then the marks have the checksum of a new base. */
+#define RETENTION_INTERVAL_MAX MINUTE
+#define BASE_PAUSE_MIN         (5 * SECOND)
+#define BASE_PAUSE_MAX         (10 * MINUTE)
+#define STUCK_AFTER            (5 * SECOND)
+#define TRIAL_INTERVAL         DAY
+/* A trial restore waits this long after a new base, until the base's hash has been recorded. */
 #define TRIAL_AFTER_BASE (2 * SECOND)
-/* A start has enough to do. Also the pause after a trial that came to no verdict. */
+/* The longest delay of the first trial restore, which keeps it out of a busy startup, and of a retry after an incomplete
+ * one. */
 #define TRIAL_DELAY_MAX (10 * MINUTE)
 
-/* A generation ends at this share of the age, or when its changes take this share of the size. */
+/* A new base is due after this fraction of the retention's age, or when the changes take this fraction of its size. */
 enum { GENERATIONS_PER_AGE = 2, GENERATIONS_PER_SIZE = 4, FILES_PER_SIZE = 16, FILE_SIZE_MIN = 4096 };
 
-/* Steady times name bases. The other times are readings of the monotonic clock. */
+/* The fields *_base identify a base by its steady time. The other times are readings of the monotonic clock. */
 struct series_manager {
     struct series_manager_config config;
-    int64_t stuck_since; /* 0: there was room */
+    int64_t stuck_since; /* since when space has been short; 0: there is room */
     int64_t base_at, base_pause;
     struct error *base_error;
     struct managed_series {
         struct retention_state state;
-        uint64_t limit;        /* of the size, by the policy or by the room */
-        uint64_t tidied_bytes; /* writer->written at that time */
-        int64_t tidy_at, trial_at, proved_at;
+        uint64_t limit;                /* the archive's size limit, from the policy or the free space */
+        uint64_t written_at_retention; /* writer->written when retention last ran */
+        int64_t retention_at, trial_at, proved_at;
         struct trial_restore *trial;
         uint64_t counted_bytes; /* writer->written when `counted_base` was first seen */
         int64_t counted_base, tried_base, proved_base, failed_base;
@@ -57,7 +58,7 @@ static void tell_loss(struct series_manager *manager, const struct retention_los
     struct buf text = {0};
     if (loss->backups > 0) tell(manager, ARCHIVE_BACKUPS_REMOVED, "other files have the same data");
     if (loss->from == 0) return;
-    manager->series.tidy_at = 0;
+    manager->series.retention_at = 0;
     metric_add(&manager->config.health->yields, 1);
     metric_add(&manager->config.health->unshipped_losses, loss->unshipped);
     retention_describe_loss(loss, &text);
@@ -65,7 +66,7 @@ static void tell_loss(struct series_manager *manager, const struct retention_los
     buf_deinit(&text);
 }
 
-/* What is `vital` is worth the whole series. */
+/* Makes room for `size` bytes by removing old files. If the write `is_vital`, even the current series may be removed. */
 static struct error *require_room(struct series_manager *manager, const struct writer *writer,
                                   const struct series_manager_view *view, uint64_t size, bool is_vital)
 {
@@ -73,6 +74,7 @@ static struct error *require_room(struct series_manager *manager, const struct w
     struct retention_loss loss = {0};
     struct error *error = space_require(place->fs, place->directory, size, view->reserve);
     if (error != NULL && view->is_in_doubt) return error;
+
     struct retention_need need = {place,
                                   writer,
                                   &view->position,
@@ -89,6 +91,7 @@ static struct error *require_room(struct series_manager *manager, const struct w
         need.extent = RETENTION_NEWEST;
         retention_make_room(&need, &loss);
     }
+
     tell_loss(manager, &loss);
     if (!has_room) return retention_advise(&loss, error);
     error_free(error);
@@ -115,7 +118,7 @@ static const struct series_file *newest_base(const struct writer *writer)
     return &writer->series.bases[writer->series.base_count - 1];
 }
 
-static void judge(struct series_manager *manager, const struct writer *writer)
+static void update_health(struct series_manager *manager, const struct writer *writer)
 {
     struct archive_health *health = manager->config.health;
     const struct archive_series *series = writer == NULL ? NULL : &writer->series;
@@ -157,8 +160,9 @@ static void end_trial(struct series_manager *manager, const struct series_manage
     struct managed_series *series = &manager->series;
     struct error *error;
     if (series->trial == NULL || !trial_restore_take_result(series->trial, &error)) return;
+
     series->trial = NULL;
-    series->tidy_at = 0;
+    series->retention_at = 0;
     series->trial_at = view->clock + trial_delay(manager);
     if (error == NULL) {
         series->proved_base = series->tried_base;
@@ -173,6 +177,7 @@ static void end_trial(struct series_manager *manager, const struct series_manage
     } else {
         tell(manager, ARCHIVE_TRIAL_POSTPONED, error->text);
     }
+
     if (error == NULL || error_is(error, ERROR_CORRUPT))
         metric_set(&manager->config.health->has_failed_trial, error != NULL);
     error_free(error);
@@ -203,17 +208,17 @@ static void begin_trial(struct series_manager *manager, struct writer *writer,
 
 /* ---- retention and bases ---- */
 
-static struct error *tidy(struct series_manager *manager, struct writer *writer,
-                          const struct series_manager_view *view)
+static struct error *apply_retention(struct series_manager *manager, struct writer *writer,
+                                     const struct series_manager_view *view)
 {
     const struct retention_policy *policy = &manager->config.policy;
     struct managed_series *series = &manager->series;
     uint64_t free = UINT64_MAX;
-    if (view->clock < series->tidy_at &&
-        writer->written - series->tidied_bytes <= series->limit / FILES_PER_SIZE)
+    if (view->clock < series->retention_at &&
+        writer->written - series->written_at_retention <= series->limit / FILES_PER_SIZE)
         return NULL;
-    series->tidy_at = view->clock + least(policy->age / 10, TIDY_INTERVAL_MAX);
-    series->tidied_bytes = writer->written;
+    series->retention_at = view->clock + least(policy->age / 10, RETENTION_INTERVAL_MAX);
+    series->written_at_retention = writer->written;
     if (writer->has_tail && policy->awaits_shipping) writer_finish_former(writer);
     if (writer->has_tail && series->is_restorable && !series->has_marked_replaced) {
         replaced_cluster_mark(writer);
@@ -231,8 +236,7 @@ static struct error *tidy(struct series_manager *manager, struct writer *writer,
     writer->file_size =
         series->limit / FILES_PER_SIZE > FILE_SIZE_MIN ? series->limit / FILES_PER_SIZE : FILE_SIZE_MIN;
     metric_set(&manager->config.health->bytes, (int64_t)bytes);
-    struct error *second =
-        writer_refresh(writer, view->clock); /* its list still has the files that have gone */
+    struct error *second = writer_refresh(writer, view->clock); /* forget the removed files */
     return error_first(error == NULL ? NULL : error_wrap(error, "remove old files"), second);
 }
 
@@ -255,11 +259,11 @@ struct error *series_manager_step(struct series_manager *manager, struct writer 
                                   const struct series_manager_view *view)
 {
     end_trial(manager, view);
-    judge(manager, writer);
-    if (writer->has_tail)
-        error_free(writer_finish_orphan(writer)); /* if it stays open, it can be read as well */
-    struct error *error = tidy(manager, writer, view);
-    judge(manager, writer);
+    update_health(manager, writer);
+    /* After a failure, the file is still readable. */
+    if (writer->has_tail) error_free(writer_finish_orphan(writer));
+    struct error *error = apply_retention(manager, writer, view);
+    update_health(manager, writer);
     if (writer->has_tail) begin_trial(manager, writer, view);
     manager->series.is_base_needed = writer->has_tail && needs_base(manager, writer, view);
     if (error != NULL || manager->base_error == NULL || !manager->series.is_base_needed) return error;
@@ -273,8 +277,8 @@ bool series_manager_is_base_due(const struct series_manager *manager, const stru
     return (is_wanted || series->is_base_needed) && view->clock >= manager->base_at && series->trial == NULL;
 }
 
-/* A base that fails its trial counts as a failure, so that a lasting fault does not make one after the other. An
- * attempt that was refused for lack of space has cost nothing. */
+/* A base that fails its trial restore lengthens the pause, too, so that a lasting fault does not cause base after base.
+ * An attempt that was refused for lack of space has cost nothing, and is retried soon. */
 void series_manager_end_base(struct series_manager *manager, const struct series_manager_view *view,
                              struct error *error)
 {
@@ -288,7 +292,7 @@ void series_manager_end_base(struct series_manager *manager, const struct series
     manager->base_at = view->clock + manager->base_pause;
     error_free(manager->base_error);
     manager->base_error = error == NULL ? NULL : error_wrap(error, "make a base");
-    series->tidy_at = 0;
+    series->retention_at = 0;
     series->is_base_needed = false;
     if (error == NULL) series->trial_at = view->clock + least(TRIAL_AFTER_BASE, trial_delay(manager));
 }
@@ -305,9 +309,9 @@ struct series_manager *series_manager_new(const struct series_manager_config *co
 void series_manager_forget_series(struct series_manager *manager)
 {
     trial_restore_abandon(manager->series.trial);
-    manager->stuck_since = 0; /* it may be the source of a restore now */
+    manager->stuck_since = 0; /* a restore may now need the old series */
     manager->series = (struct managed_series){0};
-    judge(manager, NULL);
+    update_health(manager, NULL);
 }
 
 void series_manager_keep_former(struct series_manager *manager, bool keeps_former)

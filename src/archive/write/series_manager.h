@@ -1,12 +1,15 @@
-/* series_manager: the care of a series that a member (member_archive.h) and a client (follow.h) have in common. It reads no clock.
+/* series_manager: keeps the series that is being written restorable and within its limits. Members (member_archive.h) and
+ * `etcdctl backup follow` (follow.h) both use it. It reads no clock.
  *
- *     space       nothing is written unless a full backup still fits afterwards. Older generations go for that. If that
- *                 is not enough for five seconds, but a new series would fit, the whole series goes. retention.h says
- *                 what never goes
- *     bases       one is due after half of the policy's age; when the changes since the last take a quarter of its size,
- *                 or of the room that there is; and when the series cannot be restored. Failures double the pause
- *     trials      after each base, and daily (trial_restore.h)
- *     the rest    retention, files that a killed writer has left open, and health.h
+ * Space: nothing is written unless a full backup still fits afterwards. Old bases and their changes are removed to make
+ * room. If that is not enough for five seconds, but a new series would fit, the whole series is removed.
+ * retain/retention.h says what is never removed.
+ *
+ * Base snapshots: one is due after half of the retention's age; when the changes since the last one take a quarter of the
+ * size limit or of the available space; and when the series cannot be restored. Each failure doubles the pause.
+ *
+ * It also runs a trial restore after each base and daily, applies retention, finishes the files that a killed writer has
+ * left open, and updates the metrics (health.h).
  */
 #ifndef ARCHIVE_WRITE_SERIES_MANAGER_H
 #define ARCHIVE_WRITE_SERIES_MANAGER_H
@@ -33,11 +36,11 @@ struct series_manager_config {
 };
 
 struct series_manager_view {
-    int64_t clock, time;              /* monotonic; since 1970 */
-    struct changes_position position; /* of the cluster */
-    uint64_t database;                /* its size */
+    int64_t clock, time;              /* the monotonic clock and the wall clock */
+    struct changes_position position; /* the cluster's current position */
+    uint64_t database;                /* the database's size in bytes */
     uint64_t reserve;                 /* bytes that must stay free */
-    bool is_in_doubt;                 /* about the data, so nothing may be removed */
+    bool is_in_doubt;                 /* the cluster's data may be wrong, so nothing may be removed */
 };
 
 struct series_manager;
@@ -58,16 +61,17 @@ struct error *series_manager_room_for_changes(struct series_manager *manager, co
 struct error *series_manager_room_for_base(struct series_manager *manager, const struct writer *writer,
                                            const struct series_manager_view *view)
     __attribute__((warn_unused_result));
-/* The writer's tail is a state that the cluster had at this reading of the monotonic clock. */
+/* Records, for the metrics, that the writer's tail was the cluster's state at this monotonic time. */
 void series_manager_note_tail(struct series_manager *manager, const struct writer *writer, int64_t clock);
 
 /* Call it a few times a second, after writer_refresh. Only the writer that has the tail changes anything. */
 struct error *series_manager_step(struct series_manager *manager, struct writer *writer,
                                   const struct series_manager_view *view) __attribute__((warn_unused_result));
-/* `is_wanted`: the caller has a reason of its own. */
+/* Whether to write a base snapshot now. `is_wanted`: the caller needs one for a reason of its own. */
 bool series_manager_is_base_due(const struct series_manager *manager, const struct series_manager_view *view,
                                 bool is_wanted);
-/* Takes over the error. keeper_step repeats it while the base is still needed. */
+/* Reports the result of a base snapshot, and takes over the error. series_manager_step returns copies of that error while
+ * a base is still needed. */
 void series_manager_end_base(struct series_manager *manager, const struct series_manager_view *view,
                              struct error *error);
 

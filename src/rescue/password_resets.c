@@ -1,4 +1,4 @@
-#include "rescue/resets.h"
+#include "rescue/password_resets.h"
 
 #include "auth/store.h"
 #include "base/error_combine.h"
@@ -14,7 +14,8 @@ enum { FILE_SIZE_MAX = 1 << 20 };
 /* The fields of authpb.User. */
 enum { USER_NAME = 1, USER_PASSWORD = 2, USER_ROLES = 3, USER_OPTIONS = 4 };
 
-/* Returns false if there is nobody to log in. A rescue may have lost the user. */
+/* Finds root's password hash. Returns false if there is no root and authentication is off. A rescue may have lost the
+ * user while it is on. */
 static bool find_hash(const struct auth_store *auth, struct bytes *hash)
 {
     const struct auth_user *root = auth_find_user(auth, ROOT);
@@ -37,7 +38,7 @@ static void put_hash(struct backend *backend, const struct auth_store *auth, str
     buf_deinit(&row);
 }
 
-/* A line that a crash has cut short was never carried out. */
+/* Appends a reset to the file. A line that a crash has cut short is dropped, since its reset was never applied. */
 static struct error *append_line(struct fs *fs, const char *folder, struct bytes former, struct bytes hash)
 {
     char *path = mem_printf("%s" NAME, folder);
@@ -58,7 +59,8 @@ static struct error *append_line(struct fs *fs, const char *folder, struct bytes
     return error != NULL ? error : fs_sync_directory(fs, folder);
 }
 
-struct error *resets_add(struct fs *fs, const char *folder, struct backend *backend, struct bytes hash)
+struct error *password_resets_add(struct fs *fs, const char *folder, struct backend *backend,
+                                  struct bytes hash)
 {
     struct auth_store *auth;
     struct bytes former;
@@ -93,7 +95,7 @@ static struct error *repeat(struct backend *backend, struct bytes lines)
     return backend_commit_active(backend);
 }
 
-struct error *resets_repeat(struct fs *fs, const char *folder, const char *path, uint64_t map_size)
+struct error *password_resets_repeat(struct fs *fs, const char *folder, const char *path, uint64_t map_size)
 {
     char *record = mem_printf("%s" NAME, folder);
     struct buf lines = {0};
