@@ -1,6 +1,8 @@
 /* Finds members in systemd's units, and in the usual files of settings. */
 #include "tools/host/host_internal.h"
 
+#include "base/arena_text.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -59,9 +61,7 @@ static const char *replace_specifiers(const struct unit *unit, const char *text)
         buf_append_bytes(&out, value != NULL ? bytes_from_string(value) : bytes_of(text, 1));
         if (value != NULL) text++;
     }
-    const char *replaced = arena_string(unit->arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return replaced;
+    return arena_take_text(unit->arena, &out);
 }
 
 /* Applies one line of the [Service] section. An empty value resets the setting. */

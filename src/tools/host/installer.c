@@ -1,5 +1,6 @@
 #include "tools/host/installer.h"
 
+#include "base/arena_text.h"
 #include "base/shell_word.h"
 #include "tools/host/host_internal.h"
 
@@ -74,9 +75,7 @@ const char *installer_path(const struct host *host, const char *path, struct are
 {
     struct buf word = {0};
     shell_word_append(&word, host_plain_path(host, path));
-    const char *copy = arena_string(arena, buf_bytes(&word));
-    buf_deinit(&word);
-    return copy;
+    return arena_take_text(arena, &word);
 }
 
 bool installer_is_parked(const struct host *host, const struct host_member *member)
@@ -152,7 +151,5 @@ const char *installer_step(const struct host *host, const struct host_member *me
             buf_append(&text, at, 1);
     }
 
-    const char *copy = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(arena, &text);
 }

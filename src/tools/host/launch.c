@@ -1,6 +1,8 @@
 /* Turns the way in which a member is started into its settings. */
 #include "tools/host/host_internal.h"
 
+#include "base/arena_text.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <sys/stat.h>
@@ -269,9 +271,7 @@ static const char *file_value(const struct document_value *file, struct arena *a
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i]->kind == DOCUMENT_TEXT)
             buf_printf(&joined, "%s%s", joined.size > 0 ? "," : "", list->items[i]->text);
-    const char *value = arena_string(arena, buf_bytes(&joined));
-    buf_deinit(&joined);
-    return value;
+    return arena_take_text(arena, &joined);
 }
 
 static void find_log_file(const struct launch *launch, const struct host *host, struct host_member *member)
@@ -306,9 +306,7 @@ static const char *translate_sockets(const struct launch *launch, const struct h
         buf_printf(&all, "%s%s", i > 0 ? "," : "",
                    path[0] != 0 ? host_url_text(arena, &url) : word_string(&urls, i));
     }
-    const char *text = arena_string(arena, buf_bytes(&all));
-    buf_deinit(&all);
-    return text;
+    return arena_take_text(arena, &all);
 }
 
 struct host_member launch_new_member(const char *origin)

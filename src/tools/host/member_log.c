@@ -1,5 +1,7 @@
 #include "tools/host/member_log.h"
 
+#include "base/arena_text.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/secret.h"
 #include "tools/host/host_internal.h"
@@ -21,11 +23,6 @@ enum {
 
 /* ---- Lines ---- */
 
-static const char *copy(struct member_log *log, const char *text)
-{
-    return arena_string(log->arena, bytes_from_string(text));
-}
-
 static bool is_detail(struct bytes name)
 {
     static const char *const shown_apart[] = {"level",  "ts",         "msg",   "caller",
@@ -38,7 +35,7 @@ static bool is_detail(struct bytes name)
 static void take_fields(struct member_log *log, const struct log_line *read, struct member_log_line *line)
 {
     struct buf text = {0};
-    line->error = copy(log, log_line_field(read, "error", &text));
+    line->error = arena_printf(log->arena, "%s", log_line_field(read, "error", &text));
 
     buf_clear(&text);
     if (line->error[0] != 0) buf_printf(&text, "error=%s", line->error);
@@ -49,26 +46,25 @@ static void take_fields(struct member_log *log, const struct log_line *read, str
         buf_append_byte(&text, '=');
         loose_json_append(&text, json.value);
     }
-    line->details = copy(log, buf_string(&text));
-    buf_deinit(&text);
+    line->details = arena_take_text(log->arena, &text);
 }
 
 struct filling {
     struct member_log *log;
-    size_t capacity;
+    size_t limit;
 };
 
 static void take_line(void *context, const struct log_line *read)
 {
     const struct filling *filling = context;
     struct member_log *log = filling->log;
-    /* The array fills up only if some lines of the text hold several records. Drop the oldest then. */
-    if (log->count == filling->capacity)
+    /* The limit is reached only if some lines of the text hold several records. Drop the oldest then. */
+    if (log->count == filling->limit)
         memmove(log->lines, log->lines + 1, --log->count * sizeof(log->lines[0]));
 
     struct member_log_line line = {.wall = read->wall,
                                    .level = read->level,
-                                   .message = copy(log, read->message),
+                                   .message = arena_printf(log->arena, "%s", read->message),
                                    .count = 1};
     line.voice = read->voice == LOG_VOICE_SYSTEMD ? MEMBER_LOG_SYSTEMD
                  : read->is_bare                  ? MEMBER_LOG_PRINTED
@@ -77,16 +73,7 @@ static void take_line(void *context, const struct log_line *read)
 
     if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
     line.first_wall = line.wall;
-    log->lines[log->count++] = line;
-}
-
-static void make_room(struct member_log *log)
-{
-    if (log->arena == NULL) log->arena = arena_new();
-    struct member_log_line *lines =
-        arena_alloc(log->arena, (log->count + MEMBER_LOG_LINES_MAX + 1) * sizeof(*lines));
-    if (log->count > 0) memcpy(lines, log->lines, log->count * sizeof(*lines));
-    log->lines = lines;
+    ARRAY_ADD(log->lines, log->count, line);
 }
 
 /* A zero byte ends a line, too. Zeros appear where an open file was truncated, or a crash lost some data. */
@@ -97,7 +84,7 @@ static bool ends_line(uint8_t byte)
 
 void member_log_parse(struct member_log *log, struct bytes text)
 {
-    make_room(log);
+    if (log->arena == NULL) log->arena = arena_new();
     size_t at = text.size;
     for (size_t lines = 0; at > 0; at--)
         if (ends_line(text.data[at - 1]) && at < text.size && text.data[at] != 0 &&
@@ -336,6 +323,7 @@ void member_log_read_within(struct member_log *log, const struct host *host, con
 
 void member_log_deinit(struct member_log *log)
 {
+    free(log->lines);
     arena_free(log->arena);
     *log = (struct member_log){0};
 }

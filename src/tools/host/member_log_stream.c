@@ -1,6 +1,7 @@
 /* Reads all of a member's log since a given time. A source is one place to which it writes, with all rotated files. */
 #include "tools/host/member_log.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/secret.h"
 #include "net/loop.h"
@@ -45,7 +46,8 @@ struct search {
     int64_t since;
 
     enum source source;
-    struct buf files; /* the files of the current source */
+    struct stored_file *files; /* the files of the current source */
+    size_t file_count;
     struct {
         int64_t first, last; /* the times of the member's first and last record */
         int64_t modified;
@@ -63,7 +65,8 @@ struct search {
 
     /* The state of member_log_copy. */
     size_t limit;
-    struct buf excerpts;
+    struct excerpt *excerpts;
+    size_t excerpt_count;
     struct excerpt line;
     uint64_t number;
     bool is_kept;
@@ -284,8 +287,8 @@ static void add_file(struct search *search, const char *path)
 
     struct stored_file stored = {path, status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec,
                                  status.st_size};
-    if (S_ISREG(status.st_mode) && search->files.size < FILES_MAX * sizeof(stored))
-        buf_append(&search->files, &stored, sizeof(stored));
+    if (S_ISREG(status.st_mode) && search->file_count < FILES_MAX)
+        ARRAY_ADD_IN(search->arena, search->files, search->file_count, stored);
 }
 
 /* Whether `name` is a rotated, perhaps compressed, copy of `current`. For etcd.log, these are etcd.log.1 and
@@ -328,8 +331,8 @@ static int compare_age(const void *left, const void *right)
 /* Reads those of the added files that may have wanted lines, and the newest in any case. */
 static void read_files(struct search *search)
 {
-    struct stored_file *files = (void *)search->files.data;
-    size_t count = search->files.size / sizeof(*files);
+    struct stored_file *files = search->files;
+    size_t count = search->file_count;
     if (count == 0) return;
     qsort(files, count, sizeof(*files), compare_age);
 
@@ -339,7 +342,7 @@ static void read_files(struct search *search)
         size += (uint64_t)files[--first].size;
 
     for (size_t i = first; i < count && !search->is_stopped; i++) read_file(search, &files[i]);
-    buf_deinit(&search->files);
+    search->file_count = 0;
 }
 
 /* ---- Sources ---- */
@@ -445,7 +448,7 @@ static void find_line(struct search *search, uint64_t number)
     for (; search->number < number && line->end < text->size; search->number++)
         line->end = (size_t)((const uint8_t *)rawmemchr(text->data + line->end, '\n') + 1 - text->data);
 
-    if (search->is_kept && line->end > line->start) buf_append(&search->excerpts, line, sizeof(*line));
+    if (search->is_kept && line->end > line->start) ARRAY_ADD(search->excerpts, search->excerpt_count, *line);
     line->start = line->end;
 }
 
@@ -463,7 +466,7 @@ static void mark_line(void *context, const struct log_line *line)
 
 static void mark_source(struct search *search, enum source source)
 {
-    size_t first = search->excerpts.size / sizeof(struct excerpt);
+    size_t first = search->excerpt_count;
     int64_t modified = search->sources[source].modified;
     search->source = source;
     search->line = (struct excerpt){.source = source};
@@ -477,9 +480,8 @@ static void mark_source(struct search *search, enum source source)
     find_line(search, UINT64_MAX);
 
     /* If no line has a time, as in a file with only a panic, use the file's modification time. */
-    struct excerpt *lines = (void *)search->excerpts.data;
-    for (size_t i = first; search->line.wall == 0 && i < search->excerpts.size / sizeof(*lines); i++)
-        lines[i].wall = modified;
+    for (size_t i = first; search->line.wall == 0 && i < search->excerpt_count; i++)
+        search->excerpts[i].wall = modified;
 }
 
 static int compare_excerpts(const void *left, const void *right)
@@ -497,8 +499,8 @@ void member_log_copy(const struct host *host, const struct host_member *member, 
     read_sources(&search);
     for (enum source source = 0; source < SOURCES; source++) mark_source(&search, source);
 
-    struct excerpt *lines = (void *)search.excerpts.data;
-    size_t count = search.excerpts.size / sizeof(*lines), first = count;
+    struct excerpt *lines = search.excerpts;
+    size_t count = search.excerpt_count, first = count;
     if (count > 0) qsort(lines, count, sizeof(*lines), compare_excerpts);
     for (size_t size = 0; first > 0 && size < limit; first--)
         size += lines[first - 1].end - lines[first - 1].start;
@@ -510,6 +512,6 @@ void member_log_copy(const struct host *host, const struct host_member *member, 
     buf_append_bytes(text, tail_of(buf_bytes(&masked), limit));
 
     buf_deinit(&masked);
-    buf_deinit(&search.excerpts);
+    free(search.excerpts);
     for (enum source source = 0; source < SOURCES; source++) buf_deinit(&search.sources[source].text);
 }

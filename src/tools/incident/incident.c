@@ -1,5 +1,6 @@
 #include "tools/incident/incident.h"
 
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/moment.h"
@@ -100,9 +101,7 @@ static const char *keep(struct incident *incident, const char *text)
 {
     struct buf line = {0};
     visible_line(&line, bytes_from_string(text != NULL ? text : ""));
-    const char *kept = arena_string(incident->arena, buf_bytes(&line));
-    buf_deinit(&line);
-    return kept;
+    return arena_take_text(incident->arena, &line);
 }
 
 static void note_error(struct incident *incident, struct error *error)

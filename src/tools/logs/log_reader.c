@@ -3,6 +3,7 @@
 #include "tools/logs/log_reader.h"
 
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "tools/logs/log_entry.h"
@@ -235,16 +236,16 @@ static void add_journal_field(struct log_reader *reader, struct bytes name, stru
     if (journal->size == 0 || bytes_equal(name, BYTES_LITERAL("MESSAGE")))
         reader->journal_number = reader->number;
 
-    buf_append_byte(journal, journal->size == 0 ? '{' : ',');
-    text_json_quote(journal, name, false);
+    if (journal->size == 0) json_open(journal, NULL, '{');
+    json_add_text(journal, NULL, name);
     buf_append_byte(journal, ':');
-    text_json_quote(journal, value, false);
+    json_add_text(journal, NULL, value);
 }
 
 static void flush_journal(struct log_reader *reader)
 {
     if (reader->journal.size == 0) return;
-    buf_append_byte(&reader->journal, '}');
+    json_close(&reader->journal, '}');
     log_parse_line(&reader->parser, buf_string(&reader->journal));
     emit(reader, reader->journal_number);
     buf_clear(&reader->journal);

@@ -1,7 +1,7 @@
 /* Parses the record formats of logging libraries: zap, capnslog, klog, logrus, and those of raft and gRPC. */
 #include "tools/logs/log_entry.h"
 
-#include "base/text.h"
+#include "base/json_writer.h"
 #include "tools/logs/scan.h"
 
 #include <strings.h>
@@ -254,16 +254,16 @@ static bool read_logrus(struct log_parser *parser, const char *text)
     buf_clear(fields);
     for (const char *equals; *at == ' ' && (equals = strchr(at, '=')) != NULL;) {
         struct loose_value value;
-        buf_append_byte(fields, fields->size == 0 ? '{' : ',');
-        text_json_quote(fields, scan_span(at + 1, equals), false);
+        if (fields->size == 0) json_open(fields, NULL, '{');
+        json_add_text(fields, NULL, scan_span(at + 1, equals));
         buf_append_byte(fields, ':');
 
         at = read_logrus_value(equals + 1, end, &value);
         buf_clear(&parser->value);
         loose_json_append(&parser->value, value);
-        text_json_quote(fields, buf_bytes(&parser->value), false);
+        json_add_text(fields, NULL, buf_bytes(&parser->value));
     }
-    if (fields->size > 0) buf_append_byte(fields, '}');
+    if (fields->size > 0) json_close(fields, '}');
     parser->entry.fields = buf_bytes(fields);
     return true;
 }

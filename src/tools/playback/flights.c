@@ -1,6 +1,8 @@
 #include "tools/playback/flights.h"
 
 #include "api/message.h"
+#include "base/arena_text.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/visible.h"
 #include "flight/writer.h"
@@ -54,8 +56,7 @@ static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct ar
 
     struct buf name = {0};
     visible_line(&name, bytes_from_string(head->name));
-    head->name = arena_string(arena, buf_bytes(&name));
-    buf_deinit(&name);
+    head->name = arena_take_text(arena, &name);
     return head;
 }
 
@@ -192,18 +193,17 @@ static void tell_event(const struct flight_member *member, const struct chunk_re
 
 static void tell_events_of(const struct track *track, struct flight_span span, const struct log_sink *sink)
 {
-    struct buf found = {0};
+    struct chunk_record *events = NULL;
+    size_t count = 0;
     for (size_t i = 0; i < track->chunk_count; i++) {
         struct chunk_reader reader = chunk_reader_of(track->chunks[i].chunk.data);
         for (struct chunk_record record; chunk_read(&reader, &record);)
             if (record.kind == CHUNK_EVENT && record.wall >= span.since && record.wall <= span.until)
-                buf_append(&found, &record, sizeof(record));
+                ARRAY_ADD(events, count, record);
     }
 
-    size_t count = found.size / sizeof(struct chunk_record);
-    struct chunk_record *events = (void *)buf_take(&found, NULL);
     struct arena *arena = arena_new();
-    qsort(events, count, sizeof(*events), compare_events);
+    if (count > 1) qsort(events, count, sizeof(*events), compare_events);
     for (size_t i = 0; i < count; i++) {
         tell_event(&track->member, &events[i], sink, arena);
         arena_reset(arena);

@@ -287,7 +287,7 @@ static bool advance(struct playback *playback, int64_t tick)
  * so that those of all members fall together. */
 static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t calm_step)
 {
-    const struct track_point *point = track_after(track, tick), *end = track->points + track->point_count;
+    const struct track_point *point = track_after(track, tick);
     if (point == NULL) return INT64_MAX;
     int64_t left = point->record.wall - tick;
     if (point > track->points && track_is_next(point - 1, point) && left > SECOND) {
@@ -295,7 +295,7 @@ static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t cal
         return tick_of(tick + (stalled < LEAD_IN ? 1 : clamp(stalled, 1, left - SECOND)));
     }
 
-    for (; point > track->points && point + 1 < end; point++) {
+    for (; point > track->points && point + 1 < track->points + track->point_count; point++) {
         int64_t step = point->record.kind == CHUNK_CALM ? calm_step : clamp(calm_step / 5, SECOND, MINUTE);
         if (point->record.kind == CHUNK_TURNING || point[1].record.kind == CHUNK_TURNING ||
             !track_continues(point, point + 1) || point->record.wall / step != tick / step)

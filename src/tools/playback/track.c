@@ -1,8 +1,10 @@
 #include "tools/playback/track.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/search.h"
 #include "flight/delta.h"
 
 #include <stdlib.h>
@@ -16,7 +18,7 @@ void track_deinit(struct track *track)
     for (size_t i = 0; i < track->chunk_count; i++) free((void *)(uintptr_t)track->chunks[i].chunk.data.data);
     free(track->chunks);
     free(track->points);
-    buf_deinit(&track->spans);
+    free(track->spans);
     arena_free(track->cursor.arena);
 }
 
@@ -31,7 +33,7 @@ void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__Fl
     if (at < track->chunk_count)
         free((void *)(uintptr_t)track->chunks[at].chunk.data.data);
     else
-        track->chunks = mem_realloc(track->chunks, ++track->chunk_count * sizeof(*track->chunks));
+        ARRAY_ADD(track->chunks, track->chunk_count, (struct track_chunk){0});
 
     track->chunks[at] = (struct track_chunk){.chunk = *chunk, .head = head};
     track->chunks[at].chunk.data.data = mem_dup(chunk->data.data, chunk->data.size);
@@ -70,7 +72,7 @@ static int compare_points(const void *one, const void *other)
 
 static void find_points(struct track *track)
 {
-    struct buf points = {0};
+    track->point_count = 0;
     qsort(track->chunks, track->chunk_count, sizeof(*track->chunks), compare_chunks);
     for (size_t i = track->chunk_count; i-- > 0;) {
         struct track_chunk *chunk = &track->chunks[i];
@@ -79,12 +81,8 @@ static void find_points(struct track *track)
 
         struct chunk_reader reader = chunk_reader_of(chunk->chunk.data);
         for (struct track_point point = {.chunk = chunk}; chunk_read(&reader, &point.record);)
-            if (chunk_is_sample(point.record.kind)) buf_append(&points, &point, sizeof(point));
+            if (chunk_is_sample(point.record.kind)) ARRAY_ADD(track->points, track->point_count, point);
     }
-
-    free(track->points);
-    track->point_count = points.size / sizeof(*track->points);
-    track->points = (void *)buf_take(&points, NULL);
 }
 
 static void order_points(struct track *track)
@@ -101,22 +99,21 @@ static void order_points(struct track *track)
 
 static void find_spans(struct track *track)
 {
-    buf_clear(&track->spans);
+    track->member.span_count = 0;
     for (size_t i = 0; i < track->point_count; i++) {
         struct flight_span span = {.since = track->points[i].record.wall};
         while (i + 1 < track->point_count && track_continues(&track->points[i], &track->points[i + 1])) i++;
         span.until = track->points[i].record.wall;
-        buf_append(&track->spans, &span, sizeof(span));
+        ARRAY_ADD(track->spans, track->member.span_count, span);
     }
-    track->member.spans = (const void *)track->spans.data;
-    track->member.span_count = track->spans.size / sizeof(struct flight_span);
+    track->member.spans = track->spans;
 }
 
 void track_index(struct track *track)
 {
     if (track->is_indexed) return;
     find_points(track);
-    order_points(track);
+    if (track->point_count > 0) order_points(track);
     find_spans(track);
     track->member.name = track->chunks[track->chunk_count - 1].head->name;
     track->is_indexed = true;
@@ -124,17 +121,14 @@ void track_index(struct track *track)
 
 /* ---- Looking up ---- */
 
+static bool is_until(const void *point, const void *wall)
+{
+    return ((const struct track_point *)point)->record.wall <= *(const int64_t *)wall;
+}
+
 static size_t count_until(const struct track *track, int64_t wall)
 {
-    size_t low = 0, high = track->point_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (track->points[middle].record.wall <= wall)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return search_lower_bound(&wall, track->points, track->point_count, sizeof(*track->points), is_until);
 }
 
 const struct track_point *track_until(const struct track *track, int64_t wall)

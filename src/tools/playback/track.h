@@ -30,7 +30,7 @@ struct track {
     bool is_indexed;
     struct track_point *points; /* sorted by time, with distinct times */
     size_t point_count;
-    struct buf spans;
+    struct flight_span *spans; /* the storage of member.spans */
 
     /* The last sample that was decoded. */
     struct track_cursor {

@@ -48,8 +48,7 @@ void traffic_add_sum(struct traffic *traffic, struct bytes key, bool is_whole, d
 const struct traffic_row *traffic_most(const struct traffic_row *rows, size_t row_count)
 {
     const struct traffic_row *most = NULL;
-    for (size_t i = 0; i < row_count; i++)
-        if (most == NULL || rows[i].bytes > most->bytes) most = &rows[i];
+    traffic_top(rows, row_count, &most, 1);
     return most;
 }
 

@@ -1,6 +1,8 @@
 /* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
+#include "base/arena_text.h"
+
 #define CALLS_SLOW  0.5 /* seconds, on average */
 #define SHARE_LARGE 0.4 /* a large share of the calls' total time */
 #define CPU_HIGH    0.7 /* as a fraction of one core */
@@ -40,9 +42,7 @@ static const char *describe(const struct gathering *on)
 {
     struct buf text = {0};
     experience_describe(&text, &on->member->experience, LABEL(on->member));
-    const char *kept = TEXT("%s", buf_string(&text));
-    buf_deinit(&text);
-    return kept;
+    return arena_take_text(on->arena, &text);
 }
 
 static void gather_symptoms(const struct gathering *on)

@@ -12,6 +12,7 @@
 #include <math.h>
 #include <string.h>
 
+#define DAY_SECONDS   86400.0
 #define LABEL(member) model_member_label(member).text
 #define TEXT(...)     arena_printf(on->arena, __VA_ARGS__)
 /* Adds a fact about a subject: ADD_FACT(on, DISK_SLOW, .value = 0.15). */

@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#define DAY_SECONDS 86400.0
-
 static double seconds_left(const struct gathering *on, const struct model_certificate *row)
 {
     return (double)row->ends - (double)on->model->wall / 1e9;

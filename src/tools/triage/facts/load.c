@@ -2,6 +2,7 @@
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
 #include "accounting/summary.h"
+#include "base/arena_text.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define BLAMED_SHARE     0.4   /* a client with this share of a measure is named */
@@ -59,9 +60,7 @@ static const char *caller_text(const struct gathering *on, const Cetcdpb__Caller
 {
     struct buf text = {0};
     summary_write_caller(&text, caller);
-    const char *kept = TEXT("%s", buf_string(&text));
-    buf_deinit(&text);
-    return kept;
+    return arena_take_text(on->arena, &text);
 }
 
 static struct fact_client client_of(const struct gathering *on, const Cetcdpb__Client *client,

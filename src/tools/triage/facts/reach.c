@@ -1,4 +1,5 @@
 /* Gathers facts on whether a member answers, and if not, what its address, its peers and this host show. */
+#include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -240,7 +241,7 @@ static void gather_silence(const struct gathering *on)
         gather_tls(on, &member->status);
     } else if (trouble == MODEL_LOGIN_SLOW) {
         STATE(on, LOGIN_SLOW);
-    } else if (trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN) {
+    } else if (failure_is_refusal(trouble)) {
         return; /* gather_logins handles login failures */
     } else if (member->status.sign == SIGN_OWN_LIMIT) {
         STATE(on, OWN_LIMIT, .text = words);

@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 
-#define DAY_SECONDS    86400.0
 #define CLOCK_OFF      2.0           /* seconds; the Date header has only whole ones */
 #define AFTER_ELECTION (15 * SECOND) /* for this long, any member's fault may have affected all clients */
 #define SUCCESSOR_NEWS (10 * MINUTE)

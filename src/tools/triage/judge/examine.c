@@ -22,7 +22,6 @@ struct examination {
     struct model *model;
     struct collector *collector;
     int64_t interval;
-    struct collect_handler handler;
 };
 
 static void on_round(void *context)
@@ -30,21 +29,14 @@ static void on_round(void *context)
     (void)context;
 }
 
-static void on_answer(void *context, const struct answer *answer)
-{
-    const struct examination *examination = context;
-    if (examination->handler.on_answer != NULL)
-        examination->handler.on_answer(examination->handler.context, answer);
-}
-
 struct error *examine_open(const struct client_options *options, int64_t interval,
                            const struct collect_handler *handler, struct examination **result)
 {
     struct examination *examination = mem_zalloc(1, sizeof(*examination));
-    const struct collect_handler own = {.context = examination, .on_round = on_round, .on_answer = on_answer};
+    struct collect_handler own = handler != NULL ? *handler : (struct collect_handler){0};
+    own.on_round = on_round;
     examination->loop = loop_new();
     examination->interval = interval;
-    if (handler != NULL) examination->handler = *handler;
 
     /* Silence the client's warnings, since the findings cover them. */
     struct client_options quiet = *options;

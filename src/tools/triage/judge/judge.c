@@ -1,6 +1,6 @@
 #include "tools/triage/judge/judge_internal.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "tools/triage/judge/phrase.h"
 
 #include <assert.h>
@@ -19,7 +19,7 @@ struct trial {
     const struct facts *facts;
     const struct model_verdict *verdict;
     struct reading *readings;
-    size_t count, capacity;
+    size_t count;
 };
 
 static enum layer layer_of(const struct reading *reading)
@@ -65,13 +65,12 @@ static struct reading *reading_of(struct trial *trial, const struct fact *lead)
 {
     for (size_t i = 0; i < trial->count; i++)
         if (trial->readings[i].lead == lead) return &trial->readings[i];
-    if (trial->count == trial->capacity) {
-        trial->capacity = 2 * trial->capacity + 8;
-        trial->readings = mem_realloc(trial->readings, trial->capacity * sizeof(trial->readings[0]));
-    }
-    trial->readings[trial->count] =
-        (struct reading){.subject = lead->subject, .lead = lead, .subjects = facts_bit(lead->subject)};
-    return &trial->readings[trial->count++];
+
+    const struct reading added = {.subject = lead->subject,
+                                  .lead = lead,
+                                  .subjects = facts_bit(lead->subject)};
+    ARRAY_ADD(trial->readings, trial->count, added);
+    return &trial->readings[trial->count - 1];
 }
 
 static void try_row(struct trial *trial, const struct row *row, size_t subject)

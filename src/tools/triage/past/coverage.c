@@ -1,49 +1,52 @@
 /* coverage: when each member was seen, and in which state. */
 #include "tools/triage/past/history_internal.h"
 
+#include <stdlib.h>
+
 #define EDGE_UNSEEN MINUTE /* the shortest gap that is reported at the start or end of a log */
 /* The shortest gap reported between two files of a member. A busy etcd logs at least every five minutes. */
 #define GAP_UNSEEN (10 * MINUTE)
 
-static void add_gap(const struct history *history, struct timeline_gap gap, int64_t least, struct buf *gaps)
+static void add_gap(struct timeline *timeline, struct timeline_gap gap, int64_t least)
 {
+    const struct history *history = timeline->history;
     gap.span = (struct span){time_max(gap.span.begin, history->wanted.begin),
                              time_min(gap.span.end, history->wanted.end)};
     if (span_length(gap.span) - time_max(0, runs_absent(history, gap.member, gap.span, 0)) > least)
-        buf_append(gaps, &gap, sizeof(gap));
+        ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count, gap);
 }
 
-static void find_gaps(const struct history *history, size_t member, struct buf *gaps)
+static void find_gaps(struct timeline *timeline, size_t member)
 {
-    struct buf spans = {0};
+    const struct history *history = timeline->history;
+    struct span_list spans = {0};
     for (const struct writer *writer = history->writers.all;
          writer < history->writers.all + history->writers.count; writer++)
         if (writer->member == member && writer->last != 0)
-            buf_append(&spans, &(struct span){writer->first, writer->last}, sizeof(struct span));
-    if (spans.size == 0) return;
-    history_sort(&spans, sizeof(struct span));
+            ARRAY_ADD(spans.items, spans.count, (struct span){writer->first, writer->last});
+    if (spans.count == 0) return;
+    SORT_BY_SPAN(spans);
 
     int64_t reached = history->wanted.begin > 0 ? history->wanted.begin : history->seen.begin,
             least = EDGE_UNSEEN;
-    EACH_ITEM (const struct span, span, spans) {
-        add_gap(history, (struct timeline_gap){{reached, span->begin}, member}, least, gaps);
+    EACH_IN (span, spans) {
+        add_gap(timeline, (struct timeline_gap){{reached, span->begin}, member}, least);
         reached = time_max(reached, span->end);
         least = GAP_UNSEEN;
     }
-    add_gap(history, (struct timeline_gap){{reached, history->seen.end}, member}, EDGE_UNSEEN, gaps);
-    buf_deinit(&spans);
+    add_gap(timeline, (struct timeline_gap){{reached, history->seen.end}, member}, EDGE_UNSEEN);
+    free(spans.items);
 }
 
 void coverage_describe(struct history *history, struct timeline *timeline)
 {
-    struct buf gaps = {0};
     timeline->history = history;
     timeline->reading = history->reading;
     timeline->seen = history->seen;
     timeline->span = (struct span){time_max(history->seen.begin, history->wanted.begin),
                                    time_min(history->seen.end, history->wanted.end)};
-    timeline->notes = ITEMS(const char *, history->notes);
-    timeline->note_count = ITEM_COUNT(const char *, history->notes);
+    timeline->notes = history->notes;
+    timeline->note_count = history->note_count;
 
     timeline->member_count = history->writers.member_count;
     for (size_t i = 0; i < timeline->member_count; i++) {
@@ -52,15 +55,10 @@ void coverage_describe(struct history *history, struct timeline *timeline)
                                                         member->id,
                                                         {member->first, member->last},
                                                         member->has_lines};
-        find_gaps(history, i, &gaps);
+        find_gaps(timeline, i);
         timeline->has_seen |= member->has_lines && timeline->span.begin <= timeline->span.end;
     }
     timeline->has_seen |= timeline->episode_count > 0;
-    timeline->gap_count = ITEM_COUNT(struct timeline_gap, gaps);
-    struct timeline_gap *kept = arena_alloc(history->arena, gaps.size + 1);
-    bytes_copy(kept, buf_bytes(&gaps));
-    timeline->gaps = kept;
-    buf_deinit(&gaps);
 }
 
 static enum timeline_state state_of(const struct fact *fact)
@@ -88,7 +86,7 @@ void timeline_lane(const struct timeline *timeline, size_t member, struct span s
         cells[i] = leads ? TIMELINE_LEADS : is_seen ? TIMELINE_RUNS : TIMELINE_UNSEEN;
     }
 
-    EACH_ITEM (const struct timed_fact, timed, history->facts) {
+    EACH_IN (timed, history->facts) {
         if ((timed->fact.subject != member && timed->fact.subject != FACTS_CLUSTER) ||
             span_overlap(timed->span, span) < 0)
             continue;

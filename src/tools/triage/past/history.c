@@ -1,5 +1,6 @@
 #include "tools/triage/past/history_internal.h"
 
+#include "base/arena_text.h"
 #include "base/memory.h"
 #include "base/search.h"
 
@@ -37,13 +38,13 @@ void history_free(struct history *history)
 {
     if (history == NULL) return;
     for (size_t kind = 0; kind < EVENT_KINDS; kind++) {
-        EACH_ITEM (struct event, event, history->events[kind]) free(event->quote);
-        buf_deinit(&history->events[kind]);
+        EACH_IN (event, history->events[kind]) free(event->quote);
+        free(history->events[kind].items);
     }
-    for (size_t i = 0; i < FACTS_SUBJECTS; i++) buf_deinit(&history->absences[i]);
-    buf_deinit(&history->facts);
-    buf_deinit(&history->recorded);
-    buf_deinit(&history->notes);
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) free(history->absences[i].items);
+    free(history->facts.items);
+    free(history->ongoing);
+    free(history->notes);
     buf_deinit(&history->writers.field);
     classifier_free(history->classifier);
     arena_free(history->arena);
@@ -60,9 +61,7 @@ void history_add_note(struct history *history, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
 
-    const char *note = arena_string(history->arena, buf_bytes(&text));
-    buf_append(&history->notes, (const void *)&note, sizeof(note));
-    buf_deinit(&text);
+    ARRAY_ADD(history->notes, history->note_count, arena_take_text(history->arena, &text));
 }
 
 void history_add_summary(struct history *history, const struct log_summary *summary)
@@ -111,7 +110,7 @@ static bool are_alike(const struct event *a, const struct event *b)
 /* Whether the line continues an earlier event. An event spans at most thirty gaps, which keeps searches short. */
 static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
 {
-    size_t doublings = ITEM_COUNT(struct event, history->events[event->kind]) / EVENTS_EXACT;
+    size_t doublings = history->events[event->kind].count / EVENTS_EXACT;
     int64_t gap = event->kind == EVENT_NO_LEADER ? JOIN_GAP / 4 : JOIN_GAP;
     if (earlier->writer != event->writer || !are_alike(earlier, event)) return false;
     if (event->kind < EVENT_FIRST_REPEATING) return llabs(event->end - earlier->begin) < SAME_MOMENT;
@@ -140,21 +139,21 @@ static void extend(struct event *earlier, const struct event *event, const struc
 
 static void add_event(struct history *history, struct event *event, const struct log_line *line)
 {
-    struct buf *events = &history->events[event->kind];
-    size_t count = ITEM_COUNT(struct event, *events);
+    struct event_list *events = &history->events[event->kind];
+    size_t count = events->count;
     uint64_t key = event->peer_id +
                    (((uint64_t)event->writer * SIGNS + event->sign) * EVENT_KINDS + event->kind) * 4 +
                    (event->is_state ? 2 : 0) + event->is_mild;
     uint32_t *open = &history->open[(key * UINT64_C(0x9e3779b97f4a7c15) >> 40) % HISTORY_OPEN_EVENTS];
 
-    if (*open < count && continues(history, &ITEMS(struct event, *events)[*open], event)) {
-        extend(&ITEMS(struct event, *events)[*open], event, line);
+    if (*open < count && continues(history, &events->items[*open], event)) {
+        extend(&events->items[*open], event, line);
     } else if (count == EVENTS_OF_KIND_MAX || (history->event_count >= EVENTS_MAX && count >= EVENTS_EXACT)) {
         history->events_dropped++;
     } else {
         *open = (uint32_t)count;
         event->quote = event_quote(line);
-        buf_append(events, event, sizeof(*event));
+        ARRAY_ADD(events->items, events->count, *event);
         history->event_count++;
     }
 }
@@ -195,7 +194,7 @@ void history_add_line(struct history *history, const struct log_line *line)
     int64_t margin = line->lacks_zone ? ZONES_APART : HISTORY_LEAD_IN;
     /* A state may begin long before the wanted span, and end long after it. */
     bool is_edge = (event.kind < EVENT_FIRST_REPEATING || event.is_state) &&
-                   ITEM_COUNT(struct event, history->events[event.kind]) < EVENTS_OF_KIND_MAX / 4;
+                   history->events[event.kind].count < EVENTS_OF_KIND_MAX / 4;
     bool is_wanted = is_edge || span_overlap(span_of(&event), history->wanted) >= -margin;
     if (event.kind == EVENT_NONE || !is_wanted) return;
     /* In etcd 3.4, raft's lines have whole seconds, and stand between lines that are exact. */
@@ -252,8 +251,8 @@ static void compare_zones(struct history *history, const struct event *events, s
 
 static void align_zones(struct history *history)
 {
-    struct event *events = ITEMS(struct event, history->events[EVENT_LEADER]);
-    size_t count = ITEM_COUNT(struct event, history->events[EVENT_LEADER]);
+    struct event *events = history->events[EVENT_LEADER].items;
+    size_t count = history->events[EVENT_LEADER].count;
     bool is_placed[WRITERS_MAX] = {false};
     if (count > 1) qsort(events, count, sizeof(*events), compare_terms);
     for (size_t start = 0, end = 0; start < count; start = end) {
@@ -282,8 +281,8 @@ static struct event *find_copy(struct event *kept, size_t count, const struct ev
 
 static void close_kind(struct history *history, enum event_kind kind)
 {
-    struct event *events = ITEMS(struct event, history->events[kind]);
-    size_t count = ITEM_COUNT(struct event, history->events[kind]), kept = 0;
+    struct event *events = history->events[kind].items;
+    size_t count = history->events[kind].count, kept = 0;
     for (size_t i = 0; i < count; i++) {
         const struct writer *writer = &history->writers.all[events[i].writer];
         /* A start replays the additions and removals of members that are long gone. */
@@ -325,14 +324,14 @@ static void close_kind(struct history *history, enum event_kind kind)
             free(events[i].quote);
         }
     }
-    history->events[kind].size = kept * sizeof(*events);
+    history->events[kind].count = kept;
 }
 
 /* A fatal line does not name its member, but the others name the one that they lose at that moment. */
 static void attribute_ends(struct history *history)
 {
     for (enum event_kind kind = EVENT_FAILS; kind <= EVENT_PANICS; kind++)
-        EACH_ITEM (struct event, event, history->events[kind]) {
+        EACH_IN (event, history->events[kind]) {
             const struct event *lost = history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, ANY_MEMBER,
                                                      event->end - SECOND, event->end + SECOND);
             if (event->member == FACTS_CLUSTER && lost != NULL) event->member = lost->peer;
@@ -395,9 +394,9 @@ static int compare_spans(const void *first, const void *second)
     return a->begin != b->begin ? (a->begin < b->begin ? -1 : 1) : (a->end > b->end) - (a->end < b->end);
 }
 
-void history_sort(struct buf *items, size_t item_size)
+void history_sort(void *items, size_t count, size_t item_size)
 {
-    if (items->size > item_size) qsort(items->data, items->size / item_size, item_size, compare_spans);
+    if (count > 1) qsort(items, count, item_size, compare_spans);
 }
 
 static bool begins_before(const void *item, const void *key)
@@ -405,19 +404,18 @@ static bool begins_before(const void *item, const void *key)
     return ((const struct event *)item)->begin < *(const int64_t *)key;
 }
 
-static size_t position(const struct buf *events, int64_t time)
+static size_t position(const struct event_list *events, int64_t time)
 {
-    return search_lower_bound(&time, events->data, ITEM_COUNT(struct event, *events), sizeof(struct event),
-                              begins_before);
+    return search_lower_bound(&time, events->items, events->count, sizeof(struct event), begins_before);
 }
 
 static const struct event *search(const struct history *history, enum event_kind kind, size_t member,
                                   size_t peer, struct span span, bool wants_last)
 {
-    const struct buf *events = &history->events[kind];
+    const struct event_list *events = &history->events[kind];
     size_t low = position(events, span.begin - history->longest[kind]), high = position(events, span.end + 1);
     for (size_t i = low; i < high; i++) {
-        const struct event *event = &ITEMS(struct event, *events)[wants_last ? high - 1 - (i - low) : i];
+        const struct event *event = &events->items[wants_last ? high - 1 - (i - low) : i];
         if (event->end >= span.begin && (member == ANY_MEMBER || event->member == member) &&
             (peer == ANY_MEMBER || event->peer == peer))
             return event;
@@ -490,6 +488,6 @@ struct timed_fact *history_conclude(struct history *history, enum fact_kind kind
                                               .sign = event->sign,
                                               .others = facts_bit(event->peer),
                                               .degree = -(int)event->is_mild}};
-    buf_append(&history->facts, &timed, sizeof(timed));
-    return &ITEMS(struct timed_fact, history->facts)[ITEM_COUNT(struct timed_fact, history->facts) - 1];
+    ARRAY_ADD(history->facts.items, history->facts.count, timed);
+    return &history->facts.items[history->facts.count - 1];
 }

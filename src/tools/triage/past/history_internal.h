@@ -3,6 +3,7 @@
 #ifndef TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
 #define TOOLS_TRIAGE_PAST_HISTORY_INTERNAL_H
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/past/history.h"
@@ -11,12 +12,17 @@
 
 enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
 
-/* A struct buf serves as a growing array. */
-#define ITEMS(type, buf)      ((type *)(void *)(buf).data)
-#define ITEM_COUNT(type, buf) ((buf).size / sizeof(type))
-#define EACH_ITEM(type, item, buf)                                                                           \
-    for (__typeof__(type) *(item) = ITEMS(type, buf);                                                        \
-         (item) != NULL && (item) < ITEMS(type, buf) + ITEM_COUNT(type, buf); (item)++)
+/* Loops over a list, which is a struct with `items` and `count`. The list must not grow meanwhile. */
+#define EACH_IN(item, list)                                                                                  \
+    for (__auto_type item = (list).items; (item) != NULL && (item) < (list).items + (list).count; (item)++)
+
+/* Sorts a list by time. Its items must begin with a struct span. */
+#define SORT_BY_SPAN(list) history_sort((list).items, (list).count, sizeof(*(list).items))
+
+struct span_list {
+    struct span *items;
+    size_t count;
+};
 
 /* A fact with a time span. Its subjects are indexes into writers.members. */
 struct timed_fact {
@@ -56,9 +62,13 @@ struct history {
     uint64_t expected_id;
     const char *expected_name;
     struct timeline_reading reading;
-    struct buf notes; /* const char * */
+    const char **notes;
+    size_t note_count;
 
-    struct buf events[EVENT_KINDS]; /* struct event; by their beginning once the history is closed */
+    struct event_list {
+        struct event *items;
+        size_t count;
+    } events[EVENT_KINDS]; /* sorted by their beginning once the history is closed */
     int64_t longest[EVENT_KINDS];
     size_t event_count, events_dropped;
     uint32_t
@@ -66,9 +76,16 @@ struct history {
     size_t loose_lines;
     bool has_member_lines, lacks_year, is_closed;
 
-    struct buf absences[FACTS_SUBJECTS]; /* struct absence, in order and apart */
-    struct buf facts;                    /* struct timed_fact */
-    struct buf recorded;                 /* size_t: the indexes of those that the last model has had */
+    struct absence_list {
+        struct absence *items;
+        size_t count;
+    } absences[FACTS_SUBJECTS]; /* sorted by time, without overlaps */
+    struct {
+        struct timed_fact *items;
+        size_t count;
+    } facts;
+    size_t *ongoing; /* the indexes of the recorded facts that the next model may extend */
+    size_t ongoing_count;
 };
 
 static inline int64_t time_min(int64_t a, int64_t b)
@@ -104,8 +121,7 @@ static inline struct span span_of(const struct event *event)
 
 /* Ends the input: assigns the events to members and sorts them. Further calls do nothing. */
 void history_close(struct history *history);
-/* Sorts an array whose items begin with a struct span. */
-void history_sort(struct buf *items, size_t item_size);
+void history_sort(void *items, size_t count, size_t item_size);
 
 /* The first or last event that touches the time from `begin` to `end`; NULL: there is none. ANY_MEMBER matches all. */
 const struct event *history_first(const struct history *history, enum event_kind kind, size_t member,

@@ -30,7 +30,7 @@ static bool is_starting(const struct history *history, size_t member, int64_t ti
 static void conclude_elections(struct history *history)
 {
     const struct event *former = NULL;
-    EACH_ITEM (const struct event, event, history->events[EVENT_LEADER]) {
+    EACH_IN (event, history->events[EVENT_LEADER]) {
         bool is_first = is_starting(history, event->member, event->end);
         if (event->peer == FACTS_CLUSTER || (former != NULL && event->value <= former->value && !is_first))
             continue;
@@ -72,9 +72,8 @@ static void conclude_leaderless(struct history *history, const struct event *eve
 void leaders_conclude(struct history *history)
 {
     conclude_elections(history);
-    EACH_ITEM (const struct event, event, history->events[EVENT_NO_LEADER])
-        conclude_leaderless(history, event);
-    EACH_ITEM (const struct event, event, history->events[EVENT_CANNOT_JOIN]) {
+    EACH_IN (event, history->events[EVENT_NO_LEADER]) conclude_leaderless(history, event);
+    EACH_IN (event, history->events[EVENT_CANNOT_JOIN]) {
         const struct event *serves = history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
                                                    event->end, event->end + CAMPAIGN_PAUSE);
         if (serves == NULL || span_length(span_of(event)) > START_TAKES)

@@ -2,6 +2,8 @@
  * these complaints are grouped by time, and the member that most of them involve gets the blame. */
 #include "tools/triage/past/history_internal.h"
 
+#include <stdlib.h>
+
 #define ECHO       (8 * SECOND) /* for so long after a member is back, the others may still log their old errors */
 #define SAME_FAULT (35 * SECOND) /* the longest gap between two complaints about one fault */
 #define LASTING    (3 * SECOND)
@@ -11,6 +13,11 @@ struct complaint {
     enum fact_kind kind;
     size_t accused, other; /* either may be FACTS_CLUSTER */
     const struct event *event;
+};
+
+struct complaint_list {
+    struct complaint *items;
+    size_t count;
 };
 
 /* Whether the complaint says no more than that the member was down. */
@@ -33,7 +40,7 @@ static enum fact_kind kind_of(const struct event *event)
                                                                                 : F_LINK_FAILED;
 }
 
-static void hear(const struct history *history, const struct event *event, struct buf *complaints)
+static void hear(const struct history *history, const struct event *event, struct complaint_list *complaints)
 {
     struct complaint complaint = {event->kind == EVENT_PEER_CLOSES ? span_of(event)
                                                                    : history_outage(history, event),
@@ -66,11 +73,12 @@ static void hear(const struct history *history, const struct event *event, struc
                       event->end - SECOND) == NULL &&
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - SAME_FAULT, event->end) !=
             NULL;
-    if (!is_first_contact) buf_append(complaints, &complaint, sizeof(complaint));
+    if (!is_first_contact) ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
 /* A member that campaigns while the leader stays in office does not hear that leader. etcd 3.6 logs little else. */
-static void hear_campaign(const struct history *history, const struct event *event, struct buf *complaints)
+static void hear_campaign(const struct history *history, const struct event *event,
+                          struct complaint_list *complaints)
 {
     struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
     size_t leader = leaders_at(history, late.begin);
@@ -85,7 +93,7 @@ static void hear_campaign(const struct history *history, const struct event *eve
         return;
 
     const struct complaint complaint = {span_of(event), F_LINK_FAILED, event->member, leader, event};
-    buf_append(complaints, &complaint, sizeof(complaint));
+    ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
 /* The complaints of one kind and time. */
@@ -173,7 +181,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
 static void drop_recorded_absences(struct history *history)
 {
     size_t kept = 0;
-    EACH_ITEM (const struct timed_fact, timed, history->facts) {
+    EACH_IN (timed, history->facts) {
         const struct fact *fact = &timed->fact;
         bool is_of_reach =
             timed->event == NULL &&
@@ -182,9 +190,9 @@ static void drop_recorded_absences(struct history *history)
             __builtin_popcountll(fact->others) == 1 ? (size_t)__builtin_ctzll(fact->others) : fact->subject;
         if (!is_of_reach || !(is_of_absence(history, fact->subject, timed->span) ||
                               is_of_absence(history, other, timed->span)))
-            ITEMS(struct timed_fact, history->facts)[kept++] = *timed;
+            history->facts.items[kept++] = *timed;
     }
-    history->facts.size = kept * sizeof(struct timed_fact);
+    history->facts.count = kept;
 }
 
 void links_conclude(struct history *history)
@@ -195,26 +203,25 @@ void links_conclude(struct history *history)
     static const enum fact_kind kinds[] = {F_PROXY_FAILED, F_LINK_BROKE,     F_WAS_FOREIGN,
                                            F_NAME_FAILED,  F_PORT_REFUSED,   F_PEER_TLS_FAILED,
                                            F_LINK_FAILED,  F_CLOCKS_DIFFERED};
-    struct buf complaints = {0};
+    struct complaint_list complaints = {0};
     drop_recorded_absences(history);
     for (size_t i = 0; i < sizeof(heard) / sizeof(heard[0]); i++)
-        EACH_ITEM (const struct event, event, history->events[heard[i]]) hear(history, event, &complaints);
-    EACH_ITEM (const struct event, event, history->events[EVENT_REJECTS])
+        EACH_IN (event, history->events[heard[i]]) hear(history, event, &complaints);
+    EACH_IN (event, history->events[EVENT_REJECTS])
         if (links_is_of_peer(history, event)) hear(history, event, &complaints);
-    EACH_ITEM (const struct event, event, history->events[EVENT_NO_LEADER])
-        hear_campaign(history, event, &complaints);
-    history_sort(&complaints, sizeof(struct complaint));
+    EACH_IN (event, history->events[EVENT_NO_LEADER]) hear_campaign(history, event, &complaints);
+    SORT_BY_SPAN(complaints);
 
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         struct group group = {0};
-        EACH_ITEM (const struct complaint, complaint, complaints) {
+        EACH_IN (complaint, complaints) {
             if (complaint->kind != kinds[i]) continue;
             if (complaint->span.begin > group.span.end + ECHO) conclude(history, kinds[i], &group);
             join(&group, complaint);
         }
         conclude(history, kinds[i], &group);
     }
-    buf_deinit(&complaints);
+    free(complaints.items);
 }
 
 bool links_is_of_peer(const struct history *history, const struct event *rejection)

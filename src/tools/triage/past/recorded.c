@@ -65,9 +65,9 @@ static bool is_much_worse(const struct fact *fact, double before)
 static void record(const struct step *step, const struct fact *fact, const struct model_finding *finding)
 {
     struct history *history = step->history;
-    size_t subject = subject_of(step, fact->subject), count = ITEM_COUNT(struct timed_fact, history->facts);
-    EACH_ITEM (const size_t, index, history->recorded) {
-        struct timed_fact *timed = &ITEMS(struct timed_fact, history->facts)[*index];
+    size_t subject = subject_of(step, fact->subject), count = history->facts.count;
+    for (size_t i = 0; i < history->ongoing_count; i++) {
+        struct timed_fact *timed = &history->facts.items[history->ongoing[i]];
         if (timed->fact.kind != fact->kind || timed->fact.subject != subject) continue;
         timed->span.end = step->span.end;
         bool is_surer = finding != NULL &&
@@ -81,8 +81,8 @@ static void record(const struct step *step, const struct fact *fact, const struc
     timed.span.begin =
         time_min(timed.span.begin, step->span.end - time_min((int64_t)(fact->age * 1e9), 10 * SECOND));
     describe(step, fact, finding, &timed);
-    buf_append(&history->facts, &timed, sizeof(timed));
-    buf_append(&history->recorded, &count, sizeof(count));
+    ARRAY_ADD(history->facts.items, history->facts.count, timed);
+    ARRAY_ADD(history->ongoing, history->ongoing_count, count);
     if (count + 1 == RECORDED_MAX)
         history_add_note(history,
                          "the recorders' later findings; choose a shorter span with --since and --until");
@@ -107,10 +107,10 @@ void history_add_model(struct history *history, const struct model *model, int64
         return;
 
     size_t kept = 0;
-    EACH_ITEM (const size_t, index, history->recorded)
-        if (ITEMS(struct timed_fact, history->facts)[*index].span.end >= step.span.begin - FLICKER)
-            ITEMS(size_t, history->recorded)[kept++] = *index;
-    history->recorded.size = kept * sizeof(size_t);
+    for (size_t i = 0; i < history->ongoing_count; i++)
+        if (history->facts.items[history->ongoing[i]].span.end >= step.span.begin - FLICKER)
+            history->ongoing[kept++] = history->ongoing[i];
+    history->ongoing_count = kept;
 
     for (const struct model_finding *finding = model->findings;
          finding < model->findings + model->finding_count; finding++) {

@@ -77,9 +77,9 @@ static int64_t time_back(const struct history *history, const struct event *star
 
 static void add_absence(struct history *history, struct absence absence)
 {
-    struct buf *absences = &history->absences[absence.member];
+    struct absence_list *absences = &history->absences[absence.member];
     absence.span.end = time_max(absence.span.begin, absence.span.end);
-    buf_append(absences, &absence, sizeof(absence));
+    ARRAY_ADD(absences->items, absences->count, absence);
 }
 
 /* The error that the member has logged just before this time, if it has a sign or `takes_any`; otherwise NULL. */
@@ -215,8 +215,8 @@ static void follow_runs(struct history *history)
     for (;;) {
         const struct event *next = NULL;
         for (enum event_kind kind = EVENT_STARTS; kind <= EVENT_EXITS; kind++) {
-            if (taken[kind] == ITEM_COUNT(struct event, history->events[kind])) continue;
-            const struct event *event = &ITEMS(struct event, history->events[kind])[taken[kind]];
+            if (taken[kind] == history->events[kind].count) continue;
+            const struct event *event = &history->events[kind].items[taken[kind]];
             if (next == NULL || is_earlier(event, next)) next = event;
         }
         if (next == NULL) break;
@@ -235,8 +235,8 @@ static bool ends_before(const void *item, const void *key)
 
 int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin)
 {
-    const struct absence *absences = ITEMS(struct absence, history->absences[member]);
-    size_t count = ITEM_COUNT(struct absence, history->absences[member]);
+    const struct absence *absences = history->absences[member].items;
+    size_t count = history->absences[member].count;
     int64_t from = span.begin - margin, sum = -1;
     for (size_t i = search_lower_bound(&from, absences, count, sizeof(*absences), ends_before);
          i < count && absences[i].span.begin - margin <= span.end; i++) {
@@ -248,7 +248,7 @@ int64_t runs_absent(const struct history *history, size_t member, struct span sp
 }
 
 /* Infers a peer's downtime from a closed or refused connection, at a time for which its own log is missing. */
-static void note_missing(const struct history *history, const struct event *event, struct buf *found)
+static void note_missing(const struct history *history, const struct event *event, struct absence_list *found)
 {
     struct span span = span_of(event);
     if (event->peer == FACTS_CLUSTER || runs_absent(history, event->peer, span, START_BURST) >= 0 ||
@@ -269,20 +269,19 @@ static void note_missing(const struct history *history, const struct event *even
     if (up != NULL && up->end > span.end - START_BURST) span.end = up->end;
     const struct absence absence = {span, event->peer, ABSENCE_UNSEEN, .has_ended = up != NULL,
                                     .event = event};
-    buf_append(found, &absence, sizeof(absence));
+    ARRAY_ADD(found->items, found->count, absence);
 }
 
 static void find_unseen(struct history *history)
 {
-    struct buf found = {0};
-    EACH_ITEM (const struct event, event, history->events[EVENT_PEER_CLOSES])
-        note_missing(history, event, &found);
-    EACH_ITEM (const struct event, event, history->events[EVENT_DIAL_FAILS])
+    struct absence_list found = {0};
+    EACH_IN (event, history->events[EVENT_PEER_CLOSES]) note_missing(history, event, &found);
+    EACH_IN (event, history->events[EVENT_DIAL_FAILS])
         if (event->sign == SIGN_PEER_REFUSES) note_missing(history, event, &found);
-    history_sort(&found, sizeof(struct absence));
+    SORT_BY_SPAN(found);
 
     struct absence *open[MODEL_MEMBERS_MAX] = {NULL};
-    EACH_ITEM (struct absence, absence, found) {
+    EACH_IN (absence, found) {
         struct absence *earlier = open[absence->member];
         if (earlier != NULL &&
             absence->span.begin <= earlier->span.end + (earlier->has_ended ? START_BURST : PROBE_PERIOD)) {
@@ -296,9 +295,9 @@ static void find_unseen(struct history *history)
     }
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) {
         if (open[i] != NULL) add_absence(history, *open[i]);
-        history_sort(&history->absences[i], sizeof(struct absence));
+        SORT_BY_SPAN(history->absences[i]);
     }
-    buf_deinit(&found);
+    free(found.items);
 }
 
 /* ---- Facts ---- */
@@ -313,10 +312,10 @@ static bool may_be_planned(const struct history *history, const struct absence *
                          stopped - SECOND) == NULL;
 }
 
-static void mark_shared(struct buf *absences)
+static void mark_shared(struct absence_list *absences)
 {
     struct absence *longest = NULL;
-    EACH_ITEM (struct absence, absence, *absences) {
+    EACH_IN (absence, *absences) {
         if (absence->kind != ABSENCE_STOPPED || span_length(absence->span) > RESTART_GAP) continue;
         if (longest != NULL && longest->member != absence->member &&
             2 * span_overlap(longest->span, absence->span) > span_length(absence->span))
@@ -373,19 +372,20 @@ void runs_conclude(struct history *history)
         [ABSENCE_STOPPED] = F_WAS_STOPPED, [ABSENCE_FAILED] = F_HAS_FAILED,
         [ABSENCE_REMOVED] = F_MEMBER_WENT, [ABSENCE_KILLED] = F_WAS_KILLED,
         [ABSENCE_VANISHED] = F_WAS_KILLED, [ABSENCE_UNSEEN] = F_WAS_MISSED};
-    struct buf all = {0};
+    struct absence_list all = {0};
     follow_runs(history);
     find_unseen(history);
-    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) buf_append_bytes(&all, buf_bytes(&history->absences[i]));
-    history_sort(&all, sizeof(struct absence));
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
+        EACH_IN (absence, history->absences[i]) ARRAY_ADD(all.items, all.count, *absence);
+    SORT_BY_SPAN(all);
 
     mark_shared(&all);
-    const struct absence *absences = ITEMS(struct absence, all);
-    for (size_t left = ITEM_COUNT(struct absence, all), rolling = 0; left > 0; left--) {
+    const struct absence *absences = all.items;
+    for (size_t left = all.count, rolling = 0; left > 0; left--) {
         if (rolling == 0) rolling = count_rolling(history, absences, left);
         conclude(history, &absences[left - 1],
                  rolling > 0 ? F_ROLLING_RESTART : kinds[absences[left - 1].kind]);
         rolling -= rolling > 0;
     }
-    buf_deinit(&all);
+    free(all.items);
 }

@@ -33,7 +33,7 @@ struct builder {
     struct arena *scratch;
     struct node *nodes;
     size_t count;
-    struct buf failures; /* struct span */
+    struct span_list failures; /* the times at which calls failed, in all episodes */
 };
 
 static const struct fact *fact_of(const struct node *node)
@@ -218,10 +218,10 @@ struct draft {
     int64_t lasted; /* the sum of its causes' times */
 };
 
-static int64_t length_of_union(const struct buf *spans)
+static int64_t length_of_union(const struct span_list *spans)
 {
     int64_t sum = 0, reached = INT64_MIN;
-    EACH_ITEM (const struct span, span, *spans) {
+    EACH_IN (span, *spans) {
         sum += time_max(0, span->end - time_max(span->begin, reached));
         reached = time_max(reached, span->end);
     }
@@ -238,7 +238,7 @@ static bool speaks_better(const struct node *a, const struct node *b)
                                               : span_length(a->timed->span) > span_length(b->timed->span);
 }
 
-static void add_harm(struct episode *episode, const struct node *node, struct buf *failures)
+static void add_harm(struct episode *episode, const struct node *node, struct span_list *failures)
 {
     const struct fact *fact = fact_of(node);
     unsigned traits = fact_type(fact->kind)->traits;
@@ -254,7 +254,7 @@ static void add_harm(struct episode *episode, const struct node *node, struct bu
     episode->failing |= facts_bit(fact->subject);
     struct span failing = node->timed->span;
     if (node->timed->event != NULL && fact->kind != F_QUOTA_RAN_OUT) failing.end -= node->timed->event->idle;
-    buf_append(failures, &failing, sizeof(failing));
+    ARRAY_ADD(failures->items, failures->count, failing);
 }
 
 /* Delays without a cause or a failure are an incident if one is long, or if many add up. */
@@ -274,7 +274,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
                           .lead = first,
                           .episode = {.span = first->causes_span, .cause_span = first->causes_span}};
     struct episode *episode = &draft.episode;
-    struct buf failures = {0};
+    struct span_list failures = {0};
     int severity = MODEL_NOTE;
     size_t repeats = 0;
     for (const struct node *node = first->head; node != NULL; node = node->next) {
@@ -317,8 +317,8 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         !is_routine && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
         (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
     if (!is_routine && span_overlap(episode->span, builder->history->wanted) >= 0)
-        buf_append_bytes(&builder->failures, buf_bytes(&failures));
-    buf_deinit(&failures);
+        EACH_IN (span, failures) ARRAY_ADD(builder->failures.items, builder->failures.count, *span);
+    free(failures.items);
     return draft;
 }
 
@@ -430,29 +430,29 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
 static void write_episodes(struct builder *builder, struct timeline *timeline)
 {
     struct history *history = builder->history;
-    struct buf drafts = {0};
+    struct draft *drafts = NULL;
+    size_t count = 0;
     for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++) {
         if (node->first != node) continue;
         const struct draft draft = draft_of(builder, node);
         if (span_overlap(draft.episode.span, history->wanted) < 0) continue;
-        buf_append(&drafts, &draft, sizeof(draft));
+        ARRAY_ADD(drafts, count, draft);
         timeline->incident_count += draft.episode.severity > MODEL_NOTE;
     }
 
-    size_t count = ITEM_COUNT(struct draft, drafts);
-    if (count > 1) qsort(drafts.data, count, sizeof(struct draft), compare_drafts);
+    if (count > 1) qsort(drafts, count, sizeof(struct draft), compare_drafts);
     if (count > TIMELINE_EPISODES_MAX) {
         history_add_note(history, "%zu lesser episodes; choose a shorter span with --since and --until",
                          count - TIMELINE_EPISODES_MAX);
         count = TIMELINE_EPISODES_MAX;
     }
     struct episode *episodes = arena_alloc(history->arena, (count + 1) * sizeof(*episodes));
-    for (size_t i = 0; i < count; i++) episodes[i] = episode_of(builder, &ITEMS(struct draft, drafts)[i]);
+    for (size_t i = 0; i < count; i++) episodes[i] = episode_of(builder, &drafts[i]);
     timeline->episodes = episodes;
     timeline->episode_count = count;
-    buf_deinit(&drafts);
+    free(drafts);
 
-    history_sort(&builder->failures, sizeof(struct span));
+    SORT_BY_SPAN(builder->failures);
     timeline->failed_for = length_of_union(&builder->failures);
 }
 
@@ -463,15 +463,14 @@ const struct timeline *timeline_of(struct history *history)
     leaders_conclude(history);
     links_conclude(history);
     warnings_conclude(history);
-    history_sort(&history->facts, sizeof(struct timed_fact));
+    SORT_BY_SPAN(history->facts);
 
     struct builder builder = {.history = history,
                               .scratch = arena_new_sized(1 << 16),
-                              .count = ITEM_COUNT(struct timed_fact, history->facts)};
+                              .count = history->facts.count};
     builder.nodes = mem_zalloc(builder.count + 1, sizeof(struct node));
     for (size_t i = 0; i < builder.count; i++) {
-        const struct timed_fact *timed = builder.nodes[i].timed =
-            &ITEMS(struct timed_fact, history->facts)[i];
+        const struct timed_fact *timed = builder.nodes[i].timed = &history->facts.items[i];
         const struct phrase phrase = phrase_of(&builder, timed, 0);
         builder.nodes[i].row = timed->row != NULL ? timed->row : judge_read(phrase.facts, phrase.key);
     }
@@ -482,7 +481,7 @@ const struct timeline *timeline_of(struct history *history)
     write_episodes(&builder, timeline);
     coverage_describe(history, timeline);
     free(builder.nodes);
-    buf_deinit(&builder.failures);
+    free(builder.failures.items);
     arena_free(builder.scratch);
     return timeline;
 }

@@ -72,7 +72,7 @@ struct timeline {
     int64_t failed_for;                   /* the total time during which calls failed */
     struct timeline_member members[MODEL_MEMBERS_MAX];
     size_t member_count;
-    const struct timeline_gap *gaps;
+    struct timeline_gap *gaps;
     size_t gap_count;
     const char *const *notes;
     size_t note_count;

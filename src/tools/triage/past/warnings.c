@@ -23,13 +23,12 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
                             enum fact_kind kind)
 {
     int64_t lasts_until = INT64_MIN;
-    EACH_ITEM (const struct event, event, history->events[raised]) {
+    EACH_IN (event, history->events[raised]) {
         if (event->begin <= lasts_until) continue;
         const struct event *disarmed =
             history_first(history, ends, ANY_MEMBER, ANY_MEMBER, event->end - SECOND, history->seen.end);
         lasts_until = disarmed != NULL ? disarmed->end : event->end;
-        const struct event *end =
-            ITEMS(struct event, history->events[raised]) + ITEM_COUNT(struct event, history->events[raised]);
+        const struct event *end = history->events[raised].items + history->events[raised].count;
         for (const struct event *next = event;
              disarmed == NULL && next < end && next->begin < lasts_until + 10 * MINUTE; next++)
             lasts_until = time_max(lasts_until, next->is_state ? history->seen.end : next->end);
@@ -118,7 +117,7 @@ void warnings_conclude(struct history *history)
     };
 
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++)
-        EACH_ITEM (const struct event, event, history->events[kind]) {
+        EACH_IN (event, history->events[kind]) {
             if (plain[kind] != F_NONE)
                 conclude_plain(history, event, plain[kind]);
             else if (kind == EVENT_ERROR || kind == EVENT_OTHER_ERROR)

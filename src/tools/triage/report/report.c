@@ -1,6 +1,7 @@
 #include "tools/triage/report/report.h"
 
 #include "base/duration.h"
+#include "base/iso_time.h"
 #include "base/visible.h"
 #include "tools/triage/collect/host_account.h"
 #include "tools/triage/collect/links.h"
@@ -11,7 +12,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum { REPORT_EVENTS = 30 };
 
@@ -27,16 +27,6 @@ static void say_part(struct buf *out, const char *label, const char *text)
     buf_printf(out, "    %-10s", label);
     say_text(out, text);
     buf_append_byte(out, '\n');
-}
-
-void report_say_time(struct buf *out, int64_t wall)
-{
-    char text[40];
-    struct tm time;
-    time_t seconds = (time_t)(wall / SECOND);
-    if (gmtime_r(&seconds, &time) == NULL || strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &time) == 0)
-        return;
-    buf_append_string(out, text);
 }
 
 static void unset_variables(struct buf *out, const char *line)
@@ -136,9 +126,7 @@ static void say_finding(const struct model_finding *finding, const struct report
 {
     buf_printf(out, "%s  ", finding_severity_name(finding->severity));
     say_text(out, finding->text);
-    buf_printf(out, "  [%s, since ", finding->id);
-    report_say_time(out, finding->since);
-    buf_append_string(out, "]\n");
+    buf_printf(out, "  [%s, since %s]\n", finding->id, iso_time(finding->since, ISO_UTC).text);
     for (size_t i = 0; i < finding->evidence_count; i++)
         say_part(out, i == 0 ? "evidence" : "", finding->evidence[i]);
     say_part(out, "likely", finding->cause);
@@ -176,8 +164,7 @@ static void say_verdict(const struct model *model, struct buf *out)
 
 static void say_occasion(const struct model *model, struct buf *out)
 {
-    buf_append_string(out, "at ");
-    report_say_time(out, model->wall);
+    buf_printf(out, "at %s", iso_time(model->wall, ISO_UTC).text);
     if (model->has_cluster_id) buf_printf(out, ", cluster %016" PRIx64, model->cluster_id);
     if (model->now > model->watched_since)
         buf_printf(out, ", watched for %s",
@@ -265,14 +252,9 @@ static void say_member(const struct model *model, const struct model_member *mem
 
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
 {
-    char end[16] = "?";
-    struct tm parts;
-    time_t seconds = (time_t)certificate->ends;
-    if (seconds != 0 && gmtime_r(&seconds, &parts) != NULL)
-        (void)strftime(end, sizeof(end), "%Y-%m-%d", &parts);
-
-    buf_printf(out, "%-10s %-13s %-10s ", end, certificate_state_name(certificate->state),
-               certificate_role_name(certificate->role));
+    const struct iso_time end = iso_time_of_seconds(certificate->ends, 0, ISO_UTC);
+    buf_printf(out, "%-10.10s %-13s %-10s ", certificate->ends == 0 ? "?" : end.text,
+               certificate_state_name(certificate->state), certificate_role_name(certificate->role));
     size_t path = out->size;
     say_text(out, certificate->path);
     if (certificate->position > 1) buf_printf(out, " #%u", certificate->position);
@@ -311,8 +293,7 @@ static void say_all(const struct model *model, const struct report_program *prog
     if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");
     for (size_t i = 0; i < model->event_count && i < REPORT_EVENTS; i++) {
         const struct model_event *event = model_event_at(model, i);
-        report_say_time(out, event->wall);
-        buf_append_string(out, "  ");
+        buf_printf(out, "%s  ", iso_time(event->wall, ISO_UTC).text);
         say_text(out, event->text);
         buf_append_byte(out, '\n');
     }

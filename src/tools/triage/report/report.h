@@ -39,7 +39,5 @@ void report_json_write(struct json_t *root, struct buf *out);
 void report_facts(const struct model *model, struct buf *out);
 /* Exit status: 0 if the cluster is healthy, else 1. */
 int report_status(const struct model *model);
-/* Appends the time in RFC 3339 format, in UTC. */
-void report_say_time(struct buf *out, int64_t wall);
 
 #endif

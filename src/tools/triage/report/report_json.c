@@ -1,4 +1,5 @@
 /* The model as JSON, for scripts. */
+#include "base/iso_time.h"
 #include "tools/triage/collect/host_account.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/report.h"
@@ -7,7 +8,6 @@
 #include <jansson.h>
 #include <math.h>
 #include <stdlib.h>
-#include <time.h>
 
 static json_t *number(double value)
 {
@@ -42,15 +42,6 @@ static json_t *age(const struct model *model, const struct model_fetch *fetch)
 static json_t *text_json(const char *text)
 {
     return text[0] == 0 ? json_null() : string(text);
-}
-
-static json_t *time_json(int64_t wall)
-{
-    struct buf text = {0};
-    report_say_time(&text, wall);
-    json_t *out = json_string(buf_string(&text));
-    buf_deinit(&text);
-    return out;
 }
 
 static json_t *experience_json(const struct experience *experience)
@@ -169,7 +160,7 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     json_object_set_new(out, "sign", text_json(sign_entry(finding->sign)->name));
     json_object_set_new(out, "is_guess", json_boolean(finding->is_guess));
     json_object_set_new(out, "severity", json_string(finding_severity_name(finding->severity)));
-    json_object_set_new(out, "since", time_json(finding->since));
+    json_object_set_new(out, "since", json_string(iso_time(finding->since, ISO_UTC).text));
     json_object_set_new(out, "text", text_json(finding->text));
     json_object_set_new(out, "evidence", evidence);
     json_object_set_new(out, "cause", text_json(finding->cause));
@@ -184,13 +175,9 @@ static json_t *finding_json(const struct model *model, const struct model_findin
 }
 
 /* A certificate may end later than nanoseconds can count. */
-static json_t *date_json(time_t seconds)
+static json_t *date_json(int64_t seconds)
 {
-    char text[32] = "";
-    struct tm parts;
-    if (seconds != 0 && gmtime_r(&seconds, &parts) != NULL)
-        (void)strftime(text, sizeof(text), "%FT%TZ", &parts);
-    return text_json(text);
+    return seconds == 0 ? json_null() : json_string(iso_time_of_seconds(seconds, 0, ISO_UTC).text);
 }
 
 static json_t *certificates_json(const struct model *model)
@@ -252,7 +239,7 @@ json_t *report_json_object(const struct model *model)
     json_object_set_new(root, "alarms", alarms);
     json_object_set_new(root, "certificates", certificates_json(model));
     json_object_set_new(root, "findings", findings);
-    json_object_set_new(root, "time", time_json(model->wall));
+    json_object_set_new(root, "time", json_string(iso_time(model->wall, ISO_UTC).text));
     json_object_set_new(root, "watched_seconds", number((double)(model->now - model->watched_since) / 1e9));
     json_object_set_new(root, "own_delay_seconds", number((double)model->own_delay / 1e9));
     json_object_set_new(root, "broken_invariant", text_json(model->broken == NULL ? "" : model->broken));

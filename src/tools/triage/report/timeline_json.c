@@ -1,8 +1,8 @@
 #include "tools/triage/report/timeline_report.h"
 
+#include "base/iso_time.h"
 #include "base/visible.h"
 #include "tools/triage/judge/catalogue.h"
-#include "tools/triage/report/report.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -22,18 +22,14 @@ static json_t *take(struct buf *text)
 {
     json_t *value = text_of(buf_string(text));
     buf_deinit(text);
-    *text = (struct buf){0};
     return value;
 }
 
 static json_t *object_for(struct span span)
 {
-    struct buf begin = {0}, end = {0};
-    if (span.begin > 0 && span.end >= span.begin) {
-        report_say_time(&begin, span.begin);
-        report_say_time(&end, span.end);
-    }
-    return json_pack("{soso}", "begin", take(&begin), "end", take(&end));
+    if (span.begin <= 0 || span.end < span.begin) return json_pack("{snsn}", "begin", "end");
+    return json_pack("{ssss}", "begin", iso_time(span.begin, ISO_UTC).text, "end",
+                     iso_time(span.end, ISO_UTC).text);
 }
 
 static json_t *names_of(const struct timeline *timeline, uint64_t members)
