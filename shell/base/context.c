@@ -249,9 +249,9 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
     host_scan(&host);
     bool is_found = host_choose(&host, usual, is_asked, shell->arena, &access);
     host_pin_certificates(&access, shell->arena);
-    bool is_strangers = access.member != NULL && access.member->is_strangers;
+    bool is_untrusted = access.member != NULL && access.member->is_untrusted;
     shell->guess =
-        (struct shell_guess){.stranger = is_strangers ? access.member->user.id : 0, .is_found = is_found};
+        (struct shell_guess){.stranger = is_untrusted ? access.member->user.id : 0, .is_found = is_found};
     snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s",
              access.endpoint[0] != 0 ? access.endpoint : usual);
     host_deinit(&host);

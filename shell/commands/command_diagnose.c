@@ -130,7 +130,7 @@ static int diagnose_files(struct diagnosis *diagnosis)
 
 static void find_member_line(void *context, const struct log_line *line)
 {
-    *(bool *)context |= line->voice == LOG_VOICE_MEMBER;
+    *(bool *)context |= line->author == LOG_AUTHOR_MEMBER;
 }
 
 /* Whether the input holds an etcd log. It only peeks, since the input may belong to a loop around this command. */

@@ -56,7 +56,7 @@ static const char *quoted(const struct restore_site *site, const char *word)
 static int rank_of(const struct restore_site *site, const struct host_member *member)
 {
     const char *data = member->settings[HOST_DATA_DIR];
-    if (member->is_strangers) return 0;
+    if (member->is_untrusted) return 0;
     if (site->data[0] != '\0') return is_same_folder(site->data, data) ? 1 : 0;
     if (site->name[0] != '\0' && strcmp(site->name, member->settings[HOST_NAME]) != 0) return 0;
     if (member->pid != 0 || member->is_pod || exists(TEXT("%s/member", data))) return 3;
@@ -118,8 +118,8 @@ static struct error *take_member(struct restore_site *site, const struct host *h
 {
     if (member->denied[0] != '\0')
         return error_new(ERROR_INVALID, "%s cannot be read: run this as root", member->denied);
-    if (member->mistake[0] != '\0')
-        return error_new(ERROR_INVALID, "%s: correct that first", member->mistake);
+    if (member->config_error[0] != '\0')
+        return error_new(ERROR_INVALID, "%s: correct that first", member->config_error);
 
     site->origin = TEXT("%s", member->origin);
     if (site->name[0] == '\0') site->name = TEXT("%s", member->settings[HOST_NAME]);

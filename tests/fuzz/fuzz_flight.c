@@ -37,7 +37,7 @@ static void play(struct bytes file)
     for (size_t i = 0; i < flights_count(flights); i++) flights_export(flights, i, &exported);
     fuzz_must(flights_add_file(flights, "exported", buf_bytes(&exported)));
 
-    flights_tell_events(flights, 0, INT64_MAX, &(struct log_sink){.on_line = on_line});
+    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){.on_line = on_line});
     playback_run(flights, (struct flight_span){0, INT64_MAX}, NULL, on_refresh, &(struct progress){0});
     buf_deinit(&exported);
     flights_free(flights);

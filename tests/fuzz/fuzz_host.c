@@ -1,8 +1,8 @@
 /* Arbitrary bytes as a unit, an environment file, a manifest, a file of settings and a log, all on one host.
  * Whatever is found there, no text is missing, and folding a log loses no line. */
-#include "tools/host/ending.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/member_log.h"
+#include "tools/host/run_end.h"
 
 #include "tests/fuzz/fuzz.h"
 
@@ -84,9 +84,9 @@ static void check_log(struct bytes text)
     member_log_parse(&log, text);
     size_t lines = log.count;
     FUZZ_CHECK(lines <= MEMBER_LOG_LINES_MAX);
-    size_t run = ending_run_start(&log, lines);
-    FUZZ_CHECK(ending_of(&log, run, lines, log.arena).cause != NULL &&
-               ending_before(&log, run, log.arena).sign != SIGN_NONE);
+    size_t run = run_first_line(&log, lines);
+    FUZZ_CHECK(run_end_of(&log, run, lines, log.arena).cause != NULL &&
+               run_end_before(&log, run, log.arena).sign != SIGN_NONE);
     member_log_fold(&log);
     for (size_t i = 0; i < log.count; i++) {
         FUZZ_CHECK(log.lines[i].message != NULL && log.lines[i].details != NULL &&

@@ -78,7 +78,7 @@ static void on_line(void *context, const struct log_line *line)
 static struct search events_of(struct flights *flights, const char *message)
 {
     struct search search = {.message = message};
-    flights_tell_events(flights, 0, INT64_MAX, &(struct log_sink){&search, .on_line = on_line});
+    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){&search, .on_line = on_line});
     return search;
 }
 

@@ -1,5 +1,5 @@
 /* How a run has ended is read from that run alone, and from the words of an error rather than from its paths. */
-#include "tools/host/ending.h"
+#include "tools/host/run_end.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -63,7 +63,7 @@ static const struct {
 
 enum { RUNS_COUNT = sizeof(runs) / sizeof(runs[0]) };
 
-static void assert_is(struct ending ending, size_t run)
+static void assert_is(struct run_end ending, size_t run)
 {
     assert_string_equal(sign_entry(ending.sign)->name, sign_entry(runs[run].sign)->name);
     if (strstr(ending.cause, runs[run].cause) == NULL) fail_msg("%s lacks %s", ending.cause, runs[run].cause);
@@ -77,7 +77,7 @@ static void each_run_is_told_whichever_came_before_it(void **state)
             struct member_log log = {0};
             if (earlier < RUNS_COUNT) member_log_parse(&log, bytes_from_string(runs[earlier].journal));
             member_log_parse(&log, bytes_from_string(runs[last].journal));
-            assert_is(ending_of(&log, ending_run_start(&log, log.count), log.count, log.arena), last);
+            assert_is(run_end_of(&log, run_first_line(&log, log.count), log.count, log.arena), last);
             member_log_deinit(&log);
         }
 }
@@ -89,7 +89,7 @@ static void the_run_before_a_start_is_found(void **state)
         struct member_log log = {0};
         member_log_parse(&log, bytes_from_string(runs[earlier].journal));
         member_log_parse(&log, BYTES_LITERAL(RUNS));
-        assert_is(ending_before(&log, ending_run_start(&log, log.count), log.arena), earlier);
+        assert_is(run_end_before(&log, run_first_line(&log, log.count), log.arena), earlier);
         member_log_deinit(&log);
     }
 }
@@ -101,7 +101,7 @@ static void a_vague_error_comes_with_the_warning_before_it(void **state)
     member_log_parse(&log, BYTES_LITERAL(RUNS LOGS("warn", "problem loading JWT options", "open /a.pub")
                                              LOGS("warn", "failed", "invalid auth")
                                                  LOGS("fatal", "discovery failed", "invalid auth")));
-    struct ending ending = ending_of(&log, 0, log.count, log.arena);
+    struct run_end ending = run_end_of(&log, 0, log.count, log.arena);
     assert_string_equal(ending.cause, "invalid auth");
     assert_string_equal(ending.prelude->error, "open /a.pub");
     member_log_deinit(&log);

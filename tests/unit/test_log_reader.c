@@ -71,10 +71,10 @@ static const char *filled(const char *pattern, const char *text)
 
 static void describe(struct buf *out, const struct log_line *line, const char *took)
 {
-    static const char *const voices[] = {"member", "printed", "systemd", "kernel", "other"};
+    static const char *const authors[] = {"member", "printed", "systemd", "kernel", "other"};
     buf_printf(out, "%s%s [%s] %s %s <%s> %s\n",
                line->wall == 0 ? "-" : replace(dated("%F %T.%f", line->wall, 0), ".000000", ""),
-               line->lacks_zone ? "?" : "", line->origin, voices[line->voice], log_level_name(line->level),
+               line->lacks_zone ? "?" : "", line->origin, authors[line->author], log_level_name(line->level),
                line->message, took);
 }
 
@@ -111,22 +111,22 @@ static const char *const messages[] = {"slow fdatasync", "wal: read \"key:\\\"/a
 
 static const struct format {
     const char *pattern;
-    enum log_voice voice;
+    enum log_author author;
 } formats[] = {
     {"{\"level\":\"warn\",\"ts\":\"%FT%T.%f%z\",\"caller\":\"a/"
      "b.go:1\",\"msg\":$J,\"in\":{\"took\":\"}\"},\"took\":\"2s\"}",
-     LOG_VOICE_MEMBER},
+     LOG_AUTHOR_MEMBER},
     {"{\"took\": \"2s\", \"msg\": $J, \"time\": \"2020-01-02T03:04:05Z\", \"ts\": %s.%f, \"level\": "
      "\"warn\"}",
-     LOG_VOICE_MEMBER},
-    {"%FT%T.%f%z\twarn\traft\ta/b.go:1\t$T\t{\"took\": \"2s\"}", LOG_VOICE_MEMBER},
-    {"%FT%T.%f%z    \033[33mWARN\033[0m  a/b.c:1 $T   {\"took\": \"2s\"}", LOG_VOICE_MEMBER},
-    {"%F %T.%f W | $T", LOG_VOICE_MEMBER},
-    {"raft%Y/%m/%d %T.%f WARN: $T", LOG_VOICE_MEMBER},
-    {"WARNING: %Y/%m/%d %T.%f $T", LOG_VOICE_OTHER},
-    {"W%m%d %T.%f      12 a.go:3] $T", LOG_VOICE_OTHER},
-    {"time=\"%FT%T.%f%z\" level=warning msg=$J took=2s", LOG_VOICE_OTHER},
-    {"{\"level\":\"warn\",\"ts\":\"%FT%T.%f%z\",\"logger\":\"etcd-client\",\"msg\":$J}", LOG_VOICE_OTHER},
+     LOG_AUTHOR_MEMBER},
+    {"%FT%T.%f%z\twarn\traft\ta/b.go:1\t$T\t{\"took\": \"2s\"}", LOG_AUTHOR_MEMBER},
+    {"%FT%T.%f%z    \033[33mWARN\033[0m  a/b.c:1 $T   {\"took\": \"2s\"}", LOG_AUTHOR_MEMBER},
+    {"%F %T.%f W | $T", LOG_AUTHOR_MEMBER},
+    {"raft%Y/%m/%d %T.%f WARN: $T", LOG_AUTHOR_MEMBER},
+    {"WARNING: %Y/%m/%d %T.%f $T", LOG_AUTHOR_OTHER},
+    {"W%m%d %T.%f      12 a.go:3] $T", LOG_AUTHOR_OTHER},
+    {"time=\"%FT%T.%f%z\" level=warning msg=$J took=2s", LOG_AUTHOR_OTHER},
+    {"{\"level\":\"warn\",\"ts\":\"%FT%T.%f%z\",\"logger\":\"etcd-client\",\"msg\":$J}", LOG_AUTHOR_OTHER},
 };
 
 /* $P is the program. */
@@ -219,14 +219,14 @@ static void check_draw(uint64_t seed, size_t lines)
         struct log_line line = {.wall = NEW_YEAR - frame_zone + ((int64_t)i - 2) * 7 * SECOND,
                                 .lacks_zone = lacks_zone,
                                 .origin = frame->origin[0] != 0 ? frame->origin : outer->origin,
-                                .voice = LOG_VOICE_SYSTEMD,
+                                .author = LOG_AUTHOR_SYSTEMD,
                                 .level = LOG_INFO,
                                 .message = "Stopping it..."};
         bool is_record =
             i == 3 || !has_year || strstr(frame->pattern, "$P") == NULL || rng_chance(&rng, 1, 2);
         if (is_record) {
             line.wall += (int64_t)rng_below(&rng, 1000000) * MICROSECOND;
-            line.voice = format->voice;
+            line.author = format->author;
             line.level = LOG_WARN;
             line.message = *DRAW(messages);
         }

@@ -1,6 +1,6 @@
 /* The triage view lists the findings, one for each cause. The selected one is shown in full, with evidence, likely
  * cause and next steps. Below them are the connections between members and the sources of load. */
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/report.h"
 #include "tools/triage/units.h"

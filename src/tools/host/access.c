@@ -162,11 +162,11 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
     host_init(&host, root);
     host_scan(&host);
     for (size_t i = 0; i < host.count; i++)
-        is_needed |= !host.members[i].is_strangers && host.members[i].settings[HOST_HTTP_URLS][0] != 0;
+        is_needed |= !host.members[i].is_untrusted && host.members[i].settings[HOST_HTTP_URLS][0] != 0;
     for (size_t i = 0; is_needed && i < model->member_count; i++) {
         struct model_member *row = model->members[i];
         const struct host_member *member = host_member_at(&host, row->endpoint, "", "");
-        if (member == NULL || member->is_strangers || member->settings[HOST_HTTP_URLS][0] == 0) continue;
+        if (member == NULL || member->is_untrusted || member->settings[HOST_HTTP_URLS][0] == 0) continue;
         if (find_url(&host, member, arena, HOST_HTTP_URLS, true, &url) ||
             find_url(&host, member, arena, HOST_METRICS_URLS, true, &url))
             snprintf(row->metrics_endpoint, sizeof(row->metrics_endpoint), "%s", host_url_text(arena, &url));
@@ -243,7 +243,7 @@ static const struct host_member *pick(const struct host *host, struct arena *are
     bool is_clear = true;
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
         const struct host_member *member = &host->members[i];
-        if (member->is_strangers && !host->members[0].is_strangers) break;
+        if (member->is_untrusted && !host->members[0].is_untrusted) break;
         if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
         if (is_locked_out(host, arena, member)) continue;
@@ -276,7 +276,7 @@ static void describe(const struct host *host, const struct host_member *member, 
         return;
     }
     if (host_setting_is_lost(member, HOST_LISTEN_URLS)) {
-        access->note = arena_printf(arena, "%s", member->mistake);
+        access->note = arena_printf(arena, "%s", member->config_error);
         return;
     }
 
@@ -329,7 +329,7 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
 {
     const struct host_url usual = host_url_parse(arena, default_endpoint);
     *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
-    if (host->count == 0 && host->denied == NULL && host->mistake == NULL) return false;
+    if (host->count == 0 && host->denied == NULL && host->config_error == NULL) return false;
 
     const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
@@ -339,8 +339,8 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
     if (!insists && displaced == NULL && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
 
     bool none_runs = host->count == 0 || host->members[0].pid == 0;
-    if (none_runs && host->mistake != NULL && (member == NULL || !member->is_pod))
-        access->note = arena_printf(arena, "%s", host->mistake);
+    if (none_runs && host->config_error != NULL && (member == NULL || !member->is_pod))
+        access->note = arena_printf(arena, "%s", host->config_error);
     else if (none_runs && host->denied != NULL)
         access->note = arena_printf(arena, "the settings of the local member need sudo: %s", host->denied);
     else if (member == NULL)

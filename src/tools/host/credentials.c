@@ -17,7 +17,7 @@
  * only for untrusted members. The keys are never shown, only used to connect to their member. */
 static int open_credential(const struct host_member *member, const char *path)
 {
-    return member->is_strangers ? host_member_open(member, path) : host_open(path);
+    return member->is_untrusted ? host_member_open(member, path) : host_open(path);
 }
 
 static bool is_readable(const struct host_member *member, const char *path)
@@ -229,7 +229,7 @@ const char *host_find_credentials(const struct host_member *member, struct arena
 void host_pin_certificates(struct host_access *access, struct arena *arena)
 {
     const char **paths[] = {&access->ca, &access->cert, &access->key};
-    if (access->member == NULL || !access->member->is_strangers) return;
+    if (access->member == NULL || !access->member->is_untrusted) return;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         *paths[i] = host_pin(arena, host_member_open(access->member, *paths[i]));
 }

@@ -152,7 +152,7 @@ const struct document_value *host_read_yaml(struct arena *arena, int file)
     return NULL;
 }
 
-const char *host_config_mistake(struct arena *arena, const char *path, int file)
+const char *host_config_error(struct arena *arena, const char *path, int file)
 {
     const struct document_value *root;
     const char *fault = NULL;

@@ -18,7 +18,7 @@ static const struct distribution {
     const char *settings;        /* its YAML configuration; drop-ins are in the same path plus ".d" */
     const char *folder;          /* the default of ${DIR} */
     const char *manifests;       /* the folder of its static pods */
-    const char *proof;           /* a path that exists once a member has run */
+    const char *marker;          /* a path that exists once a member has run */
     const char *command, *flags; /* how it starts the member, and a file with more flags */
     const char *log;             /* its log file on hosts without systemd */
     const char *embedded;        /* the process name, if etcd is embedded in that process */
@@ -33,7 +33,7 @@ static const struct distribution {
      .variables = "K3S",
      .settings = "/etc/rancher/k3s/config.yaml",
      .folder = "/var/lib/rancher/k3s",
-     .proof = "${DIR}/server/db/etcd/config",
+     .marker = "${DIR}/server/db/etcd/config",
      .command = "etcd --config-file=${DIR}/server/db/etcd/config",
      .log = "/var/log/k3s.log",
      .embedded = "k3s-server",
@@ -52,20 +52,20 @@ static const struct distribution {
      .role = "controller",
      .unit = "k0scontroller",
      .folder = "/var/lib/k0s",
-     .proof = "${DIR}/pki/etcd/server.crt",
+     .marker = "${DIR}/pki/etcd/server.crt",
      .command = "etcd --name=${HOST} --data-dir=${DIR}/etcd "
                 "--listen-client-urls=https://127.0.0.1:2379" CERTIFICATES("${DIR}/pki/etcd"),
      .has_shared_log = true},
     /* Talos */
     {.folder = "/system/secrets/etcd",
-     .proof = "${DIR}/server.crt",
+     .marker = "${DIR}/server.crt",
      .command = "ETCDCTL_CERT=${DIR}/admin.crt ETCDCTL_KEY=${DIR}/admin.key etcd --name=${HOST} "
                 "--data-dir=/var/lib/etcd --listen-client-urls=https://0.0.0.0:2379" CERTIFICATES("${DIR}"),
      .log = "/var/log/etcd.log"},
     /* MicroK8s has the flags even while it keeps its data in dqlite. */
     {.unit = "snap.microk8s.daemon-etcd",
      .folder = "/var/snap/microk8s",
-     .proof = "${SNAP_COMMON}/var/run/etcd/member",
+     .marker = "${SNAP_COMMON}/var/run/etcd/member",
      .command = "etcd",
      .flags = "${SNAP_DATA}/args/etcd"},
 };
@@ -151,16 +151,16 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
 {
     const struct distribution *row = setup->distribution;
     struct arena *arena = setup->arena;
-    const char *proof = host_path(setup->host, arena, expanded(setup, row->proof));
-    if (access(proof, R_OK) != 0) {
-        host_note_denied(setup->host, proof);
+    const char *marker = host_path(setup->host, arena, expanded(setup, row->marker));
+    if (access(marker, R_OK) != 0) {
+        host_note_denied(setup->host, marker);
         return false;
     }
 
     struct words command = {0};
     host_split_command(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
     const char *file =
-        row->flags == NULL ? proof : host_path(setup->host, arena, expanded(setup, row->flags));
+        row->flags == NULL ? marker : host_path(setup->host, arena, expanded(setup, row->flags));
     const char *flags = row->flags == NULL ? NULL : (const char *)host_read(arena, file).data;
     if (flags != NULL) host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
 

@@ -77,16 +77,16 @@ static struct words read_container(struct arena *arena, const struct document_va
 }
 
 /* Records that a manifest is invalid or empty. The kubelet ignores such a file, and so stops the pod. */
-static void note_mistake(struct host *host, struct arena *arena, const char *path)
+static void note_invalid_manifest(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *root;
     struct bytes text = host_read(arena, path);
     if (text.data == NULL) host_note_denied(host, path);
     struct error *error = text.data == NULL ? NULL : document_read(arena, text, &root);
-    if (error != NULL && host->mistake == NULL)
-        host->mistake = mem_printf("the manifest %s is not valid: %s", path, error->text);
-    if (text.data != NULL && text.size == 0 && host->mistake == NULL)
-        host->mistake = mem_printf("the manifest %s is empty", path);
+    if (error != NULL && host->config_error == NULL)
+        host->config_error = mem_printf("the manifest %s is not valid: %s", path, error->text);
+    if (text.data != NULL && text.size == 0 && host->config_error == NULL)
+        host->config_error = mem_printf("the manifest %s is empty", path);
     error_free(error);
 }
 
@@ -94,7 +94,7 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
 {
     const struct document_value *pod = host_read_yaml(arena, host_open(path));
     if (host_yaml_entry(pod, "spec") == NULL && strstr(host_base_name(path), "etcd") != NULL)
-        note_mistake(host, arena, path);
+        note_invalid_manifest(host, arena, path);
 
     const struct document_value *spec = host_yaml_entry(pod, "spec"),
                                 *about = host_yaml_entry(pod, "metadata");

@@ -181,8 +181,9 @@ static const char *read_group(const struct process *process, struct host_member 
             return NULL;
         }
 
-        const char *ending = strrchr(name, '.');
-        if (host_starts_with(path, "/system.slice/") && ending != NULL && strcmp(ending, ".service") == 0)
+        const char *extension = strrchr(name, '.');
+        if (host_starts_with(path, "/system.slice/") && extension != NULL &&
+            strcmp(extension, ".service") == 0)
             return name;
     }
     return NULL;
@@ -250,7 +251,7 @@ static void take_process(const struct process *process, const struct words *comm
     }
 
     member.user = read_user(process, status);
-    member.is_strangers =
+    member.is_untrusted =
         !is_units && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
     read_state(process, status, &member);
     member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));

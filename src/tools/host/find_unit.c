@@ -183,12 +183,13 @@ static const char *find_missing_file(const struct unit *unit)
 /* Reads the unit of this name with its drop-ins. Returns its file; NULL: there is none. */
 static const char *load(struct unit *unit, struct host *host, struct arena *arena, const char *name)
 {
-    const char *sign = strchr(name, '@'), *ending = strrchr(name, '.');
-    if (ending == NULL || (sign != NULL && sign + 1 >= ending)) return NULL;
+    const char *sign = strchr(name, '@'), *extension = strrchr(name, '.');
+    if (extension == NULL || (sign != NULL && sign + 1 >= extension)) return NULL;
     *unit = (struct unit){
         .host = host, .arena = arena, .name = name, .command = "", .directory = "/", .output = ""};
-    unit->prefix = arena_string(arena, bytes_of(name, (size_t)((sign != NULL ? sign : ending) - name)));
-    unit->instance = sign == NULL ? "" : arena_string(arena, bytes_of(sign + 1, (size_t)(ending - sign - 1)));
+    unit->prefix = arena_string(arena, bytes_of(name, (size_t)((sign != NULL ? sign : extension) - name)));
+    unit->instance =
+        sign == NULL ? "" : arena_string(arena, bytes_of(sign + 1, (size_t)(extension - sign - 1)));
     const char *template = sign == NULL ? name : arena_printf(arena, "%s@.service", unit->prefix);
     const char *path = find_unit_file(unit, name);
     if (path == NULL) path = find_unit_file(unit, template);
@@ -198,7 +199,7 @@ static const char *load(struct unit *unit, struct host *host, struct arena *aren
     return path;
 }
 
-static void give_to(const struct unit *unit, struct host_member *member)
+static void set_unit_and_log(const struct unit *unit, struct host_member *member)
 {
     const char *errors =
         unit->errors == NULL || strcmp(unit->errors, "inherit") == 0 ? unit->output : unit->errors;
@@ -223,7 +224,7 @@ void host_find_service(struct host *host, struct arena *arena, const char *start
             while (role != NULL && at < command.count && strcmp(word_string(&command, at), role) != 0) at++;
             if (at == command.count) continue;
             *launch = (struct launch){.arguments = command, .variables = unit.variables};
-            give_to(&unit, member);
+            set_unit_and_log(&unit, member);
             return;
         }
     }
@@ -254,13 +255,13 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     /* A unit named etcd counts even if it runs a script, since the script passes the variables on. */
     if (!launch_take_command(launch, arena, &command) && !is_named) return false;
 
-    give_to(&unit, member);
+    set_unit_and_log(&unit, member);
     member->origin = arena_printf(member->arena, "%s", path);
     if (unit.user != NULL && !launch->is_contained)
         member->run_as = arena_printf(member->arena, "%s", unit.user);
     member->denied = arena_printf(member->arena, "%s", denied);
     if (missing != NULL)
-        member->mistake = arena_printf(member->arena, "the EnvironmentFile %s is missing", missing);
+        member->config_error = arena_printf(member->arena, "the EnvironmentFile %s is missing", missing);
     return true;
 }
 
@@ -337,7 +338,7 @@ void host_find_files(struct host *host, struct arena *arena)
             const char *path = word_string(&paths, k);
             bool is_yaml = strstr(patterns[i], ".y") != NULL;
             take_file(host, arena, path, is_yaml);
-            if (is_yaml && broken == NULL && host_config_mistake(arena, path, host_open(path))[0] != 0)
+            if (is_yaml && broken == NULL && host_config_error(arena, path, host_open(path))[0] != 0)
                 broken = path;
         }
     }

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { NO_GROUP = 65534, STRANGERS_MAX = HOST_MEMBERS_MAX / 2 };
+enum { NO_GROUP = 65534, UNTRUSTED_MAX = HOST_MEMBERS_MAX / 2 };
 
 void host_init(struct host *host, const char *root)
 {
@@ -19,7 +19,7 @@ void host_deinit(struct host *host)
 {
     for (size_t i = 0; i < host->count; i++) arena_free(host->members[i].arena);
     free(host->root);
-    free(host->mistake);
+    free(host->config_error);
     free(host->denied);
 }
 
@@ -32,7 +32,7 @@ static bool is_same(const struct host_member *a, const struct host_member *b)
 {
     if (a->pid != 0 && b->pid != 0) return false;
     /* An untrusted process must not pass for the service by copying its flags. */
-    if ((a->is_strangers || b->is_strangers) && a->user.id != b->user.id) return false;
+    if ((a->is_untrusted || b->is_untrusted) && a->user.id != b->user.id) return false;
     return share(a, b, HOST_DATA_DIR) || share(a, b, HOST_CONFIG_FILE) ||
            (a->unit[0] != 0 && strcmp(a->unit, b->unit) == 0) ||
            (share(a, b, HOST_NAME) && share(a, b, HOST_LISTEN_URLS) &&
@@ -60,7 +60,7 @@ static void merge(struct host_member *known, const struct host_member *other)
     adopt(&known->client_cert, known->arena, other->client_cert);
     adopt(&known->client_key, known->arena, other->client_key);
     known->has_shared_log |= other->has_shared_log;
-    known->is_strangers &= other->is_strangers;
+    known->is_untrusted &= other->is_untrusted;
     known->is_pod |= other->is_pod;
     if (known->last_pid == 0) known->last_pid = other->last_pid;
 }
@@ -70,7 +70,7 @@ static void keep(struct host *host, struct host_member *member)
     size_t at = 0;
     while (at < host->count && !is_same(&host->members[at], member)) at++;
     if (at < host->count) merge(&host->members[at], member);
-    if (at == host->count && at < (member->is_strangers ? STRANGERS_MAX : HOST_MEMBERS_MAX))
+    if (at == host->count && at < (member->is_untrusted ? UNTRUSTED_MAX : HOST_MEMBERS_MAX))
         host->members[host->count++] = *member;
     else
         arena_free(member->arena);
@@ -106,16 +106,16 @@ struct peer_users host_trusted_users(const struct host *host)
     peer_users_add(&users, getuid());
     peer_users_add(&users, host_sudoer());
     for (size_t i = 0; i < host->count; i++)
-        if (!host->members[i].is_strangers) peer_users_add(&users, host->members[i].user.id);
+        if (!host->members[i].is_untrusted) peer_users_add(&users, host->members[i].user.id);
     return users;
 }
 
-enum rank { RANK_RUNS, RANK_STRANGERS, RANK_STOPPED, RANK_UNUSED };
+enum rank { RANK_RUNS, RANK_UNTRUSTED, RANK_STOPPED, RANK_UNUSED };
 
 /* A stopped member without data is probably an unused package. A pod's manifest always counts as in use. */
 static int rank_of(const struct host_member *member)
 {
-    if (member->pid != 0) return member->is_strangers ? RANK_STRANGERS : RANK_RUNS;
+    if (member->pid != 0) return member->is_untrusted ? RANK_UNTRUSTED : RANK_RUNS;
     char *path = mem_printf("%s/member", member->settings[HOST_DATA_DIR]);
     bool has_data = access(path, F_OK) == 0 || errno == EACCES;
     free(path);
@@ -143,8 +143,8 @@ static void read_parked(struct host *host, struct arena *arena)
 static bool has_member_in_use(const struct host *host)
 {
     for (size_t i = 0; i < host->count; i++)
-        if (!host->members[i].is_strangers && rank_of(&host->members[i]) != RANK_UNUSED) return true;
-    return host->mistake != NULL || host->denied != NULL;
+        if (!host->members[i].is_untrusted && rank_of(&host->members[i]) != RANK_UNUSED) return true;
+    return host->config_error != NULL || host->denied != NULL;
 }
 
 void host_scan(struct host *host)
@@ -152,7 +152,7 @@ void host_scan(struct host *host)
     struct host before = *host;
     struct arena *arena = arena_new();
     free(host->denied);
-    free(host->mistake);
+    free(host->config_error);
     *host = (struct host){.root = before.root};
 
     host_find_processes(host, arena);

@@ -85,7 +85,7 @@ struct host_member {
     const char *settings[HOST_SETTINGS];
     const char *client_cert, *client_key; /* ETCDCTL_CERT and ETCDCTL_KEY in its environment */
     const char *denied;                   /* a settings file that this user may not read */
-    const char *mistake;              /* if the member is down: which settings file is missing or invalid */
+    const char *config_error;         /* if the member is down: which settings file is missing or invalid */
     const char *unit;                 /* the member's systemd unit */
     const char *run_as;               /* the user, by name or number, that its unit or manifest names */
     const char *log_file;             /* the file named by --log-outputs */
@@ -102,15 +102,15 @@ struct host_member {
     int tracer;          /* the pid of the attached debugger, or 0 */
     int pid;             /* 0 if the member is not running */
     int last_pid;        /* the last pid seen, in this scan or an earlier one */
-    bool is_strangers;
+    bool is_untrusted;
     struct host_user user; /* the owner of the process, or else of the data directory */
     bool has_own_network;  /* the member has its own network namespace */
 };
 
 struct host {
-    char *root;    /* where the host's files are mounted; "" for / */
-    char *denied;  /* a place that may describe a member, but which this user may not read; or NULL */
-    char *mistake; /* what is wrong with a manifest that cannot be read; or NULL */
+    char *root;         /* where the host's files are mounted; "" for / */
+    char *denied;       /* a place that may describe a member, but which this user may not read; or NULL */
+    char *config_error; /* what is wrong with a manifest that cannot be read; or NULL */
     /* In this order: running, running but untrusted, stopped with data, never used. */
     struct host_member members[HOST_MEMBERS_MAX];
     size_t count;

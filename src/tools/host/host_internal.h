@@ -38,7 +38,7 @@ int host_read_tail(int file, size_t most, struct buf *out);
 /* Parses an open YAML file and closes it. Returns NULL with errno set if it is unreadable or invalid. */
 const struct document_value *host_read_yaml(struct arena *arena, int file);
 /* Returns why etcd would reject this file as its --config-file, or "" if it looks valid. */
-const char *host_config_mistake(struct arena *arena, const char *path, int file);
+const char *host_config_error(struct arena *arena, const char *path, int file);
 /* Look up a key in a YAML mapping, which may be NULL. A missing key gives NULL and "" respectively. */
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
 const char *host_yaml_text(const struct document_value *block, const char *key);
@@ -61,7 +61,7 @@ bool host_starts_with(const char *text, const char *start);
 /* Turns an errno from host_member_open into a message for the user. */
 const char *host_log_failure(struct arena *arena, const char *path, int failure);
 
-/* ---- rights.c ---- */
+/* ---- privileges.c ---- */
 
 /* Returns the user who ran this program through sudo, or 0. */
 uid_t host_sudoer(void);
@@ -72,12 +72,12 @@ int host_member_open(const struct host_member *member, const char *path);
 const char *host_pin(struct arena *arena, int file);
 
 /* Between these two calls, a thread that runs as root has only the user's privileges. Calls may be nested. */
-struct host_loan {
-    bool is_made, was_dumpable;
+struct host_saved_user {
+    bool is_switched, was_dumpable;
     struct host_user own;
 };
-struct host_loan host_borrow_rights(const struct host_user *user);
-void host_return_rights(struct host_loan *loan);
+struct host_saved_user host_drop_privileges(const struct host_user *user);
+void host_restore_privileges(struct host_saved_user *saved);
 
 /* ---- command_line.c ---- */
 

@@ -52,7 +52,7 @@ const char *host_setting_name(enum host_setting setting)
 
 bool host_setting_is_lost(const struct host_member *member, enum host_setting setting)
 {
-    return member->mistake[0] != 0 && strcmp(member->settings[setting], settings[setting].initial) == 0;
+    return member->config_error[0] != 0 && strcmp(member->settings[setting], settings[setting].initial) == 0;
 }
 
 /* ---- Commands ---- */
@@ -229,12 +229,12 @@ static const char *translate(const struct launch *launch, const struct host *hos
     struct stat seen;
     const char *through = arena_printf(arena, "%s%s", launch->process_root, path);
     /* Check as the member's user, who may be able to reach a volume only through /proc/PID/root. */
-    struct host_loan loan = host_borrow_rights(&member->user);
+    struct host_saved_user saved = host_drop_privileges(&member->user);
     const char *found = stat(through, &seen) != 0 ? (mounted == NULL ? through : mounted)
                         : is_file(direct, &seen)  ? direct
                         : is_file(mounted, &seen) ? mounted
                                                   : through;
-    host_return_rights(&loan);
+    host_restore_privileges(&saved);
     return found;
 }
 
@@ -317,7 +317,7 @@ struct host_member launch_new_member(const char *origin)
                                  .client_cert = "",
                                  .client_key = "",
                                  .denied = "",
-                                 .mistake = "",
+                                 .config_error = "",
                                  .unit = "",
                                  .run_as = "",
                                  .distribution_unit = "",
@@ -354,9 +354,9 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     if (has_file && file == NULL && errno == EPERM) return false;
     if (has_file && file == NULL && errno == EACCES) member->denied = path;
     if (member->pid != 0)
-        member->mistake = "";
-    else if (member->mistake[0] == 0 && path[0] != 0)
-        member->mistake = host_config_mistake(arena, path, host_member_open(member, path));
+        member->config_error = "";
+    else if (member->config_error[0] == 0 && path[0] != 0)
+        member->config_error = host_config_error(arena, path, host_member_open(member, path));
 
     for (size_t i = 0; i < HOST_CONFIG_FILE; i++) {
         const struct setting *setting = &settings[i];

@@ -66,9 +66,9 @@ static void take_line(void *context, const struct log_line *read)
                                    .level = read->level,
                                    .message = arena_printf(log->arena, "%s", read->message),
                                    .count = 1};
-    line.voice = read->voice == LOG_VOICE_SYSTEMD ? MEMBER_LOG_SYSTEMD
-                 : read->is_bare                  ? MEMBER_LOG_PRINTED
-                                                  : MEMBER_LOG_LOGGED;
+    line.author = read->author == LOG_AUTHOR_SYSTEMD ? MEMBER_LOG_SYSTEMD
+                  : read->is_bare                    ? MEMBER_LOG_PRINTED
+                                                     : MEMBER_LOG_LOGGED;
     take_fields(log, read, &line);
 
     if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
@@ -166,13 +166,13 @@ static bool add_source(struct member_log *log, const char *name, struct buf *tex
 
     member_log_parse(log, buf_bytes(text));
     buf_deinit(text);
-    for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].voice != MEMBER_LOG_LOGGED;)
+    for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].author != MEMBER_LOG_LOGGED;)
         log->lines[i].wall = log->lines[i].first_wall = written;
 
     for (size_t i = first; i < log->count; i++) {
         const struct member_log_line *line = &log->lines[i];
         /* A printed line has its file's modification time, which is coarse. */
-        int64_t slack = line->voice == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
+        int64_t slack = line->author == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
         if (first == 0 || kept > first || line->wall + slack > log->lines[first - 1].wall)
             log->lines[kept++] = *line;
     }

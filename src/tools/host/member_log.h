@@ -14,7 +14,7 @@
 
 enum { MEMBER_LOG_LINES_MAX = 2000 }; /* lines kept from each source */
 
-enum member_log_voice {
+enum member_log_author {
     MEMBER_LOG_LOGGED,  /* a log record of the member, with a timestamp */
     MEMBER_LOG_PRINTED, /* other output, from the runtime, the loader or a script */
     MEMBER_LOG_SYSTEMD,
@@ -23,7 +23,7 @@ enum member_log_voice {
 struct member_log_line {
     int64_t wall; /* nanoseconds since 1970; 0: not known */
     enum log_level level;
-    enum member_log_voice voice;
+    enum member_log_author author;
     bool begins_container;
     const char *message;
     const char *error;   /* the record's "error" field, or "" */

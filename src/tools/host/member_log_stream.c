@@ -60,7 +60,7 @@ struct search {
     /* The state of member_log_stream. */
     const struct log_sink *sink;
     struct log_reader *reader;
-    bool is_entered; /* the file is not read from its start */
+    bool starts_midway; /* the file is not read from its start */
     uint64_t lines;
 
     /* The state of member_log_copy. */
@@ -98,7 +98,7 @@ static bool admit(struct search *search, const struct log_line *line)
     int64_t wall = wall_of(search, line);
     if (wall < search->since) return false;
     if (search->source == SOURCE_KERNEL) return is_kernel_trouble(line->message);
-    if (line->is_bare || line->voice != LOG_VOICE_MEMBER) return true;
+    if (line->is_bare || line->author != LOG_AUTHOR_MEMBER) return true;
 
     for (size_t earlier = 0; earlier < search->source; earlier++)
         if (wall >= search->sources[earlier].first && wall <= search->sources[earlier].last) return false;
@@ -119,7 +119,7 @@ static void pass_line(void *context, const struct log_line *read)
     struct log_line line = *read;
     line.wall = wall_of(search, read);
     line.lacks_zone = false; /* the log was written in this host's time zone */
-    if (search->is_entered) line.number = 0;
+    if (search->starts_midway) line.number = 0;
     search->lines++;
     search->sink->on_line(search->sink->context, &line);
 }
@@ -250,7 +250,7 @@ static const char *read_opened(struct search *search, int file, const struct sto
 
     struct log_input *input =
         packing != LOG_PACKING_NONE ? log_input_unpack(raw, packing) : log_input_of_file(file, NULL, NULL);
-    search->is_entered =
+    search->starts_midway =
         packing == LOG_PACKING_NONE && lseek(file, find_start(search, file, stored), SEEK_SET) > 0;
     for (struct bytes text;
          problem == NULL && (text = log_input_peek(input, 1)).size > 0 && take_text(search, text);)
@@ -389,7 +389,7 @@ static bool read_journal(struct search *search, enum source source, const char *
     if (search->is_stopped) return true;
 
     search->source = source;
-    search->is_entered = true;
+    search->starts_midway = true;
     begin_text(search, arena_printf(search->arena, "journalctl %s", match), now);
     bool is_whole =
         host_journal_stream(search->host, arguments,
@@ -457,7 +457,7 @@ static void mark_line(void *context, const struct log_line *line)
     struct search *search = context;
     find_line(search, line->number);
 
-    bool is_foreign = search->member->has_shared_log && line->voice == LOG_VOICE_OTHER &&
+    bool is_foreign = search->member->has_shared_log && line->author == LOG_AUTHOR_OTHER &&
                       line->level != LOG_FATAL && strstr(line->message, "etcd") == NULL &&
                       !scan_has(line->fields, "etcd");
     search->is_kept = !is_foreign && admit(search, line);

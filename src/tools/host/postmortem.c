@@ -3,10 +3,10 @@
 #include "base/duration.h"
 #include "base/visible.h"
 #include "net/loop.h"
-#include "tools/host/ending.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/installer.h"
 #include "tools/host/member_log.h"
+#include "tools/host/run_end.h"
 #include "tools/host/survey.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/facts/facts.h"
@@ -34,10 +34,10 @@ enum {
 #define STOP_USUAL    (10 * SECOND)
 #define RECENT        (MINUTE / 2)
 
-#define STATE(name, ...) facts_add(inquest->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
-#define TEXT(...)        arena_printf(inquest->arena, __VA_ARGS__)
+#define ADD_FACT(name, ...) facts_add(check->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
+#define TEXT(...)           arena_printf(check->arena, __VA_ARGS__)
 
-struct inquest {
+struct check {
     const struct host *host;
     const struct host_member *member; /* NULL if no local member matches */
     struct arena *arena;
@@ -51,9 +51,9 @@ static const char *ago(struct arena *arena, int64_t wall)
     return wall == 0 ? "" : arena_printf(arena, " %s ago", units_age(clock_wall() - wall).text);
 }
 
-static const char *quote(const struct inquest *inquest, const struct member_log_line *line)
+static const char *quote(const struct check *check, const struct member_log_line *line)
 {
-    return ending_quote(inquest->arena, line);
+    return run_end_quote(check->arena, line);
 }
 
 /* ---- The kernel ---- */
@@ -64,40 +64,39 @@ struct kill {
     int64_t wall;
 };
 
-static void take_kill(const struct inquest *inquest, const char *line, int64_t wall, struct kill *kill)
+static void take_kill(const struct check *check, const char *line, int64_t wall, struct kill *kill)
 {
     const char *at = strstr(line, "Killed process ");
     if (at == NULL || wall < kill->wall) return;
     char *end;
     long pid = strtol(at + strlen("Killed process "), &end, 10);
-    const struct host_member *member = inquest->member;
-    if (!host_starts_with(end, arena_printf(inquest->arena, " (%s)", member->program))) return;
-    if (member->last_pid != 0 && pid != member->last_pid && inquest->host->count > 1) return;
+    const struct host_member *member = check->member;
+    if (!host_starts_with(end, arena_printf(check->arena, " (%s)", member->program))) return;
+    if (member->last_pid != 0 && pid != member->last_pid && check->host->count > 1) return;
     const char *resident = strstr(at, "anon-rss:");
     double bytes = resident == NULL ? -1 : strtod(resident + strlen("anon-rss:"), NULL) * 1024;
     kill->wall = wall;
-    kill->text = arena_printf(inquest->arena, "the kernel killed process %ld (%s)%s at %s: %s", pid,
-                              member->program, ago(inquest->arena, wall), units_bytes(bytes).text,
+    kill->text = arena_printf(check->arena, "the kernel killed process %ld (%s)%s at %s: %s", pid,
+                              member->program, ago(check->arena, wall), units_bytes(bytes).text,
                               strstr(line, "cgroup") != NULL ? "the memory limit of its container or unit"
                                                              : "the host had no memory left");
 }
 
 /* When this host was booted; 0: not known. */
-static int64_t boot_time(const struct inquest *inquest)
+static int64_t boot_time(const struct check *check)
 {
-    struct bytes status = host_read(inquest->arena, host_path(inquest->host, inquest->arena, "/proc/stat"));
+    struct bytes status = host_read(check->arena, host_path(check->host, check->arena, "/proc/stat"));
     const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
     return boot == NULL ? 0 : (uint32_t)strtoul(boot + strlen("btime "), NULL, 10) * SECOND;
 }
 
 /* Searches /dev/kmsg ("LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT") for kills. Returns false if it cannot be opened. */
-static bool read_ring(const struct inquest *inquest, struct kill *kill)
+static bool read_ring(const struct check *check, struct kill *kill)
 {
-    struct arena *arena = inquest->arena;
-    int64_t boot = boot_time(inquest);
-    int device = boot == 0
-                     ? -1
-                     : open(host_path(inquest->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    struct arena *arena = check->arena;
+    int64_t boot = boot_time(check);
+    int device =
+        boot == 0 ? -1 : open(host_path(check->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (device < 0) return false;
 
     struct buf text = {0};
@@ -113,31 +112,31 @@ static bool read_ring(const struct inquest *inquest, struct kill *kill)
         const char *line = word_string(&lines, i), *first = strchr(line, ',');
         const char *second = first == NULL ? NULL : strchr(first + 1, ',');
         double seconds = second == NULL ? -1 : (double)boot / 1e9 + strtod(second + 1, NULL) / 1e6;
-        if (seconds >= 0 && seconds < UINT32_MAX) take_kill(inquest, line, (int64_t)(seconds * 1e9), kill);
+        if (seconds >= 0 && seconds < UINT32_MAX) take_kill(check, line, (int64_t)(seconds * 1e9), kill);
     }
     return true;
 }
 
 /* Finds the OOM kill that ended the last run. Earlier kills are ignored. */
-static struct kill find_kill(const struct inquest *inquest)
+static struct kill find_kill(const struct check *check)
 {
     struct kill kill = {NULL, 0};
-    if (!read_ring(inquest, &kill)) {
+    if (!read_ring(check, &kill)) {
         struct buf text = {0};
         struct member_log log = {0};
-        (void)host_read_tail(host_open(host_path(inquest->host, inquest->arena, "/var/log/kern.log")),
+        (void)host_read_tail(host_open(host_path(check->host, check->arena, "/var/log/kern.log")),
                              KERNEL_LOG_MAX, &text);
-        (void)host_journal(inquest->host, (const char *const[]){"--dmesg", "--lines=1000", NULL},
+        (void)host_journal(check->host, (const char *const[]){"--dmesg", "--lines=1000", NULL},
                            HOST_JOURNAL_TIMEOUT, &text);
         member_log_parse(&log, buf_bytes(&text));
         for (size_t i = 0; i < log.count; i++)
-            take_kill(inquest, log.lines[i].message, log.lines[i].wall, &kill);
+            take_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
         member_log_deinit(&log);
         buf_deinit(&text);
     }
     int64_t alive = 0; /* when the member itself has last written a line */
-    for (size_t i = inquest->run; i < inquest->log.count; i++)
-        if (i == inquest->run || inquest->log.lines[i].details[0] != 0) alive = inquest->log.lines[i].wall;
+    for (size_t i = check->run; i < check->log.count; i++)
+        if (i == check->run || check->log.lines[i].details[0] != 0) alive = check->log.lines[i].wall;
     if (alive == 0) alive = clock_wall() - HOUR;
     return kill.wall + CLOCK_SLACK >= alive ? kill : (struct kill){NULL, 0};
 }
@@ -145,12 +144,12 @@ static struct kill find_kill(const struct inquest *inquest)
 /* ---- The ports ---- */
 
 /* Describes the process that holds one of the stopped member's addresses. Returns NULL if all are free. */
-static const char *find_listener(const struct inquest *inquest, const char *addresses)
+static const char *find_listener(const struct check *check, const char *addresses)
 {
-    struct words urls = host_split(inquest->arena, bytes_from_string(addresses), ',');
-    for (size_t i = 0; i < urls.count && !inquest->member->has_own_network; i++) {
-        const struct host_url url = host_url_parse(inquest->arena, word_string(&urls, i));
-        const char *listener = host_find_listener(inquest->host, inquest->arena, &url);
+    struct words urls = host_split(check->arena, bytes_from_string(addresses), ',');
+    for (size_t i = 0; i < urls.count && !check->member->has_own_network; i++) {
+        const struct host_url url = host_url_parse(check->arena, word_string(&urls, i));
+        const char *listener = host_find_listener(check->host, check->arena, &url);
         if (listener != NULL) return listener;
     }
     return NULL;
@@ -244,9 +243,10 @@ static void look_at_storage(struct arena *arena, const struct host_member *membe
 {
     found[0] = look_at_disk(arena, member->settings[HOST_WAL_DIR]);
     found[1] = look_at_disk(arena, member->settings[HOST_DATA_DIR]);
-    struct host_loan loan = member->is_strangers ? host_borrow_rights(&member->user) : (struct host_loan){0};
+    struct host_saved_user saved =
+        member->is_untrusted ? host_drop_privileges(&member->user) : (struct host_saved_user){0};
     found[2] = read_data(arena, member);
-    host_return_rights(&loan);
+    host_restore_privileges(&saved);
 }
 
 static void add_line(struct buf *out, const char *label, const char *text)
@@ -274,115 +274,114 @@ void postmortem_describe(const struct host_member *member, struct buf *out)
 
 /* ---- A member without a process ---- */
 
-static const char *how_to_start(const struct inquest *inquest)
+static const char *how_to_start(const struct check *check)
 {
-    const struct host_member *member = inquest->member;
-    const char *restart = installer_step(inquest->host, member, INSTALLER_RESTART, inquest->arena);
-    if (!member->is_pod || installer_is_parked(inquest->host, member) || installer_of(member) == HOST_BY_RKE2)
+    const struct host_member *member = check->member;
+    const char *restart = installer_step(check->host, member, INSTALLER_RESTART, check->arena);
+    if (!member->is_pod || installer_is_parked(check->host, member) || installer_of(member) == HOST_BY_RKE2)
         return restart[0] != 0 ? restart : "start it again";
-    if (installer_of(member) != HOST_BY_HAND && !host_runs(inquest->host, inquest->arena, "kubelet"))
+    if (installer_of(member) != HOST_BY_HAND && !host_runs(check->host, check->arena, "kubelet"))
         return "systemctl start kubelet: no kubelet runs that would start it, and journalctl -u kubelet "
                "tells why";
     return "the kubelet starts it by itself";
 }
 
 /* Detects a member that has not run since the host booted, and whether its unit is disabled. */
-static void look_at_boot(const struct inquest *inquest)
+static void look_at_boot(const struct check *check)
 {
-    const struct member_log *log = &inquest->log;
-    const char *unit = inquest->member->unit;
-    int64_t boot = boot_time(inquest), last = log->count == 0 ? 0 : log->lines[log->count - 1].wall;
+    const struct member_log *log = &check->log;
+    const char *unit = check->member->unit;
+    int64_t boot = boot_time(check), last = log->count == 0 ? 0 : log->lines[log->count - 1].wall;
     if (last == 0 || last + CLOCK_SLACK >= boot) return;
-    STATE(HOST_BOOTED, .value = (double)(clock_wall() - boot) / 1e9);
+    ADD_FACT(HOST_BOOTED, .value = (double)(clock_wall() - boot) / 1e9);
     /* The pattern matches the folders *.wants and *.requires. */
     if (unit[0] != 0 &&
-        host_glob(inquest->host, inquest->arena, TEXT("/etc/systemd/system/*.[wr][ae]*s/%s", unit)).count ==
-            0)
-        STATE(HOST_DISABLED, .text = unit);
+        host_glob(check->host, check->arena, TEXT("/etc/systemd/system/*.[wr][ae]*s/%s", unit)).count == 0)
+        ADD_FACT(HOST_DISABLED, .text = unit);
 }
 
 /* Compares a port conflict in the log with who holds the member's ports now. */
-static void look_at_ports(const struct inquest *inquest, const struct ending *ending)
+static void look_at_ports(const struct check *check, const struct run_end *ending)
 {
-    const char *const *settings = inquest->member->settings;
+    const char *const *settings = check->member->settings;
     const char *address =
-        ending->sign == SIGN_PORT_TAKEN ? refused_address(inquest->arena, ending->cause) : NULL;
-    const char *listener = find_listener(inquest, address != NULL ? address
-                                                                  : TEXT("%s,%s", settings[HOST_LISTEN_URLS],
-                                                                         settings[HOST_PEER_URLS]));
-    if (ending->sign == SIGN_PORT_TAKEN) STATE(HOST_PORT_WANTED, .text = ending->cause);
+        ending->sign == SIGN_PORT_TAKEN ? refused_address(check->arena, ending->cause) : NULL;
+    const char *listener = find_listener(check, address != NULL ? address
+                                                                : TEXT("%s,%s", settings[HOST_LISTEN_URLS],
+                                                                       settings[HOST_PEER_URLS]));
+    if (ending->sign == SIGN_PORT_TAKEN) ADD_FACT(HOST_PORT_WANTED, .text = ending->cause);
     if (listener != NULL)
-        STATE(HOST_LISTENER, .text = listener);
-    else if (address != NULL && !inquest->member->has_own_network)
-        STATE(HOST_PORT_FREE, .text = address);
+        ADD_FACT(HOST_LISTENER, .text = listener);
+    else if (address != NULL && !check->member->has_own_network)
+        ADD_FACT(HOST_PORT_FREE, .text = address);
 }
 
 /* Adds the facts about a member without a process, and returns whether it is really gone. If something listens at
  * its port, that may be the member under another name, unless its log says otherwise. */
-static bool look_at_end(const struct inquest *inquest, const struct postmortem_subject *subject)
+static bool look_at_end(const struct check *check, const struct postmortem_subject *subject)
 {
-    const struct member_log *log = &inquest->log;
-    const struct ending ending = ending_of(log, inquest->run, log->count, inquest->arena);
+    const struct member_log *log = &check->log;
+    const struct run_end ending = run_end_of(log, check->run, log->count, check->arena);
     struct fact storage[STORAGE_FACTS];
     if (!subject->is_refused && !(subject->is_unstarted && ending.line != NULL) &&
         ending.sign != SIGN_PORT_TAKEN)
         return false;
 
-    STATE(HOST_GONE);
-    if (ending.kind == ENDING_ERROR)
-        STATE(HOST_ERROR, .text = ending.cause, .sign = ending.sign);
+    ADD_FACT(HOST_GONE);
+    if (ending.kind == RUN_END_ERROR)
+        ADD_FACT(HOST_ERROR, .text = ending.cause, .sign = ending.sign);
     else if (log->count > 0)
-        STATE(HOST_END, .text = ending.cause, .sign = ending.sign);
+        ADD_FACT(HOST_END, .text = ending.cause, .sign = ending.sign);
     if (ending.prelude != NULL && ending.prelude != ending.line)
-        STATE(HOST_PRELUDE, .text = quote(inquest, ending.prelude));
-    if ((sign_entry(ending.sign)->effects & NO_START) == 0) STATE(START_HINT, .text = how_to_start(inquest));
+        ADD_FACT(HOST_PRELUDE, .text = quote(check, ending.prelude));
+    if ((sign_entry(ending.sign)->effects & NO_START) == 0) ADD_FACT(START_HINT, .text = how_to_start(check));
 
     const char *kill =
-        ending.kind == ENDING_UNKNOWN || ending.kind == ENDING_ABRUPT || ending.sign == SIGN_NO_MEMORY
-            ? find_kill(inquest).text
+        ending.kind == RUN_END_UNKNOWN || ending.kind == RUN_END_ABRUPT || ending.sign == SIGN_NO_MEMORY
+            ? find_kill(check).text
             : NULL;
-    if (kill != NULL) STATE(HOST_KILL, .text = kill, .sign = SIGN_NO_MEMORY);
+    if (kill != NULL) ADD_FACT(HOST_KILL, .text = kill, .sign = SIGN_NO_MEMORY);
 
-    if (inquest->member->mistake[0] != 0) STATE(HOST_MISTAKE, .text = inquest->member->mistake);
+    if (check->member->config_error[0] != 0) ADD_FACT(HOST_MISTAKE, .text = check->member->config_error);
     if (ending.sign == SIGN_WRONG_FLAGS || ending.sign == SIGN_FLAGS_REFUSED ||
         ending.sign == SIGN_WRONG_PEERS || ending.sign == SIGN_PORT_TWICE)
-        STATE(HOST_WRONG_IN,
-              .text = installer_step(inquest->host, inquest->member, INSTALLER_SETTINGS, inquest->arena));
-    if (installer_is_parked(inquest->host, inquest->member))
-        STATE(HOST_PARKED, .text = host_plain_path(inquest->host, inquest->member->origin));
-    if (log->count == 0 && geteuid() != 0) STATE(HOST_DENIED);
+        ADD_FACT(HOST_WRONG_IN,
+                 .text = installer_step(check->host, check->member, INSTALLER_SETTINGS, check->arena));
+    if (installer_is_parked(check->host, check->member))
+        ADD_FACT(HOST_PARKED, .text = host_plain_path(check->host, check->member->origin));
+    if (log->count == 0 && geteuid() != 0) ADD_FACT(HOST_DENIED);
 
-    look_at_ports(inquest, &ending);
-    look_at_boot(inquest);
-    look_at_storage(inquest->arena, inquest->member, storage);
+    look_at_ports(check, &ending);
+    look_at_boot(check);
+    look_at_storage(check->arena, check->member, storage);
     for (size_t i = 0; i < STORAGE_FACTS; i++)
-        if (storage[i].kind != F_NONE) facts_add(inquest->facts, storage[i]);
+        if (storage[i].kind != F_NONE) facts_add(check->facts, storage[i]);
     return true;
 }
 
 /* ---- A member with a process ---- */
 
 /* The newest line of the last run with this sign; NULL: there is none. */
-static const struct member_log_line *find_step(const struct inquest *inquest, enum sign sign)
+static const struct member_log_line *find_step(const struct check *check, enum sign sign)
 {
-    for (size_t i = inquest->log.count; i-- > inquest->run;)
-        if (sign_of(AT_LINE, inquest->log.lines[i].message) == sign) return &inquest->log.lines[i];
+    for (size_t i = check->log.count; i-- > check->run;)
+        if (sign_of(AT_LINE, check->log.lines[i].message) == sign) return &check->log.lines[i];
     return NULL;
 }
 
 /* Finds out why a starting member cannot reach its peers. An unreachable peer is the least specific reason. */
-static void look_at_peers(const struct inquest *inquest)
+static void look_at_peers(const struct check *check)
 {
-    const struct member_log_line *waits = find_step(inquest, SIGN_RUN_WAITS),
-                                 *told = find_step(inquest, SIGN_RUN_HEARS_END);
+    const struct member_log_line *waits = find_step(check, SIGN_RUN_WAITS),
+                                 *told = find_step(check, SIGN_RUN_HEARS_END);
     int best = 0;
     if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
 
-    STATE(HOST_WAITS, .text = quote(inquest, waits));
-    if (told != NULL) STATE(HOST_PEER_ENDED, .text = told->error);
+    ADD_FACT(HOST_WAITS, .text = quote(check, waits));
+    if (told != NULL) ADD_FACT(HOST_PEER_ENDED, .text = told->error);
 
-    for (size_t i = inquest->log.count; i-- > inquest->run;) {
-        const struct member_log_line *line = &inquest->log.lines[i];
+    for (size_t i = check->log.count; i-- > check->run;) {
+        const struct member_log_line *line = &check->log.lines[i];
         if (line->level < LOG_WARN || clock_wall() - line->wall >= RECENT ||
             sign_of(AT_LINE, line->message) == SIGN_RUN_REFUSES_CLIENT)
             continue;
@@ -396,139 +395,136 @@ static void look_at_peers(const struct inquest *inquest)
 
         if (weight <= best) continue;
         best = weight;
-        STATE(HOST_HINDRANCE, .text = quote(inquest, line), .sign = sign);
+        ADD_FACT(HOST_HINDRANCE, .text = quote(check, line), .sign = sign);
     }
 }
 
 /* Detects a database that another process has locked. A logged conflict counts if only retries follow it. */
-static void look_at_locks(const struct inquest *inquest)
+static void look_at_locks(const struct check *check)
 {
-    const struct member_log *log = &inquest->log;
-    const char *rival = host_find_locker(inquest->host, inquest->arena,
-                                         TEXT("%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]),
-                                         inquest->member->pid);
+    const struct member_log *log = &check->log;
+    const char *rival = host_find_locker(check->host, check->arena,
+                                         TEXT("%s/member/snap/db", check->member->settings[HOST_DATA_DIR]),
+                                         check->member->pid);
     size_t end = log->count;
     while (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_OPENS) end--;
     if (rival != NULL)
-        STATE(HOST_LOCKED_OUT, .text = TEXT("%s has locked its database", rival));
+        ADD_FACT(HOST_LOCKED_OUT, .text = TEXT("%s has locked its database", rival));
     else if (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_LOCKED_OUT)
-        STATE(HOST_LOCKED_OUT, .text = quote(inquest, &log->lines[end - 1]));
+        ADD_FACT(HOST_LOCKED_OUT, .text = quote(check, &log->lines[end - 1]));
 }
 
-static void look_at_process(const struct inquest *inquest, const struct postmortem_subject *subject)
+static void look_at_process(const struct check *check, const struct postmortem_subject *subject)
 {
-    const struct host_member *member = inquest->member;
-    const struct member_log *log = &inquest->log;
-    const struct member_log_line *stop = subject->is_refused ? find_step(inquest, SIGN_RUN_STOPS) : NULL;
-    const struct host_url url = host_url_parse(inquest->arena, subject->endpoint);
+    const struct host_member *member = check->member;
+    const struct member_log *log = &check->log;
+    const struct member_log_line *stop = subject->is_refused ? find_step(check, SIGN_RUN_STOPS) : NULL;
+    const struct host_url url = host_url_parse(check->arena, subject->endpoint);
 
-    STATE(HOST_PROCESS, .text = TEXT("%d", member->pid));
-    if (log->count > 0) STATE(HOST_LAST_LINE, .text = quote(inquest, &log->lines[log->count - 1]));
-    if (member->is_stopped) STATE(HOST_STOPPED);
-    if (member->tracer > 0) STATE(HOST_TRACED, .text = TEXT("%d", member->tracer));
-    if (member->is_frozen) STATE(HOST_FROZEN);
+    ADD_FACT(HOST_PROCESS, .text = TEXT("%d", member->pid));
+    if (log->count > 0) ADD_FACT(HOST_LAST_LINE, .text = quote(check, &log->lines[log->count - 1]));
+    if (member->is_stopped) ADD_FACT(HOST_STOPPED);
+    if (member->tracer > 0) ADD_FACT(HOST_TRACED, .text = TEXT("%d", member->tracer));
+    if (member->is_frozen) ADD_FACT(HOST_FROZEN);
 
     if (stop != NULL && stop->wall != 0 && clock_wall() - stop->wall > STOP_USUAL)
-        STATE(HOST_STOP_HANGS, .value = (double)(clock_wall() - stop->wall) / 1e9);
-    if (subject->is_refused && host_is_listened_at(inquest->host, inquest->arena, member->pid, &url))
-        STATE(HOST_LISTENS);
+        ADD_FACT(HOST_STOP_HANGS, .value = (double)(clock_wall() - stop->wall) / 1e9);
+    if (subject->is_refused && host_is_listened_at(check->host, check->arena, member->pid, &url))
+        ADD_FACT(HOST_LISTENS);
 
-    if (ending_has_served(log, inquest->run, log->count) || !(subject->is_late || subject->is_refused))
-        return;
+    if (run_has_served(log, check->run, log->count) || !(subject->is_late || subject->is_refused)) return;
     if (subject->is_late) {
-        look_at_peers(inquest);
-        look_at_locks(inquest);
+        look_at_peers(check);
+        look_at_locks(check);
     }
 
-    const struct ending before = ending_before(log, inquest->run, inquest->arena);
-    if (before.kind >= ENDING_ABRUPT && clock_wall() - before.line->wall <= RESTART_REACH)
-        STATE(HOST_RUN_BEFORE, .text = before.cause, .sign = before.sign);
+    const struct run_end before = run_end_before(log, check->run, check->arena);
+    if (before.kind >= RUN_END_ABRUPT && clock_wall() - before.line->wall <= RESTART_REACH)
+        ADD_FACT(HOST_RUN_BEFORE, .text = before.cause, .sign = before.sign);
 }
 
 /* ---- Running the checks ---- */
 
 /* Reads the member's log and adds the facts about it. Returns whether the member is gone. */
-static bool look_at_member(struct inquest *inquest, const struct postmortem_subject *subject)
+static bool look_at_member(struct check *check, const struct postmortem_subject *subject)
 {
-    const struct host_member *member = inquest->member;
-    struct member_log *log = &inquest->log;
-    member_log_read(log, inquest->host, member);
-    inquest->run = ending_run_start(log, log->count);
-    STATE(HOST_NAME,
-          .text = host_setting_is_lost(member, HOST_NAME) ? "the member" : member->settings[HOST_NAME]);
-    facts_add(inquest->facts, (struct fact){.kind = log->count > 0 ? F_HOST_LOG : F_HOST_NO_LOG,
-                                            .text = log->count > 0 ? log->source : log->problem});
-    if (member->pid == 0) return look_at_end(inquest, subject);
-    look_at_process(inquest, subject);
+    const struct host_member *member = check->member;
+    struct member_log *log = &check->log;
+    member_log_read(log, check->host, member);
+    check->run = run_first_line(log, log->count);
+    ADD_FACT(HOST_NAME,
+             .text = host_setting_is_lost(member, HOST_NAME) ? "the member" : member->settings[HOST_NAME]);
+    facts_add(check->facts, (struct fact){.kind = log->count > 0 ? F_HOST_LOG : F_HOST_NO_LOG,
+                                          .text = log->count > 0 ? log->source : log->problem});
+    if (member->pid == 0) return look_at_end(check, subject);
+    look_at_process(check, subject);
     return false;
 }
 
 /* Whether the local member now needs another endpoint or other TLS settings than those found earlier. */
-static bool has_changed(const struct inquest *inquest, const char *endpoint, bool was_complete)
+static bool has_changed(const struct check *check, const char *endpoint, bool was_complete)
 {
-    struct arena *arena = inquest->arena;
+    struct arena *arena = check->arena;
     struct host_access now;
-    if (!host_choose(inquest->host, endpoint, true, arena, &now) || !now.is_complete) return false;
+    if (!host_choose(check->host, endpoint, true, arena, &now) || !now.is_complete) return false;
     if (model_same_endpoint(now.endpoint, endpoint) && (was_complete || now.cert[0] == 0) &&
         host_url_parse(arena, now.endpoint).is_secure == host_url_parse(arena, endpoint).is_secure)
         return false;
-    STATE(HOST_CHANGED, .text = now.note);
+    ADD_FACT(HOST_CHANGED, .text = now.note);
     return true;
 }
 
-static void look_at_obstacle(const struct inquest *inquest, const char *obstacle)
+static void look_at_obstacle(const struct check *check, const char *obstacle)
 {
-    const struct host *host = inquest->host;
+    const struct host *host = check->host;
     bool none_runs = host->count == 0 || host->members[0].pid == 0;
-    STATE(HOST_OBSTACLE, .text = obstacle);
-    if (none_runs && host->mistake != NULL) STATE(HOST_MANIFEST);
-    if (geteuid() != 0 && (host->denied != NULL || host->count == 1)) STATE(HOST_DENIED);
+    ADD_FACT(HOST_OBSTACLE, .text = obstacle);
+    if (none_runs && host->config_error != NULL) ADD_FACT(HOST_MANIFEST);
+    if (geteuid() != 0 && (host->denied != NULL || host->count == 1)) ADD_FACT(HOST_DENIED);
 }
 
 /* Names the program that is at an endpoint of this host in place of a member. */
-static void look_for_stranger(const struct inquest *inquest, const char *endpoint)
+static void find_other_listener(const struct check *check, const char *endpoint)
 {
-    const struct host_url url = host_url_parse(inquest->arena, endpoint);
-    const char *listener = !url.is_socket && host_is_own(url.name)
-                               ? host_find_listener(inquest->host, inquest->arena, &url)
-                               : NULL;
+    const struct host_url url = host_url_parse(check->arena, endpoint);
+    const char *listener =
+        !url.is_socket && host_is_own(url.name) ? host_find_listener(check->host, check->arena, &url) : NULL;
     if (listener != NULL && strstr(listener, "etcd") == NULL && strcmp(listener, HOST_HIDDEN_PROCESS) != 0)
-        STATE(HOST_STRANGER, .text = listener);
+        ADD_FACT(HOST_STRANGER, .text = listener);
 }
 
-static void hold_inquest(struct inquest *inquest, const struct postmortem_subject *subject,
-                         const char *obstacle)
+static void run_checks(struct check *check, const struct postmortem_subject *subject, const char *obstacle)
 {
-    const struct host *host = inquest->host;
+    const struct host *host = check->host;
     const struct host_member *member =
         host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
     if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
-        has_changed(inquest, subject->endpoint, obstacle == NULL))
+        has_changed(check, subject->endpoint, obstacle == NULL))
         return;
     /* Without an endpoint nothing matches, yet a missing address may be the very reason why the member is down. */
     if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
     bool has_others =
-        host->denied != NULL || host->mistake != NULL || (host->count > 0 && host->members[0].pid != 0);
+        host->denied != NULL || host->config_error != NULL || (host->count > 0 && host->members[0].pid != 0);
     bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);
-    inquest->member = member;
-    if (member != NULL && (is_known || obstacle == NULL) && look_at_member(inquest, subject)) return;
+    check->member = member;
+    if (member != NULL && (is_known || obstacle == NULL) && look_at_member(check, subject)) return;
     if (obstacle != NULL)
-        look_at_obstacle(inquest, obstacle);
+        look_at_obstacle(check, obstacle);
     else if (subject->is_guess && subject->is_mute && (member == NULL || member->pid == 0))
-        look_for_stranger(inquest, subject->endpoint);
+        find_other_listener(check, subject->endpoint);
 }
 
 void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
                       struct buf *out)
 {
     if (!subject->is_silent) return;
-    struct inquest inquest = {.host = host, .arena = arena_new()};
-    inquest.facts = facts_new(inquest.arena);
-    hold_inquest(&inquest, subject, subject->is_guess ? obstacle : NULL);
-    facts_write(inquest.facts, out);
-    member_log_deinit(&inquest.log);
-    arena_free(inquest.arena);
+    struct check check = {.host = host, .arena = arena_new()};
+    check.facts = facts_new(check.arena);
+    run_checks(&check, subject, subject->is_guess ? obstacle : NULL);
+    facts_write(check.facts, out);
+    member_log_deinit(&check.log);
+    arena_free(check.arena);
 }
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
@@ -568,20 +564,20 @@ static void update_survey(struct postmortem *postmortem, struct model *model)
 {
     struct postmortem_subject subjects[MODEL_MEMBERS_MAX];
     struct buf account = {0};
-    uint64_t occasion = survey_occasion(model);
-    if (occasion == 0 || occasion == postmortem->occasion) return;
+    uint64_t fingerprint = survey_fingerprint(model);
+    if (fingerprint == 0 || fingerprint == postmortem->fingerprint) return;
 
     for (size_t i = 0; i < model->member_count; i++)
         subjects[i] = postmortem_subject_of(model, model->members[i]);
 
-    struct survey_terms terms = survey_terms_of(model);
-    if (postmortem->log_budget > 0) terms.log_budget = postmortem->log_budget - postmortem->log_spent;
-    int64_t granted = terms.log_budget;
-    survey_write(&postmortem->host, subjects, model->member_count, &terms, &account);
-    postmortem->log_spent += granted - terms.log_budget;
+    struct survey_options options = survey_options_of(model);
+    if (postmortem->log_budget > 0) options.log_budget = postmortem->log_budget - postmortem->log_spent;
+    int64_t granted = options.log_budget;
+    survey_write(&postmortem->host, subjects, model->member_count, &options, &account);
+    postmortem->log_spent += granted - options.log_budget;
 
     model_apply_local(model, 0, buf_string(&account));
-    postmortem->occasion = survey_occasion(model);
+    postmortem->fingerprint = survey_fingerprint(model);
     buf_deinit(&account);
 }
 

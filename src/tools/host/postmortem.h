@@ -35,7 +35,7 @@ struct postmortem {
     struct host host; /* scanned on first use */
     bool is_scanned;
     const char *obstacle;
-    uint64_t occasion; /* survey_fingerprint at the last survey */
+    uint64_t fingerprint; /* survey_fingerprint at the last survey */
     /* The time that all surveys together may spend on the logs of answering members. With 0, each may take seconds. */
     int64_t log_budget;
     int64_t log_spent;

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "net/loop.h"
-#include "tools/host/ending.h"
+#include "tools/host/run_end.h"
 #include "tools/triage/collect/collect.h"
 
 #include <sys/param.h>
@@ -24,19 +24,19 @@ bool survey_is_alone(const struct survey *survey)
  * checks and port scanners do not. */
 static struct fact fact_of(const struct survey *survey, const struct member_log_line *line)
 {
-    const char *words = ending_quote(survey->arena, line);
+    const char *words = run_end_quote(survey->arena, line);
     enum sign message = sign_of(AT_MESSAGE, line->message), step = sign_of(AT_LINE, line->message);
     enum sign caller = sign_of(AT_CALLER, words), peer = sign_of(AT_PEER, words),
               system = sign_of(AT_SYSTEM, words);
     bool is_of_peer = message == SIGN_REJECTS_PEER || step == SIGN_RUN_WAITS;
-    bool is_mended = line->wall < survey->renewed;
+    bool predates_renewal = line->wall < survey->renewed;
 
     if (caller == SIGN_CALLER_UNKNOWN && survey_is_alone(survey))
         return (struct fact){.kind = F_HOST_CALLED, .text = words};
-    if (message == SIGN_REJECTS_CLIENT && caller != SIGN_NONE && !is_mended)
+    if (message == SIGN_REJECTS_CLIENT && caller != SIGN_NONE && !predates_renewal)
         return (struct fact){.kind = F_HOST_REJECTS, .text = words, .sign = caller};
     if (is_of_peer && peer != SIGN_PEER_SCHEME &&
-        sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES && !is_mended)
+        sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES && !predates_renewal)
         return (struct fact){.kind = F_HOST_PEER_TLS, .text = words, .sign = peer};
     if (system == SIGN_NO_DESCRIPTORS || system == SIGN_HOST_DESCRIPTORS || system == SIGN_NO_SPACE ||
         system == SIGN_READ_ONLY)
@@ -58,7 +58,7 @@ static void survey_log(const struct survey *survey)
     struct facts *seen = facts_new(survey->arena);
     int64_t now = clock_wall();
 
-    for (size_t i = ending_run_start(log, log->count); i < log->count; i++) {
+    for (size_t i = run_first_line(log, log->count); i < log->count; i++) {
         const struct member_log_line *line = &log->lines[i];
         if (line->wall < now - MINUTE || line->wall > now + MINUTE) continue;
         struct fact fact = fact_of(survey, line);
@@ -82,7 +82,7 @@ static void survey_log(const struct survey *survey)
 static void survey_start(const struct survey *survey)
 {
     const struct member_log *log = &survey->log;
-    size_t run = ending_run_start(log, log->count);
+    size_t run = run_first_line(log, log->count);
     struct stat process;
     int64_t started = INT64_MAX;
 
@@ -91,7 +91,7 @@ static void survey_start(const struct survey *survey)
         started = log->lines[run].wall;
     else if (stat(TEXT("%s/proc/%d", survey->host->root, survey->member->pid), &process) == 0)
         started = (process.st_mtime + 1) * SECOND;
-    if (started < survey->renewed) STATE(HOST_STARTED, .value = (double)started / 1e9);
+    if (started < survey->renewed) ADD_FACT(HOST_STARTED, .value = (double)started / 1e9);
 }
 
 /* ---- Running the survey ---- */
@@ -111,11 +111,11 @@ static void read_log(struct survey *survey)
         return;
     }
 
-    int64_t begun = clock_monotonic(), *budget = &survey->terms->log_budget;
+    int64_t begun = clock_monotonic(), *budget = &survey->options->log_budget;
     member_log_read_within(&survey->log, survey->host, survey->member, *budget);
     *budget -= MIN(*budget, clock_monotonic() - begun);
     if (survey->log.is_cut)
-        STATE(HOST_LOG_CUT, .text = "the newest lines of the log on this host, since journalctl is slow");
+        ADD_FACT(HOST_LOG_CUT, .text = "the newest lines of the log on this host, since journalctl is slow");
 }
 
 /* Adds the commands that replace this member. k3s and RKE2 get none, since they manage their members themselves. */
@@ -126,8 +126,8 @@ static void survey_replacement(const struct survey *survey)
 
     struct buf name = {0};
     shell_word_append(&name, member->settings[HOST_NAME]);
-    STATE(HOST_NAME, .text = member->settings[HOST_NAME]);
-    STATE(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", buf_string(&name)));
+    ADD_FACT(HOST_NAME, .text = member->settings[HOST_NAME]);
+    ADD_FACT(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", buf_string(&name)));
     buf_deinit(&name);
 
     /* The settings are edited while the member is stopped, and a manifest is then in another place. */
@@ -136,28 +136,28 @@ static void survey_replacement(const struct survey *survey)
         stopped.origin = host_path(survey->host, survey->arena,
                                    TEXT(HOST_PARKED_MANIFESTS "/%s", host_base_name(member->origin)));
     if (installer_of(member) != HOST_BY_HAND)
-        STATE(HOST_SETTINGS_IN,
-              .text = installer_step(survey->host, &stopped, INSTALLER_SETTINGS, survey->arena));
-    STATE(HOST_SET_ASIDE, .text = installer_set_aside(survey->host, member, survey->arena));
-    STATE(HOST_START, .text = STEP(START));
+        ADD_FACT(HOST_SETTINGS_IN,
+                 .text = installer_step(survey->host, &stopped, INSTALLER_SETTINGS, survey->arena));
+    ADD_FACT(HOST_SET_ASIDE, .text = installer_set_aside(survey->host, member, survey->arena));
+    ADD_FACT(HOST_START, .text = STEP(START));
 }
 
 static void survey_member(struct survey *survey)
 {
     survey->facts = facts_new(survey->arena);
-    host_account_write_member(survey->out, survey->subject->serial);
+    host_report_write_member(survey->out, survey->subject->serial);
 
-    STATE(HOST_INSTALLER, .text = STEP(NAME));
-    if (!installer_is_parked(survey->host, survey->member)) STATE(HOST_STOP, .text = STEP(STOP));
-    STATE(HOST_RESTART, .text = STEP(RESTART));
-    STATE(HOST_CHANGE_FLAG, .text = STEP(CHANGE_FLAG));
-    STATE(HOST_READ_LOG, .text = STEP(READ_LOG));
-    if (STEP(RENEW)[0] != 0) STATE(HOST_RENEW_ALL, .text = STEP(RENEW));
+    ADD_FACT(HOST_INSTALLER, .text = STEP(NAME));
+    if (!installer_is_parked(survey->host, survey->member)) ADD_FACT(HOST_STOP, .text = STEP(STOP));
+    ADD_FACT(HOST_RESTART, .text = STEP(RESTART));
+    ADD_FACT(HOST_CHANGE_FLAG, .text = STEP(CHANGE_FLAG));
+    ADD_FACT(HOST_READ_LOG, .text = STEP(READ_LOG));
+    if (STEP(RENEW)[0] != 0) ADD_FACT(HOST_RENEW_ALL, .text = STEP(RENEW));
     survey_replacement(survey);
 
     read_log(survey);
     survey_certificates(survey);
-    STATE(HOST_RENEWED, .value = (double)survey->renewed / 1e9);
+    ADD_FACT(HOST_RENEWED, .value = (double)survey->renewed / 1e9);
     survey_peers(survey);
     survey_start(survey);
     if (!survey->subject->is_refused) survey_log(survey);
@@ -167,13 +167,13 @@ static void survey_member(struct survey *survey)
 }
 
 void survey_write(struct host *host, const struct postmortem_subject *subjects, size_t count,
-                  struct survey_terms *terms, struct buf *out)
+                  struct survey_options *options, struct buf *out)
 {
     /* A silent member may have two rows: the address that was given, and the one in the member list. The latter counts. */
     const struct postmortem_subject *own[HOST_MEMBERS_MAX] = {NULL};
     for (const struct postmortem_subject *row = subjects; row < subjects + count; row++) {
         const struct host_member *member = host_member_at(host, row->endpoint, row->name, row->peer_url);
-        if (member == NULL || member->is_strangers || member->denied[0] != 0) continue;
+        if (member == NULL || member->is_untrusted || member->denied[0] != 0) continue;
         if (own[member - host->members] == NULL || row->peer_url[0] != 0) own[member - host->members] = row;
     }
 
@@ -184,7 +184,7 @@ void survey_write(struct host *host, const struct postmortem_subject *subjects, 
                                 .subject = own[i],
                                 .rows = subjects,
                                 .row_count = count,
-                                .terms = terms,
+                                .options = options,
                                 .arena = arena_new(),
                                 .out = out};
         const struct host_api_server server = host_find_api_server(host, survey.arena);
@@ -195,18 +195,18 @@ void survey_write(struct host *host, const struct postmortem_subject *subjects, 
 }
 
 /* An answering member gets short timeouts: its unlisted peers were probably removed, and their hosts may be gone. */
-struct survey_terms survey_terms_of(const struct model *model)
+struct survey_options survey_options_of(const struct model *model)
 {
     int64_t dial = collect_dial_timeout(&model->intent), delay = model->own_delay;
-    return (struct survey_terms){.timeout_if_silent = dial + delay,
-                                 .timeout_if_alone =
-                                     (model->intent.dial_timeout > 0 ? dial : MIN(dial, SECOND)) + delay,
-                                 .timeout_in_cluster = MIN(dial, SECOND / 3) + delay,
-                                 .log_budget = HOST_JOURNAL_TIMEOUT,
-                                 .login = model->login};
+    return (struct survey_options){.timeout_if_silent = dial + delay,
+                                   .timeout_if_alone =
+                                       (model->intent.dial_timeout > 0 ? dial : MIN(dial, SECOND)) + delay,
+                                   .timeout_in_cluster = MIN(dial, SECOND / 3) + delay,
+                                   .log_budget = HOST_JOURNAL_TIMEOUT,
+                                   .login = model->login};
 }
 
-uint64_t survey_occasion(const struct model *model)
+uint64_t survey_fingerprint(const struct model *model)
 {
     uint64_t hash = 1;
     for (size_t i = 0; i < model->member_count; i++) {

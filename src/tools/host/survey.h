@@ -7,10 +7,10 @@
 #include "tools/host/postmortem.h"
 
 /* Returns a hash that changes when the model calls for a new survey, or 0 while it is too early for one. */
-uint64_t survey_occasion(const struct model *model);
+uint64_t survey_fingerprint(const struct model *model);
 
 /* The limits of a survey. Times are nanoseconds. */
-struct survey_terms {
+struct survey_options {
     /* The timeout of each of the two attempts to ask peers, by whether the member is silent, lists only itself, or
      * lists others. */
     int64_t timeout_if_silent, timeout_if_alone, timeout_in_cluster;
@@ -18,12 +18,12 @@ struct survey_terms {
     enum model_login login;
 };
 
-struct survey_terms survey_terms_of(const struct model *model);
+struct survey_options survey_options_of(const struct model *model);
 
 /* Runs the survey. `subjects` are all members of the model. It may take seconds, and may connect to the peers, with
  * the member's certificates but without a password or token. If the user has either, only endpoints that TLS has
  * verified are reported. */
 void survey_write(struct host *host, const struct postmortem_subject *subjects, size_t count,
-                  struct survey_terms *terms, struct buf *out);
+                  struct survey_options *options, struct buf *out);
 
 #endif

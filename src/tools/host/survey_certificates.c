@@ -77,8 +77,7 @@ static int compare_ends(const X509 *const *a, const X509 *const *b)
 }
 
 /* Whether the file verifies against the CAs; true if there are none. Of two copies of a CA, the longer-lived counts. */
-static bool is_vouched_for(struct inventory *inventory, const struct file *file,
-                           const struct file *authorities)
+static bool verify_chain(struct inventory *inventory, const struct file *file, const struct file *authorities)
 {
     if (authorities == NULL || sk_X509_num(authorities->chain) == 0) return true;
     STACK_OF(X509) *trusted = sk_X509_dup(authorities->chain);
@@ -131,14 +130,14 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     if (file->state > CERTIFICATE_NOT_CHECKED) return;
 
     uint32_t use = (traits & SERVES) != 0 ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
-    bool is_vouched = is_vouched_for(inventory, file, authorities);
-    if (!is_vouched && (traits & KNOWN_CA) != 0)
+    bool is_verified = verify_chain(inventory, file, authorities);
+    if (!is_verified && (traits & KNOWN_CA) != 0)
         file->state = CERTIFICATE_WRONG_ISSUER;
     else if ((X509_get_extended_key_usage(sk_X509_value(file->chain, 0)) & (use | XKU_ANYEKU)) == 0)
         file->state = CERTIFICATE_WRONG_USE;
     else
         file->state = check_key(inventory->survey, file, pair.key);
-    if (!is_vouched && file->state == CERTIFICATE_GOOD) file->state = CERTIFICATE_NOT_CHECKED;
+    if (!is_verified && file->state == CERTIFICATE_GOOD) file->state = CERTIFICATE_NOT_CHECKED;
 }
 
 /* The role in which the installer uses a file that no setting names; CERTIFICATE_ROLES: it does not use it. */
@@ -261,14 +260,15 @@ static void advise_on_authorities(const struct survey *survey, const struct file
 {
     const char *command = count == 1 ? extend_authority(survey, last) : "";
     if (STEP(ROTATE_CA)[0] != 0)
-        STATE(HOST_RENEW_CA, .text = TEXT("replace the CA as the manual of %s describes under \"%s\"",
-                                          STEP(NAME), STEP(ROTATE_CA)));
+        ADD_FACT(HOST_RENEW_CA, .text = TEXT("replace the CA as the manual of %s describes under \"%s\"",
+                                             STEP(NAME), STEP(ROTATE_CA)));
     else if (command[0] != 0)
-        STATE(HOST_RENEW_CA,
-              .text = TEXT("extend the CA with `%s`, and copy it to all members and clients", command));
+        ADD_FACT(HOST_RENEW_CA,
+                 .text = TEXT("extend the CA with `%s`, and copy it to all members and clients", command));
     else
-        STATE(HOST_RENEW_CA, .text = "have each of these CAs signed again with the same key, and replace it "
-                                     "in the files of all members and clients");
+        ADD_FACT(HOST_RENEW_CA, .text =
+                                    "have each of these CAs signed again with the same key, and replace it "
+                                    "in the files of all members and clients");
 }
 
 /* An installer renews a certificate from the old one, so that must be there, and be of the right kind. */
@@ -276,23 +276,23 @@ static void advise_on_leaves(const struct survey *survey, bool are_renewable)
 {
     bool is_rancher = survey->member->distribution != HOST_BY_HAND;
     if (STEP(RENEW)[0] != 0 && (are_renewable || is_rancher))
-        STATE(HOST_RENEW, .text = TEXT("run `%s`", STEP(RENEW)));
+        ADD_FACT(HOST_RENEW, .text = TEXT("run `%s`", STEP(RENEW)));
     else
-        STATE(HOST_RENEW, .text = "restore each of these certificates with its key, or issue it again "
-                                  "(certificates.md); the member needs no restart for that");
-    if (is_rancher) STATE(HOST_RENEW_STOPS);
+        ADD_FACT(HOST_RENEW, .text = "restore each of these certificates with its key, or issue it again "
+                                     "(certificates.md); the member needs no restart for that");
+    if (is_rancher) ADD_FACT(HOST_RENEW_STOPS);
 }
 
 static void advise_on_clients(const struct survey *survey)
 {
     const char *unit = survey->api_server.unit;
     if (unit != NULL && unit[0] != 0)
-        STATE(HOST_RESTART_CLIENTS, .text = TEXT("the API server with `systemctl restart %s`",
-                                                 installer_path(survey->host, unit, survey->arena)));
+        ADD_FACT(HOST_RESTART_CLIENTS, .text = TEXT("the API server with `systemctl restart %s`",
+                                                    installer_path(survey->host, unit, survey->arena)));
     else if (unit != NULL && STEP(RESTART_CLIENTS)[0] != 0)
-        STATE(HOST_RESTART_CLIENTS, .text = TEXT("the control plane with `%s`", STEP(RESTART_CLIENTS)));
+        ADD_FACT(HOST_RESTART_CLIENTS, .text = TEXT("the control plane with `%s`", STEP(RESTART_CLIENTS)));
     else if (survey->member->distribution == HOST_BY_HAND)
-        STATE(HOST_RESTART_CLIENTS, .text = "any client that uses these files, such as an API server");
+        ADD_FACT(HOST_RESTART_CLIENTS, .text = "any client that uses these files, such as an API server");
 }
 
 void survey_certificates(struct survey *survey)
@@ -307,7 +307,7 @@ void survey_certificates(struct survey *survey)
     for (const struct file *file = inventory.files; file < inventory.files + inventory.count; file++)
         for (int at = 0, spares = 0; at < MAX(1, sk_X509_num(file->chain)); at++) {
             const struct model_certificate row = row_of(&inventory, file, at);
-            if (row.is_needed || spares++ < SPARES_LISTED) host_account_write_certificate(survey->out, &row);
+            if (row.is_needed || spares++ < SPARES_LISTED) host_report_write_certificate(survey->out, &row);
             if (row.is_needed) survey->renewed = MAX(survey->renewed, file->written);
             if (!row.is_needed || row.state < CERTIFICATE_ENDS_SOON) continue;
 
@@ -320,7 +320,7 @@ void survey_certificates(struct survey *survey)
         }
 
     if (authority != NULL && authority->state != CERTIFICATE_GOOD && authority->role == CERTIFICATE_OF_CA)
-        STATE(HOST_RENEW_CA, .text = "copy the CA from another member or from a backup");
+        ADD_FACT(HOST_RENEW_CA, .text = "copy the CA from another member or from a backup");
     else if (authority != NULL)
         advise_on_authorities(survey, authority, authorities);
     if (leaves > 0) advise_on_leaves(survey, are_renewable);

@@ -6,12 +6,12 @@
 #include "tools/host/installer.h"
 #include "tools/host/member_log.h"
 #include "tools/host/survey.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/facts/facts.h"
 
-#define STATE(name, ...) facts_add(survey->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
-#define TEXT(...)        arena_printf(survey->arena, __VA_ARGS__)
-#define STEP(name)       installer_step(survey->host, survey->member, INSTALLER_##name, survey->arena)
+#define ADD_FACT(name, ...) facts_add(survey->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
+#define TEXT(...)           arena_printf(survey->arena, __VA_ARGS__)
+#define STEP(name)          installer_step(survey->host, survey->member, INSTALLER_##name, survey->arena)
 
 /* The survey of one local member. */
 struct survey {
@@ -19,7 +19,7 @@ struct survey {
     const struct host_member *member;
     const struct postmortem_subject *subject, *rows; /* this member, and all members of the model */
     size_t row_count;
-    struct survey_terms *terms;
+    struct survey_options *options;
     struct host_api_server api_server; /* set only if the API server uses this member */
     struct member_log log;
     int64_t renewed; /* when the newest certificate was written; wall clock */

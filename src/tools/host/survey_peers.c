@@ -18,7 +18,7 @@
 enum { PEERS_MAX = 12, LIST_BYTES_MAX = 256 * 1024 };
 
 /* One request for a peer's member list, and its answer. */
-struct inquiry {
+struct query {
     const struct survey *survey;
     const char *url;
     bool is_over;
@@ -46,7 +46,7 @@ static struct words own_peer_urls(const struct survey *survey)
 
 /* Whether an untrusted local user may be behind the URL. Anybody can take the port of a stopped member, and name
  * endpoints that would then receive the password. */
-static bool is_strangers(const struct survey *survey, const char *url)
+static bool is_untrusted(const struct survey *survey, const char *url)
 {
     const struct peer_users trusted = host_trusted_users(survey->host);
     uid_t owner;
@@ -68,7 +68,7 @@ static void add_logged(const struct survey *survey, const struct member_log *log
 {
     for (size_t i = log->count; i-- > 0;) {
         const struct member_log_line *line = &log->lines[i];
-        if (line->voice != MEMBER_LOG_LOGGED || sign_of(AT_LINE, line->message) != SIGN_RUN_ADDS_PEER)
+        if (line->author != MEMBER_LOG_LOGGED || sign_of(AT_LINE, line->message) != SIGN_RUN_ADDS_PEER)
             continue;
         const char *url = strstr(TEXT("%s %s", line->message, line->details), "http");
         if (url == NULL) continue;
@@ -127,39 +127,38 @@ static bool lacks_list(const struct survey *survey)
 
 static int64_t timeout_of(const struct survey *survey)
 {
-    if (lacks_list(survey)) return survey->terms->timeout_if_silent;
-    return survey_is_alone(survey) ? survey->terms->timeout_if_alone : survey->terms->timeout_in_cluster;
+    if (lacks_list(survey)) return survey->options->timeout_if_silent;
+    return survey_is_alone(survey) ? survey->options->timeout_if_alone : survey->options->timeout_in_cluster;
 }
 
-static void take_member(struct inquiry *inquiry, const char *peer_url, const char *client_url)
+static void take_member(struct query *query, const char *peer_url, const char *client_url)
 {
-    if (inquiry->peer_urls.count == MODEL_MEMBERS_MAX) return;
-    words_add(&inquiry->peer_urls, inquiry->survey->arena,
-              bytes_from_string(peer_url == NULL ? "" : peer_url));
-    words_add(&inquiry->client_urls, inquiry->survey->arena,
+    if (query->peer_urls.count == MODEL_MEMBERS_MAX) return;
+    words_add(&query->peer_urls, query->survey->arena, bytes_from_string(peer_url == NULL ? "" : peer_url));
+    words_add(&query->client_urls, query->survey->arena,
               bytes_from_string(client_url == NULL ? "" : client_url));
 }
 
 /* Prefers any client URL to a loopback address, which would not lead to a member on another host. */
-static const char *better_url(const struct inquiry *inquiry, const char *best, const char *next)
+static const char *better_url(const struct query *query, const char *best, const char *next)
 {
-    return best == NULL || host_is_loopback(host_url_parse(inquiry->survey->arena, best).name) ? next : best;
+    return best == NULL || host_is_loopback(host_url_parse(query->survey->arena, best).name) ? next : best;
 }
 
 static void on_headers(struct http1_client_request *request, int status, const struct http_header *headers,
                        size_t count)
 {
-    struct inquiry *inquiry = http1_client_request_context(request);
+    struct query *query = http1_client_request_context(request);
     for (size_t i = 0; i < count && status == 200; i++)
         if (bytes_equal(headers[i].name, BYTES_LITERAL("x-etcd-cluster-id")))
-            inquiry->cluster_id = strtoull(arena_string(inquiry->survey->arena, headers[i].value), NULL, 16);
+            query->cluster_id = strtoull(arena_string(query->survey->arena, headers[i].value), NULL, 16);
 }
 
 static void on_page(struct http1_client_request *request, const struct error *error)
 {
-    struct inquiry *inquiry = http1_client_request_context(request);
+    struct query *query = http1_client_request_context(request);
     struct bytes body = http1_client_request_body(request);
-    inquiry->is_over = true;
+    query->is_over = true;
     if (error != NULL) return;
 
     /* The ids do not fit into jansson's integers. */
@@ -168,76 +167,76 @@ static void on_page(struct http1_client_request *request, const struct error *er
         const json_t *member = json_array_get(list, i), *urls = json_object_get(member, "clientURLs");
         const char *best = NULL;
         for (size_t k = 0; k < json_array_size(urls); k++)
-            best = better_url(inquiry, best, json_string_value(json_array_get(urls, k)));
-        take_member(inquiry, json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0)), best);
+            best = better_url(query, best, json_string_value(json_array_get(urls, k)));
+        take_member(query, json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0)), best);
     }
     json_decref(list);
 }
 
 static void on_list(void *context, struct client_reply *reply)
 {
-    struct inquiry *inquiry = context;
+    struct query *query = context;
     const Etcdserverpb__MemberListResponse *list = (const void *)reply->response;
-    inquiry->is_over = true;
+    query->is_over = true;
     if (reply->error != NULL || list->header == NULL) return;
 
-    inquiry->cluster_id = list->header->cluster_id;
+    query->cluster_id = list->header->cluster_id;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         const char *best = NULL;
         for (size_t k = 0; k < member->n_clienturls; k++)
-            best = better_url(inquiry, best, member->clienturls[k]);
-        take_member(inquiry, member->n_peerurls > 0 ? member->peerurls[0] : NULL, best);
+            best = better_url(query, best, member->clienturls[k]);
+        take_member(query, member->n_peerurls > 0 ? member->peerurls[0] : NULL, best);
     }
 }
 
-static bool lists_this_member(const struct inquiry *inquiry)
+static bool lists_this_member(const struct query *query)
 {
-    const struct words own = own_peer_urls(inquiry->survey);
+    const struct words own = own_peer_urls(query->survey);
     for (size_t i = 0; i < own.count; i++)
-        if (has_url(&inquiry->peer_urls, word_string(&own, i))) return true;
+        if (has_url(&query->peer_urls, word_string(&own, i))) return true;
     return false;
 }
 
 /* Whether an answer is about this member's cluster and adds something. An address from an old configuration may
  * belong to an unrelated cluster by now, unless the API server uses it. Equal cluster ids prove nothing, since a
  * first member that starts empty computes its old id again. */
-static bool is_telling(const struct inquiry *inquiry)
+static bool is_useful(const struct query *query)
 {
-    const struct survey *survey = inquiry->survey;
-    if (inquiry->cluster_id == 0 ||
-        !(lists_this_member(inquiry) || has_url(&survey->api_server.endpoints, inquiry->url)))
+    const struct survey *survey = query->survey;
+    if (query->cluster_id == 0 ||
+        !(lists_this_member(query) || has_url(&survey->api_server.endpoints, query->url)))
         return false;
-    return lacks_list(survey) || inquiry->cluster_id != survey->subject->cluster_id ||
-           (survey_is_alone(survey) && inquiry->peer_urls.count > 1);
+    return lacks_list(survey) || query->cluster_id != survey->subject->cluster_id ||
+           (survey_is_alone(survey) && query->peer_urls.count > 1);
 }
 
 /* Waits for the first useful answer. Returns NULL if all requests end without one. */
-static const struct inquiry *await_answer(struct loop *loop, const struct inquiry *inquiries, size_t count)
+static const struct query *await_answer(struct loop *loop, const struct query *queries, size_t count)
 {
     for (;; loop_run_once(loop, SECOND)) {
         size_t over = 0;
         for (size_t i = 0; i < count; i++) {
-            if (inquiries[i].is_over && is_telling(&inquiries[i])) return &inquiries[i];
-            over += inquiries[i].is_over;
+            if (queries[i].is_over && is_useful(&queries[i])) return &queries[i];
+            over += queries[i].is_over;
         }
         if (over == count) return NULL;
     }
 }
 
-static struct inquiry *new_inquiries(const struct survey *survey, const struct words *urls)
+static struct query *new_queries(const struct survey *survey, const struct words *urls)
 {
-    struct inquiry *inquiries = arena_zalloc(survey->arena, PEERS_MAX * sizeof(*inquiries));
+    struct query *queries = arena_zalloc(survey->arena, PEERS_MAX * sizeof(*queries));
     for (size_t i = 0; i < urls->count; i++)
-        inquiries[i] = (struct inquiry){.survey = survey,
-                                        .url = word_string(urls, i),
-                                        .is_over = is_strangers(survey, word_string(urls, i))};
-    return inquiries;
+        queries[i] = (struct query){.survey = survey,
+                                    .url = word_string(urls, i),
+                                    .is_over = is_untrusted(survey, word_string(urls, i))};
+    return queries;
 }
 
 /* Requests /members at the peer ports, like a joining member, using only files that the member may read. */
-static const struct inquiry *ask_peer_ports(const struct survey *survey, struct loop *loop,
-                                            const struct words *urls)
+static const struct query *ask_peer_ports(const struct survey *survey, struct loop *loop,
+                                          const struct words *urls)
 {
     static const struct http1_client_handler handler = {.on_response = on_headers, .on_done = on_page};
     enum { CERT, KEY, CA, FILES };
@@ -257,16 +256,16 @@ static const struct inquiry *ask_peer_ports(const struct survey *survey, struct 
                                                                .ca_file = paths[CA]},
                                   &log_discard, &tls));
 
-    struct inquiry *inquiries = new_inquiries(survey, urls);
+    struct query *queries = new_queries(survey, urls);
     struct http1_client *connections[PEERS_MAX] = {NULL};
     for (size_t i = 0; i < urls->count; i++) {
         struct endpoint endpoint;
-        bool is_secure = host_url_parse(survey->arena, inquiries[i].url).is_secure;
-        inquiries[i].is_over = inquiries[i].is_over || (is_secure && tls == NULL) ||
-                               !endpoint_parse(inquiries[i].url, &endpoint);
-        if (inquiries[i].is_over) continue;
+        bool is_secure = host_url_parse(survey->arena, queries[i].url).is_secure;
+        queries[i].is_over =
+            queries[i].is_over || (is_secure && tls == NULL) || !endpoint_parse(queries[i].url, &endpoint);
+        if (queries[i].is_over) continue;
 
-        inquiries[i].is_verified = is_secure && paths[CA] != NULL;
+        queries[i].is_verified = is_secure && paths[CA] != NULL;
         connections[i] = http1_client_new(
             loop, &(struct http1_client_config){.address = endpoint.address,
                                                 .security = is_secure ? tls_http1_security(tls) : NULL});
@@ -276,10 +275,10 @@ static const struct inquiry *ask_peer_ports(const struct survey *survey, struct 
                                                                                         timeout_of(survey),
                                                                             .gather_limit = LIST_BYTES_MAX,
                                                                             .handler = &handler,
-                                                                            .context = &inquiries[i]});
+                                                                            .context = &queries[i]});
         endpoint_deinit(&endpoint);
     }
-    const struct inquiry *answer = await_answer(loop, inquiries, urls->count);
+    const struct query *answer = await_answer(loop, queries, urls->count);
 
     for (size_t i = 0; i < urls->count; i++) http1_client_free(connections[i]);
     tls_free(tls);
@@ -288,31 +287,31 @@ static const struct inquiry *ask_peer_ports(const struct survey *survey, struct 
     return answer;
 }
 
-static const struct inquiry *ask_client_ports(const struct survey *survey, struct loop *loop,
-                                              const struct words *urls)
+static const struct query *ask_client_ports(const struct survey *survey, struct loop *loop,
+                                            const struct words *urls)
 {
-    struct inquiry *inquiries = new_inquiries(survey, urls);
+    struct query *queries = new_queries(survey, urls);
     struct host_access found = {.ca = "", .cert = "", .key = ""};
     struct client *clients[PEERS_MAX] = {NULL};
     (void)host_find_credentials(survey->member, survey->arena, &found);
 
     for (size_t i = 0; i < urls->count; i++) {
         const Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-        const struct client_options options = {.endpoints = &inquiries[i].url,
+        const struct client_options options = {.endpoints = &queries[i].url,
                                                .endpoint_count = 1,
                                                .tls = {.ca_file = found.ca[0] != 0 ? found.ca : NULL,
                                                        .certificate_file =
                                                            found.cert[0] != 0 ? found.cert : NULL,
                                                        .key_file = found.key[0] != 0 ? found.key : NULL}};
-        if (!inquiries[i].is_over) error_free(client_new(loop, &options, &clients[i]));
-        inquiries[i].is_over = clients[i] == NULL;
-        inquiries[i].is_verified = host_starts_with(inquiries[i].url, "https://") && found.ca[0] != 0;
+        if (!queries[i].is_over) error_free(client_new(loop, &options, &clients[i]));
+        queries[i].is_over = clients[i] == NULL;
+        queries[i].is_verified = host_starts_with(queries[i].url, "https://") && found.ca[0] != 0;
         if (clients[i] != NULL)
             client_call(clients[i], CLIENT_MEMBER_LIST, &request.base,
                         &(struct client_call_options){.deadline = client_now() + timeout_of(survey)}, on_list,
-                        &inquiries[i]);
+                        &queries[i]);
     }
-    const struct inquiry *answer = await_answer(loop, inquiries, urls->count);
+    const struct query *answer = await_answer(loop, queries, urls->count);
 
     for (size_t i = 0; i < urls->count; i++) client_free(clients[i]);
     return answer;
@@ -322,27 +321,27 @@ static const struct inquiry *ask_client_ports(const struct survey *survey, struc
 
 /* Whether the user's login may be sent to this URL. Without TLS, whoever has taken over a former peer's address
  * could choose where the password goes. */
-static bool may_ask(const struct inquiry *answer, const char *url)
+static bool may_ask(const struct query *answer, const char *url)
 {
-    enum model_login login = answer->survey->terms->login;
+    enum model_login login = answer->survey->options->login;
     return login == MODEL_LOGIN_NONE ||
            (login == MODEL_LOGIN_VERIFIED && answer->is_verified && host_starts_with(url, "https://"));
 }
 
-static void tell_unasked(const struct survey *survey, const char *urls)
+static void report_unasked(const struct survey *survey, const char *urls)
 {
     struct buf word = {0};
     shell_word_append(&word, urls);
-    STATE(HOST_UNVERIFIED,
-          .text =
-              TEXT("the other members were not asked, since no certificate proves who would get your login. "
-                   "If these addresses are theirs, give --endpoints=%s",
-                   buf_string(&word)));
+    ADD_FACT(HOST_UNVERIFIED,
+             .text = TEXT(
+                 "the other members were not asked, since no certificate proves who would get your login. "
+                 "If these addresses are theirs, give --endpoints=%s",
+                 buf_string(&word)));
     buf_deinit(&word);
 }
 
 /* Reports the other members' endpoints. They must match the given scheme, since a client cannot mix TLS and plain. */
-static void take_endpoints(const struct survey *survey, const struct inquiry *answer)
+static void take_endpoints(const struct survey *survey, const struct query *answer)
 {
     const struct words own = own_peer_urls(survey);
     const struct host_url given = host_url_parse(survey->arena, survey->subject->endpoint);
@@ -355,11 +354,11 @@ static void take_endpoints(const struct survey *survey, const struct inquiry *an
             continue;
 
         if (may_ask(answer, url))
-            host_account_write_endpoint(survey->out, url);
+            host_report_write_endpoint(survey->out, url);
         else
             unasked = unasked == NULL ? url : TEXT("%s,%s", unasked, url);
     }
-    if (unasked != NULL) tell_unasked(survey, unasked);
+    if (unasked != NULL) report_unasked(survey, unasked);
 }
 
 void survey_peers(const struct survey *survey)
@@ -368,11 +367,11 @@ void survey_peers(const struct survey *survey)
     bool is_listed = subject->peer_url[0] != 0;
     const struct words own = own_peer_urls(survey);
     struct host_stored_peers stored = {0};
-    if (own.count > 0) STATE(HOST_PEER_URL, .text = word_string(&own, 0));
+    if (own.count > 0) ADD_FACT(HOST_PEER_URL, .text = word_string(&own, 0));
     if (subject->is_silent && !subject->lacks_login)
         stored = host_read_stored_peers(survey->host, survey->member, survey->arena);
     if (stored.is_complete && stored.urls.count == 1 && has_url(&own, word_string(&stored.urls, 0)))
-        STATE(HOST_DATA_ALONE);
+        ADD_FACT(HOST_DATA_ALONE);
 
     if (subject->is_silent ? is_listed || !subject->is_guess || subject->lacks_login
                            : !is_listed && !subject->is_learner)
@@ -391,16 +390,16 @@ void survey_peers(const struct survey *survey)
     if (peers.count + endpoints.count == 0) return;
 
     struct loop *loop = loop_new();
-    const struct inquiry *answer = ask_peer_ports(survey, loop, &peers);
+    const struct query *answer = ask_peer_ports(survey, loop, &peers);
     if (answer == NULL) answer = ask_client_ports(survey, loop, &endpoints);
     loop_free(loop);
 
     if (answer != NULL && is_listed)
-        STATE(REPLACE_AT, .text = host_url_parse(survey->arena, answer->url).name);
+        ADD_FACT(REPLACE_AT, .text = host_url_parse(survey->arena, answer->url).name);
     if (answer != NULL && !is_listed)
         take_endpoints(survey, answer);
     else if (answer != NULL)
-        STATE(HOST_APART, .text = answer->url, .value = (double)answer->peer_urls.count);
+        ADD_FACT(HOST_APART, .text = answer->url, .value = (double)answer->peer_urls.count);
     else if (subject->is_silent && peers.count > 0)
-        STATE(HOST_PEERS_SILENT, .text = word_string(&peers, 0), .value = (double)peers.count);
+        ADD_FACT(HOST_PEERS_SILENT, .text = word_string(&peers, 0), .value = (double)peers.count);
 }

@@ -97,7 +97,7 @@ const char *incident_limit(struct incident *incident)
                         lacks_host ? "the logs on this host" : "");
 }
 
-static const char *keep(struct incident *incident, const char *text)
+static const char *copy_line(struct incident *incident, const char *text)
 {
     struct buf line = {0};
     visible_line(&line, bytes_from_string(text != NULL ? text : ""));
@@ -149,7 +149,7 @@ static bool claims(void *context, const char *file, struct bytes head)
 
 static const char *text_in(struct incident *incident, const json_t *object, const char *name)
 {
-    return keep(incident, json_string_value(json_object_get(object, name)));
+    return copy_line(incident, json_string_value(json_object_get(object, name)));
 }
 
 static void take_report(struct incident *incident, const char *file, struct bytes content)
@@ -175,7 +175,7 @@ static void take_report(struct incident *incident, const char *file, struct byte
                          report == NULL ? "it is not valid JSON" : "there are too many bundles");
     else
         incident->verdicts[incident->verdict_count++] =
-            (struct incident_verdict){keep(incident, file), text_in(incident, report, "health"),
+            (struct incident_verdict){copy_line(incident, file), text_in(incident, report, "health"),
                                       text_in(incident, finding, "text"),
                                       text_in(incident, finding, "advice")};
     json_decref(report);
@@ -257,18 +257,19 @@ const struct incident_verdict *incident_verdict(const struct incident *incident,
 static void copy_members(struct incident *incident, const struct model *model)
 {
     incident->now = model->wall;
-    incident->intent = (struct model_intent){.far = keep(incident, model->intent.far),
-                                             .standby = keep(incident, model->intent.standby)};
+    incident->intent = (struct model_intent){.far = copy_line(incident, model->intent.far),
+                                             .standby = copy_line(incident, model->intent.standby)};
     incident->member_count = model->member_count;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         double uptime = model_uptime(model, member);
-        incident->members[i] = (struct known_member){.subject = postmortem_subject_of(model, member),
-                                                     .id = member->has_id ? member->id : 0,
-                                                     .label = keep(incident, model_member_label(member).text),
-                                                     .started = uptime >= 0 && uptime < 1e9
-                                                                    ? model->wall - (int64_t)(uptime * 1e9)
-                                                                    : 0};
+        incident->members[i] =
+            (struct known_member){.subject = postmortem_subject_of(model, member),
+                                  .id = member->has_id ? member->id : 0,
+                                  .label = copy_line(incident, model_member_label(member).text),
+                                  .started = uptime >= 0 && uptime < 1e9
+                                                 ? model->wall - (int64_t)(uptime * 1e9)
+                                                 : 0};
         if (member->has_id)
             history_add_member(incident->history, member->id, member->name, (struct span){0, 0});
     }
@@ -297,7 +298,7 @@ static void take_lack(void *context, const struct model_member *member, enum fli
         history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
     for (size_t i = 0; i < incident->member_count && lack != FLIGHT_PARTIAL; i++)
         if (incident->members[i].subject.serial == member->serial)
-            incident->members[i].lack = keep(incident, why);
+            incident->members[i].lack = copy_line(incident, why);
 }
 
 /* A log that cannot be read only matters if the recorder is missing, too. */
@@ -333,7 +334,7 @@ static bool read_local(struct incident *incident, const struct host *host, const
 {
     size_t recorders = flights_count(incident->flights);
     const char *name = local->settings[HOST_NAME];
-    if (needs_recorder && !local->is_strangers && local->settings[HOST_DATA_DIR][0] != 0)
+    if (needs_recorder && !local->is_untrusted && local->settings[HOST_DATA_DIR][0] != 0)
         read_local_recorder(incident, local);
 
     history_expect(incident->history, id, name);
@@ -413,7 +414,7 @@ const struct timeline *incident_timeline(struct incident *incident)
             history_add_member(incident->history, member->id, member->name,
                                (struct span){member->spans[k].since, member->spans[k].until});
     }
-    flights_tell_events(flights, 0, INT64_MAX, &(struct log_sink){.context = incident, .on_line = take_line});
+    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){.context = incident, .on_line = take_line});
     playback_run(flights, (struct flight_span){incident->wanted.begin, incident->wanted.end},
                  &incident->intent, take_model, incident);
     return timeline_of(incident->history);

@@ -293,7 +293,7 @@ static bool read_object(struct log_parser *parser, const char *at, const char *e
     struct loose_json json = loose_json_open(scan_span(at, end));
     bool is_record = log_read_zap(&parser->entry, &json);
     parser->entry.is_open |= json.state == LOOSE_CUT;
-    if (is_record && parser->entry.names_pod && parser->entry.voice == LOG_VOICE_MEMBER) {
+    if (is_record && parser->entry.names_pod && parser->entry.author == LOG_AUTHOR_MEMBER) {
         struct loose_value parts[PARTS] = {0};
         find_parts(parser->entry.fields, 0, parts);
         if (parts[PART_POD].is_string) set_name(parser->origin, parts[PART_POD].text);
@@ -500,7 +500,7 @@ static void parse(struct log_parser *parser, const char *text)
     log_read_bare(entry, parser->program, walk.body);
     if (walk.is_go_log) {
         entry->kind = LOG_ENTRY_RECORD;
-        entry->voice = LOG_VOICE_OTHER;
+        entry->author = LOG_AUTHOR_OTHER;
     }
 }
 
@@ -509,8 +509,8 @@ static void parse_entry(struct log_parser *parser, const char *text)
     parser->entry = (struct log_entry){.level = LOG_INFO};
     parser->failures = 0;
     parse(parser, text);
-    if (parser->entry.voice == LOG_VOICE_MEMBER && scan_over(parser->program, "kube") != NULL)
-        parser->entry.voice = LOG_VOICE_OTHER;
+    if (parser->entry.author == LOG_AUTHOR_MEMBER && scan_over(parser->program, "kube") != NULL)
+        parser->entry.author = LOG_AUTHOR_OTHER;
 }
 
 void log_parse_line(struct log_parser *parser, const char *text)

@@ -238,8 +238,8 @@ static struct log_zone zone_between(const struct log_stamp *stamp, int64_t wall)
     return (struct log_zone){llabs(offset) <= ZONE_SPAN && llabs(ahead - offset) <= FRAME_LAG, offset};
 }
 
-static void tell_one(struct log_clock *clock, const struct log_stamp *stamp, struct log_zone zone,
-                     struct log_line *line)
+static void resolve_stamp(struct log_clock *clock, const struct log_stamp *stamp, struct log_zone zone,
+                          struct log_line *line)
 {
     int64_t civil = civil_of(clock, stamp);
     line->lacks_zone = !stamp->has_zone && !zone.is_known;
@@ -248,10 +248,10 @@ static void tell_one(struct log_clock *clock, const struct log_stamp *stamp, str
                                           : local_offset(clock, civil));
 }
 
-static void tell_by_record(struct log_clock *clock, const struct log_stamp *own,
-                           const struct log_stamp *frame, struct log_line *line)
+static void resolve_by_record(struct log_clock *clock, const struct log_stamp *own,
+                              const struct log_stamp *frame, struct log_line *line)
 {
-    tell_one(clock, own, clock->own, line);
+    resolve_stamp(clock, own, clock->own, line);
     if (!own->has_zone) return;
 
     struct log_zone zone = zone_between(frame, line->wall);
@@ -264,14 +264,14 @@ static void tell_by_record(struct log_clock *clock, const struct log_stamp *own,
 }
 
 /* Takes the zone from the frame, but the exact time from the record, since the frame is written a little later. */
-static void tell_by_frame(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
-                          struct log_line *line)
+static void resolve_by_frame(struct log_clock *clock, const struct log_stamp *own,
+                             const struct log_stamp *frame, struct log_line *line)
 {
-    tell_one(clock, frame, clock->frame, line);
+    resolve_stamp(clock, frame, clock->frame, line);
 
     struct log_zone zone = zone_between(own, line->wall);
     if (!zone.is_known) {
-        if (own->year != 0 && !frame->has_zone) tell_one(clock, own, clock->own, line);
+        if (own->year != 0 && !frame->has_zone) resolve_stamp(clock, own, clock->own, line);
         return;
     }
     if (!line->lacks_zone) clock->own = zone;
@@ -280,17 +280,17 @@ static void tell_by_frame(struct log_clock *clock, const struct log_stamp *own, 
     if (own->has_fraction || llabs(line->wall - wall) >= 2 * SECOND) line->wall = wall;
 }
 
-void log_clock_tell(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
-                    struct log_line *line)
+void log_clock_resolve(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
+                       struct log_line *line)
 {
     if (own->year != 0 && frame->year == 0) clock->recent = civil_near(own, 0);
     clock->knows_year |= own->year != 0 || frame->year != 0;
 
     bool has_frame = frame->form != LOG_STAMP_NONE && (frame->month != 0 || clock->recent != 0);
     if (has_frame && !own->has_zone)
-        tell_by_frame(clock, own, frame, line);
+        resolve_by_frame(clock, own, frame, line);
     else if (own->form != LOG_STAMP_NONE)
-        tell_by_record(clock, own, frame, line);
+        resolve_by_record(clock, own, frame, line);
     else
         return;
 

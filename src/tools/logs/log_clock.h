@@ -42,8 +42,8 @@ struct log_clock {
 };
 
 /* Sets wall, lacks_zone and lacks_year from a record's own time and that of its frame. Without either, they stay. */
-void log_clock_tell(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
-                    struct log_line *line);
+void log_clock_resolve(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
+                       struct log_line *line);
 /* Takes what `clock` does not know yet from one that has seen later lines. */
 void log_clock_learn(struct log_clock *clock, const struct log_clock *later);
 

@@ -3,7 +3,7 @@
  * A *record* is what a logging library has written (records.c). A *frame* is what others have put around it, such as the
  * journal's "Jan 02 03:04:05 host etcd[12]: " or Docker's JSON object (frames.c). A record is looked for at every word
  * and in every quoted string, so unknown frames do no harm. Known ones add their time and origin, and are also taken off
- * *bare* text, which is no record (bare.c). */
+ * *bare* text, which is no record (unstructured.c). */
 #ifndef TOOLS_LOGS_LOG_ENTRY_H
 #define TOOLS_LOGS_LOG_ENTRY_H
 
@@ -24,7 +24,7 @@ struct log_entry {
     enum log_entry_kind kind;
     struct log_stamp own, frame;
     enum log_level level;
-    enum log_voice voice;
+    enum log_author author;
     struct loose_value message;
     struct bytes fields;
     const char *rest; /* the rest of the line, which may hold more records; or NULL */
@@ -66,7 +66,7 @@ bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, cons
 /* Reads the formats that begin with a letter, such as klog and logrus. */
 bool log_read_lettered(struct log_parser *parser, const char *text);
 
-/* ---- bare.c ---- */
+/* ---- unstructured.c ---- */
 
 void log_read_bare(struct log_entry *entry, const char *program, const char *text);
 /* Removes colours, and undoes what syslog, browsers and word processors do to tabs, spaces and quotes. */

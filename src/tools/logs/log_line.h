@@ -10,12 +10,12 @@
 #include "base/log.h"
 
 /* Who has written a line. */
-enum log_voice {
-    LOG_VOICE_MEMBER,  /* in one of etcd's formats: zap's JSON or console, capnslog, or raft's own */
-    LOG_VOICE_PRINTED, /* in no format: a panic, the loader, a script, or the prose of a ticket */
-    LOG_VOICE_SYSTEMD,
-    LOG_VOICE_KERNEL,
-    LOG_VOICE_OTHER, /* another program, such as k3s, the kubelet, an API server or etcd's client library */
+enum log_author {
+    LOG_AUTHOR_MEMBER,  /* in one of etcd's formats: zap's JSON or console, capnslog, or raft's own */
+    LOG_AUTHOR_UNKNOWN, /* in no format: a panic, the loader, a script, or the prose of a ticket */
+    LOG_AUTHOR_SYSTEMD,
+    LOG_AUTHOR_KERNEL,
+    LOG_AUTHOR_OTHER, /* another program, such as k3s, the kubelet, an API server or etcd's client library */
 };
 
 struct log_line {
@@ -26,7 +26,7 @@ struct log_line {
     int64_t wall;    /* nanoseconds since 1970. A line without a time has that of the one before it, or 0 */
     bool lacks_zone; /* neither the line nor its frame names a time zone, so `wall` assumes the local one */
     enum log_level level;
-    enum log_voice voice;
+    enum log_author author;
     const char
         *message; /* in capnslog, with its package: "wal: sync duration of 2s, expected less than 1s" */
     struct bytes fields; /* a JSON object, which may be cut off; or empty */

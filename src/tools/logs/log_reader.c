@@ -17,7 +17,7 @@ enum {
     SLICE_SIZE = 16 * 1024,
     SAMPLE_SIZE = 4096,
     HELD_ROWS_MAX = 256,
-    SCOUTED_LINES = 200, /* the lookahead stops after this many lines with a time zone */
+    LOOKAHEAD_LINES = 200, /* the lookahead stops after this many lines with a time zone */
 };
 
 enum encoding { ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
@@ -91,17 +91,17 @@ static void emit(struct log_reader *reader, uint64_t number)
 
     /* The journal indents the further lines of a message, and gives them no frame. */
     bool goes_on = line->is_bare && !entry->is_framed && parser->origin[0] == 0 && line->message[0] == ' ';
-    bool keeps_voice = goes_on && (line->voice == LOG_VOICE_SYSTEMD || line->voice == LOG_VOICE_KERNEL);
+    bool keeps_author = goes_on && (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL);
     bool keeps_origin = goes_on || (parser->origin[0] == 0 && number == line->number);
     if (!keeps_origin) memcpy(reader->origin, parser->origin, sizeof(reader->origin));
-    if (!keeps_voice) line->voice = entry->voice;
+    if (!keeps_author) line->author = entry->author;
     line->number = number;
     line->level = entry->level;
     line->fields = entry->fields;
-    log_clock_tell(&reader->clock, &entry->own, &entry->frame, line);
+    log_clock_resolve(&reader->clock, &entry->own, &entry->frame, line);
 
     reader->summary.lines++;
-    reader->summary.unknown += entry->kind == LOG_ENTRY_UNKNOWN && !keeps_voice;
+    reader->summary.unknown += entry->kind == LOG_ENTRY_UNKNOWN && !keeps_author;
     reader->sink.on_line(reader->sink.context, line);
 }
 
@@ -458,34 +458,35 @@ static void reader_free(struct log_reader *reader)
 }
 
 /* A second reader, which runs ahead to find the year, the zones and the kind of frames. */
-struct scout {
+struct lookahead {
     struct log_reader *reader;
     struct log_clock *clock;
     size_t lines_with_zone;
 };
 
-static void on_scouted_line(void *context, const struct log_line *line)
+static void on_lookahead_line(void *context, const struct log_line *line)
 {
-    struct scout *scout = context;
-    log_clock_learn(scout->clock, &scout->reader->clock);
-    scout->lines_with_zone += line->wall != 0 && !line->lacks_zone;
+    struct lookahead *lookahead = context;
+    log_clock_learn(lookahead->clock, &lookahead->reader->clock);
+    lookahead->lines_with_zone += line->wall != 0 && !line->lacks_zone;
 }
 
 static void begin(struct log_reader *reader)
 {
-    struct scout scout = {.clock = &reader->clock};
+    struct lookahead lookahead = {.clock = &reader->clock};
     struct bytes text = buf_bytes(&reader->head);
-    scout.reader =
-        log_reader_new("", reader->clock.modified, &(struct log_sink){&scout, .on_line = on_scouted_line});
-    scout.reader->encoding = reader->encoding = encoding_of(text);
-    while (text.size > 0 && scout.lines_with_zone < SCOUTED_LINES) text = take_slice(scout.reader, text);
-    flush(scout.reader);
+    lookahead.reader = log_reader_new("", reader->clock.modified,
+                                      &(struct log_sink){&lookahead, .on_line = on_lookahead_line});
+    lookahead.reader->encoding = reader->encoding = encoding_of(text);
+    while (text.size > 0 && lookahead.lines_with_zone < LOOKAHEAD_LINES)
+        text = take_slice(lookahead.reader, text);
+    flush(lookahead.reader);
 
-    const struct log_parser *seen = &scout.reader->parser;
+    const struct log_parser *seen = &lookahead.reader->parser;
     reader->parser.keeps_newlines = seen->keeps_newlines;
     reader->parser.label_count = seen->label_count;
     memcpy(reader->parser.labels, seen->labels, sizeof(seen->labels));
-    reader_free(scout.reader);
+    reader_free(lookahead.reader);
 
     reader->has_begun = true;
     for (text = buf_bytes(&reader->head); text.size > 0;) text = take_slice(reader, text);

@@ -41,12 +41,12 @@ static const char *skip_level(const char *text)
 }
 
 static bool take(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
-                 enum log_voice voice, struct bytes message)
+                 enum log_author author, struct bytes message)
 {
     entry->kind = LOG_ENTRY_RECORD;
     entry->own = *stamp;
     entry->level = level_of(level);
-    entry->voice = voice;
+    entry->author = author;
     entry->message = (struct loose_value){.text = message};
     return true;
 }
@@ -54,12 +54,12 @@ static bool take(struct log_entry *entry, const struct log_stamp *stamp, const c
 /* ---- zap ---- */
 
 /* etcd's client library logs in the same formats, from within API servers and etcdctl. */
-static enum log_voice voice_of(struct bytes logger, struct bytes caller)
+static enum log_author author_of(struct bytes logger, struct bytes caller)
 {
     bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) || IS(logger, "client") ||
                      bytes_starts_with(caller, BYTES_LITERAL("clientv3/")) ||
                      scan_has(caller, "/retry_interceptor.go");
-    return is_client ? LOG_VOICE_OTHER : LOG_VOICE_MEMBER;
+    return is_client ? LOG_AUTHOR_OTHER : LOG_AUTHOR_MEMBER;
 }
 
 bool log_read_zap(struct log_entry *entry, struct loose_json *json)
@@ -88,8 +88,8 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
     bool has_other_time =
         stamp.form == LOG_STAMP_NONE && other_time != NULL && log_stamp_read(other_time, &stamp) != NULL;
     bool is_other = (has_other_time && caller.size == 0) || (level == NULL && stamp.form == LOG_STAMP_EPOCH);
-    take(entry, &stamp, level != NULL ? level : "info", is_other ? LOG_VOICE_OTHER : voice_of(logger, caller),
-         BYTES_EMPTY);
+    take(entry, &stamp, level != NULL ? level : "info",
+         is_other ? LOG_AUTHOR_OTHER : author_of(logger, caller), BYTES_EMPTY);
     entry->message = message;
     entry->rest = (const char *)json->at;
     entry->fields = scan_span(start, entry->rest);
@@ -140,8 +140,8 @@ static bool read_console(struct log_entry *entry, const struct log_stamp *stamp,
     const char *message = caller != NULL                         ? scan_blanks(scan_to_blank(caller))
                           : second[-1] == '\t' && *second != '{' ? second
                                                                  : first;
-    enum log_voice voice = voice_of(scan_span(first, scan_to_blank(first)), scan_span(first, message));
-    take(entry, stamp, level, voice, bytes_from_string(message));
+    enum log_author author = author_of(scan_span(first, scan_to_blank(first)), scan_span(first, message));
+    take(entry, stamp, level, author, bytes_from_string(message));
     split_console(entry, message);
     return true;
 }
@@ -159,24 +159,24 @@ static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp
     for (const char *bar = message; entry->rest == NULL && (bar = strstr(bar, " | ")) != NULL; bar++)
         if ((size_t)(bar - message) >= sizeof(next) && scan_over(bar - sizeof(next), next) != NULL)
             entry->rest = bar - sizeof(next);
-    return take(entry, stamp, level, LOG_VOICE_MEMBER,
+    return take(entry, stamp, level, LOG_AUTHOR_MEMBER,
                 entry->rest != NULL ? scan_span(message, entry->rest) : bytes_from_string(message));
 }
 
 /* Reads "TIME INFO: MESSAGE", the format of raft and of newer releases of gRPC. */
 static bool read_go(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
-                    enum log_voice voice)
+                    enum log_author author)
 {
     const char *end = stamp->form == LOG_STAMP_GO ? skip_level(level) : NULL;
     return end != NULL && *end == ':' &&
-           take(entry, stamp, level, voice, bytes_from_string(scan_blanks(end + 1)));
+           take(entry, stamp, level, author, bytes_from_string(scan_blanks(end + 1)));
 }
 
 bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, const char *text)
 {
     const char *level = scan_blanks(text);
     return level > text && (read_capnslog(entry, stamp, level) || read_console(entry, stamp, level) ||
-                            read_go(entry, stamp, level, LOG_VOICE_OTHER));
+                            read_go(entry, stamp, level, LOG_AUTHOR_OTHER));
 }
 
 /* Reads "raft2020/01/02 03:04:05 INFO: MESSAGE". A line without a level is a panic. */
@@ -187,8 +187,8 @@ static bool read_raft(struct log_entry *entry, const char *text)
         scan_over(text, "raft####/") != NULL ? log_stamp_read(text + strlen("raft"), &stamp) : NULL;
     if (at == NULL) return false;
     at = scan_blanks(at);
-    return read_go(entry, &stamp, at, LOG_VOICE_MEMBER) ||
-           take(entry, &stamp, "panic", LOG_VOICE_MEMBER, bytes_from_string(at));
+    return read_go(entry, &stamp, at, LOG_AUTHOR_MEMBER) ||
+           take(entry, &stamp, "panic", LOG_AUTHOR_MEMBER, bytes_from_string(at));
 }
 
 /* Reads "WARNING: 2020/01/02 03:04:05 MESSAGE". */
@@ -198,7 +198,7 @@ static bool read_grpc(struct log_entry *entry, const char *text)
     const char *at = SCAN_OVER_ANY(text, "INFO: ", "WARNING: ", "ERROR: ", "FATAL: ");
     at = at == NULL ? NULL : log_stamp_read(at, &stamp);
     return at != NULL && stamp.form == LOG_STAMP_GO &&
-           take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(at)));
+           take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
 }
 
 /* W0102 03:04:05.678901    12 file.go:34] MESSAGE */
@@ -210,7 +210,7 @@ static bool read_klog(struct log_entry *entry, const char *text)
     if (at == NULL) return false;
 
     at = scan_to_blank(scan_blanks(scan_digits(scan_blanks(at))));
-    return at[-1] == ']' && take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(at)));
+    return at[-1] == ']' && take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
 }
 
 /* WARN[0012] MESSAGE, or with the time in the brackets: logrus on a terminal. */
@@ -222,7 +222,8 @@ static bool read_logrus_terminal(struct log_entry *entry, const char *text)
 
     const char *end = log_stamp_read(at, &stamp);
     if (end == NULL) end = scan_digits(at);
-    return *end == ']' && take(entry, &stamp, text, LOG_VOICE_OTHER, bytes_from_string(scan_blanks(end + 1)));
+    return *end == ']' &&
+           take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(end + 1)));
 }
 
 /* Reads the value of NAME=VALUE, and returns its end. */
@@ -247,7 +248,7 @@ static bool read_logrus(struct log_parser *parser, const char *text)
     if (at == NULL) return false;
 
     const char *end = strchr(at, 0);
-    take(&parser->entry, &stamp, level, LOG_VOICE_OTHER, BYTES_EMPTY);
+    take(&parser->entry, &stamp, level, LOG_AUTHOR_OTHER, BYTES_EMPTY);
     at = read_logrus_value(at, end, &parser->entry.message);
 
     struct buf *fields = &parser->fields;

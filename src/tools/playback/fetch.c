@@ -15,7 +15,7 @@
 
 enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* above any real recorder's size */
 
-struct inquiry {
+struct download {
     struct flight_fetch *fetch;
     uint64_t serial;
     struct client_call *call; /* NULL once the download has ended */
@@ -29,40 +29,42 @@ struct flight_fetch {
     const struct model *model; /* NULL once the fetch is canceled */
     struct flight_span span;
     struct flight_fetch_handler handler;
-    struct inquiry inquiries[MODEL_MEMBERS_MAX];
+    struct download downloads[MODEL_MEMBERS_MAX];
     size_t open;
 };
 
-static void tell_lack(struct inquiry *inquiry, const struct model_member *member, enum flight_lack lack,
-                      const char *why)
+static void report_lack(struct download *download, const struct model_member *member, enum flight_lack lack,
+                        const char *why)
 {
-    const struct flight_fetch_handler *handler = &inquiry->fetch->handler;
-    if (!inquiry->has_lack && handler->on_lack != NULL) handler->on_lack(handler->context, member, lack, why);
-    inquiry->has_lack = true;
+    const struct flight_fetch_handler *handler = &download->fetch->handler;
+    if (!download->has_lack && handler->on_lack != NULL)
+        handler->on_lack(handler->context, member, lack, why);
+    download->has_lack = true;
 }
 
-static void tell_refusal(struct inquiry *inquiry, const struct model_member *member)
+static void report_refusal(struct download *download, const struct model_member *member)
 {
-    tell_lack(inquiry, member, FLIGHT_REFUSED, "its flight recorder needs the root role");
+    report_lack(download, member, FLIGHT_REFUSED, "its flight recorder needs the root role");
 }
 
-static void take_error(struct inquiry *inquiry, const struct model_member *member,
+static void take_error(struct download *download, const struct model_member *member,
                        const struct client_error *error)
 {
     if (error->code == GRPC_UNIMPLEMENTED)
-        tell_lack(inquiry, member, FLIGHT_UNSUPPORTED, "it has no flight recorder");
+        report_lack(download, member, FLIGHT_UNSUPPORTED, "it has no flight recorder");
     else if (failure_is_refusal(failure_of_call(error)))
-        tell_refusal(inquiry, member);
+        report_refusal(download, member);
     else
-        tell_lack(inquiry, member, error->code == GRPC_FAILED_PRECONDITION ? FLIGHT_OFF : FLIGHT_UNREACHABLE,
-                  failure_words(error));
+        report_lack(download, member,
+                    error->code == GRPC_FAILED_PRECONDITION ? FLIGHT_OFF : FLIGHT_UNREACHABLE,
+                    failure_words(error));
 }
 
 static client_reply_fn on_reply;
 
-static void ask(struct inquiry *inquiry, const struct model_member *member, uint64_t position)
+static void ask(struct download *download, const struct model_member *member, uint64_t position)
 {
-    struct flight_fetch *fetch = inquiry->fetch;
+    struct flight_fetch *fetch = download->fetch;
     Cetcdpb__FlightReadRequest request = CETCDPB__FLIGHT_READ_REQUEST__INIT;
     const struct client_call_options options = {.endpoint = member->endpoint,
                                                 .is_automatic = true,
@@ -72,35 +74,35 @@ static void ask(struct inquiry *inquiry, const struct model_member *member, uint
     request.until = fetch->span.until;
     request.position = position;
     fetch->open++;
-    inquiry->call =
-        client_call(fetch->client, CLIENT_FLIGHT_READ, &request.base, &options, on_reply, inquiry);
+    download->call =
+        client_call(fetch->client, CLIENT_FLIGHT_READ, &request.base, &options, on_reply, download);
 }
 
-static void take_piece(struct inquiry *inquiry, const struct model_member *member,
+static void take_piece(struct download *download, const struct model_member *member,
                        const Cetcdpb__FlightReadResponse *piece)
 {
     struct error *error =
-        flights_add_file(inquiry->fetch->flights, "its answer", message_bytes(piece->chunks));
+        flights_add_file(download->fetch->flights, "its answer", message_bytes(piece->chunks));
     if (error != NULL || piece->problem[0] != 0)
-        tell_lack(inquiry, member, FLIGHT_PARTIAL, error != NULL ? error->text : piece->problem);
+        report_lack(download, member, FLIGHT_PARTIAL, error != NULL ? error->text : piece->problem);
     error_free(error);
 
-    inquiry->bytes += piece->chunks.len;
-    if (++inquiry->pieces > PIECES_MAX || inquiry->bytes > BYTES_MAX)
-        tell_lack(inquiry, member, FLIGHT_PARTIAL, "it sends more than a flight recorder holds");
+    download->bytes += piece->chunks.len;
+    if (++download->pieces > PIECES_MAX || download->bytes > BYTES_MAX)
+        report_lack(download, member, FLIGHT_PARTIAL, "it sends more than a flight recorder holds");
     else if (piece->next != 0)
-        ask(inquiry, member, piece->next);
+        ask(download, member, piece->next);
 }
 
 static void on_reply(void *context, struct client_reply *reply)
 {
-    struct inquiry *inquiry = context;
-    struct flight_fetch *fetch = inquiry->fetch;
+    struct download *download = context;
+    struct flight_fetch *fetch = download->fetch;
     const struct model_member *member =
-        fetch->model == NULL ? NULL : model_member_by_serial(fetch->model, inquiry->serial);
-    inquiry->call = NULL;
-    if (member != NULL && reply->error != NULL) take_error(inquiry, member, reply->error);
-    if (member != NULL && reply->error == NULL) take_piece(inquiry, member, (const void *)reply->response);
+        fetch->model == NULL ? NULL : model_member_by_serial(fetch->model, download->serial);
+    download->call = NULL;
+    if (member != NULL && reply->error != NULL) take_error(download, member, reply->error);
+    if (member != NULL && reply->error == NULL) take_piece(download, member, (const void *)reply->response);
     if (--fetch->open > 0) return;
 
     const struct flight_fetch_handler handler = fetch->handler;
@@ -109,17 +111,17 @@ static void on_reply(void *context, struct client_reply *reply)
 }
 
 /* Starts one member's download, unless it is certain to fail: a refusal would only fill the audit log. */
-static void begin(struct inquiry *inquiry, const struct model_member *member)
+static void begin(struct download *download, const struct model_member *member)
 {
     const struct model_fetch *asked = member->status.good ? &member->clients : &member->status;
     if (model_member_is_original(member))
-        tell_lack(inquiry, member, FLIGHT_UNSUPPORTED, "etcd itself has no flight recorder");
+        report_lack(download, member, FLIGHT_UNSUPPORTED, "etcd itself has no flight recorder");
     else if (asked->failures > 0 && failure_is_refusal(asked->trouble))
-        tell_refusal(inquiry, member);
+        report_refusal(download, member);
     else if (!member->status.good)
-        tell_lack(inquiry, member, FLIGHT_UNREACHABLE, "it does not answer");
+        report_lack(download, member, FLIGHT_UNREACHABLE, "it does not answer");
     else
-        ask(inquiry, member, 0);
+        ask(download, member, 0);
 }
 
 struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *client,
@@ -129,8 +131,8 @@ struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *
     struct flight_fetch *fetch = mem_alloc(sizeof(*fetch));
     *fetch = (struct flight_fetch){flights, client, model, span, .handler = *handler};
     for (size_t i = 0; i < model->member_count; i++) {
-        fetch->inquiries[i] = (struct inquiry){.fetch = fetch, .serial = model->members[i]->serial};
-        if (!model->members[i]->is_foreign) begin(&fetch->inquiries[i], model->members[i]);
+        fetch->downloads[i] = (struct download){.fetch = fetch, .serial = model->members[i]->serial};
+        if (!model->members[i]->is_foreign) begin(&fetch->downloads[i], model->members[i]);
     }
 
     if (fetch->open > 0) return fetch;
@@ -144,7 +146,7 @@ void flight_fetch_cancel(struct flight_fetch *fetch)
     fetch->model = NULL;
     fetch->handler.on_done = NULL;
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
-        if (fetch->inquiries[i].call != NULL) client_call_cancel(fetch->inquiries[i].call);
+        if (fetch->downloads[i].call != NULL) client_call_cancel(fetch->downloads[i].call);
 }
 
 bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,

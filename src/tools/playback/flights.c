@@ -170,7 +170,7 @@ static int compare_events(const void *one, const void *other)
     return (uintptr_t)a->body.data < (uintptr_t)b->body.data ? -1 : a->body.data != b->body.data;
 }
 
-static void tell_event(const struct flight_member *member, const struct chunk_record *record,
+static void emit_event(const struct flight_member *member, const struct chunk_record *record,
                        const struct log_sink *sink, struct arena *arena)
 {
     const Cetcdpb__FlightEvent *event =
@@ -185,13 +185,13 @@ static void tell_event(const struct flight_member *member, const struct chunk_re
                       .origin = "",
                       .wall = record->wall,
                       .level = event->level < LOG_FATAL ? (enum log_level)event->level : LOG_FATAL,
-                      .voice = LOG_VOICE_MEMBER,
+                      .author = LOG_AUTHOR_MEMBER,
                       .message = event->message,
                       .fields = bytes_from_string(fields),
                   });
 }
 
-static void tell_events_of(const struct track *track, struct flight_span span, const struct log_sink *sink)
+static void emit_events_of(const struct track *track, struct flight_span span, const struct log_sink *sink)
 {
     struct chunk_record *events = NULL;
     size_t count = 0;
@@ -205,15 +205,15 @@ static void tell_events_of(const struct track *track, struct flight_span span, c
     struct arena *arena = arena_new();
     if (count > 1) qsort(events, count, sizeof(*events), compare_events);
     for (size_t i = 0; i < count; i++) {
-        tell_event(&track->member, &events[i], sink, arena);
+        emit_event(&track->member, &events[i], sink, arena);
         arena_reset(arena);
     }
     arena_free(arena);
     free(events);
 }
 
-void flights_tell_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink)
+void flights_emit_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink)
 {
     for (size_t i = 0; i < flights->count; i++)
-        tell_events_of(flights_track(flights, i), (struct flight_span){since, until}, sink);
+        emit_events_of(flights_track(flights, i), (struct flight_span){since, until}, sink);
 }

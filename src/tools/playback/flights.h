@@ -50,6 +50,6 @@ void flights_export(struct flights *flights, size_t index, struct buf *out);
 
 /* Calls on_line for the events of one member after the other, the oldest first. `file` is "recorder of NAME", and the
  * fields include local-member-id. If the member has left out repetitions before an event, "repeated" counts them. */
-void flights_tell_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink);
+void flights_emit_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink);
 
 #endif

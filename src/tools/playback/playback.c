@@ -30,7 +30,8 @@ enum presence {
     SAMPLED,
 };
 
-struct seat {
+/* The position of the playback in one member's track. */
+struct player {
     struct track *track;
     enum presence presence;
     const struct track_point *point;     /* the last point at or before the tick */
@@ -41,13 +42,14 @@ struct seat {
 
 struct playback {
     struct model *model;
-    struct seat *seats;
+    struct player *players;
     size_t count;
     int64_t tick;
 };
 
-#define EACH_SEAT(seat, playback)                                                                            \
-    for (struct seat *seat = (playback)->seats; seat < (playback)->seats + (playback)->count; seat++)
+#define EACH_PLAYER(player, playback)                                                                        \
+    for (struct player *player = (playback)->players; player < (playback)->players + (playback)->count;      \
+         player++)
 
 /* Returns the first tick at or after `wall`. */
 static int64_t tick_of(int64_t wall)
@@ -72,44 +74,45 @@ static struct playback playback_of(struct flights *flights, int64_t interval,
                                    const struct model_intent *intent)
 {
     struct playback playback = {.model = new_model(interval, intent), .count = flights_count(flights)};
-    playback.seats = mem_zalloc(playback.count, sizeof(*playback.seats));
-    for (size_t i = 0; i < playback.count; i++) playback.seats[i].track = flights_track(flights, i);
+    playback.players = mem_zalloc(playback.count, sizeof(*playback.players));
+    for (size_t i = 0; i < playback.count; i++) playback.players[i].track = flights_track(flights, i);
     return playback;
 }
 
 /* ---- Which members have a sample ---- */
 
-static void look_up(struct seat *seat, int64_t tick)
+static void look_up(struct player *player, int64_t tick)
 {
-    const struct track_point *last = track_until(seat->track, tick), *next = track_after(seat->track, tick);
-    *seat = (struct seat){.track = seat->track, .given = seat->given, .point = last};
+    const struct track_point *last = track_until(player->track, tick),
+                             *next = track_after(player->track, tick);
+    *player = (struct player){.track = player->track, .given = player->given, .point = last};
     if (last == NULL) return;
 
     int64_t age = tick - last->record.wall;
-    seat->goes_on = next != NULL && track_continues(last, next);
+    player->goes_on = next != NULL && track_continues(last, next);
     if (age < SECOND)
-        seat->presence = SAMPLED;
-    else if (seat->goes_on)
-        seat->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : HELD;
+        player->presence = SAMPLED;
+    else if (player->goes_on)
+        player->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : HELD;
     else if (next != NULL && next->record.number == 0)
-        seat->presence = STOPPED;
+        player->presence = STOPPED;
     else
-        seat->presence = age < OVERDUE ? HELD : ABSENT;
+        player->presence = age < OVERDUE ? HELD : ABSENT;
 
-    if (seat->goes_on || age < LEAD_IN) seat->sample = track_sample(seat->track, last);
-    if (seat->presence < STALLED) return;
-    const Cetcdpb__Report *report = seat->sample == NULL ? NULL : seat->sample->report;
+    if (player->goes_on || age < LEAD_IN) player->sample = track_sample(player->track, last);
+    if (player->presence < STALLED) return;
+    const Cetcdpb__Report *report = player->sample == NULL ? NULL : player->sample->report;
     if (report == NULL || answers_is_starting(report)) {
-        seat->presence = ABSENT;
-        seat->sample = NULL;
+        player->presence = ABSENT;
+        player->sample = NULL;
     }
 }
 
 static size_t count_present(const struct playback *playback, uint64_t cluster_id)
 {
     size_t count = 0;
-    EACH_SEAT (seat, playback)
-        count += seat->presence >= STALLED && seat->track->member.cluster_id == cluster_id;
+    EACH_PLAYER (player, playback)
+        count += player->presence >= STALLED && player->track->member.cluster_id == cluster_id;
     return count;
 }
 
@@ -117,9 +120,9 @@ static void choose_cluster(struct playback *playback)
 {
     struct model *old = playback->model;
     uint64_t chosen = old->cluster_id;
-    EACH_SEAT (seat, playback)
-        if (count_present(playback, seat->track->member.cluster_id) > count_present(playback, chosen))
-            chosen = seat->track->member.cluster_id;
+    EACH_PLAYER (player, playback)
+        if (count_present(playback, player->track->member.cluster_id) > count_present(playback, chosen))
+            chosen = player->track->member.cluster_id;
 
     if (chosen != old->cluster_id && old->has_cluster_id) {
         playback->model = new_model(old->interval, &old->intent);
@@ -127,17 +130,17 @@ static void choose_cluster(struct playback *playback)
     }
     playback->model->cluster_id = chosen;
     playback->model->has_cluster_id = chosen != 0;
-    EACH_SEAT (seat, playback)
-        if (seat->track->member.cluster_id != chosen) *seat = (struct seat){.track = seat->track};
+    EACH_PLAYER (player, playback)
+        if (player->track->member.cluster_id != chosen) *player = (struct player){.track = player->track};
 }
 
 /* Returns the sample with the highest applied index among those that have a member list, or NULL. */
-static const Cetcdpb__FlightSample *foremost(const struct playback *playback)
+static const Cetcdpb__FlightSample *most_advanced(const struct playback *playback)
 {
     const Cetcdpb__FlightSample *best = NULL;
-    EACH_SEAT (seat, playback) {
-        const Cetcdpb__FlightSample *sample = seat->sample;
-        if (seat->presence < STALLED || sample->lists == NULL || sample->lists->members == NULL ||
+    EACH_PLAYER (player, playback) {
+        const Cetcdpb__FlightSample *sample = player->sample;
+        if (player->presence < STALLED || sample->lists == NULL || sample->lists->members == NULL ||
             sample->lists->members->n_members == 0)
             continue;
         if (best == NULL || sample->status->raftappliedindex > best->status->raftappliedindex) best = sample;
@@ -146,67 +149,68 @@ static const Cetcdpb__FlightSample *foremost(const struct playback *playback)
 }
 
 /* Returns NULL if there is no recording of the member up to this tick. */
-static struct seat *seat_of(const struct playback *playback, const struct model_member *member)
+static struct player *player_of(const struct playback *playback, const struct model_member *member)
 {
-    EACH_SEAT (seat, playback)
-        if (seat->point != NULL && seat->track->member.id == member->id) return seat;
+    EACH_PLAYER (player, playback)
+        if (player->point != NULL && player->track->member.id == member->id) return player;
     return NULL;
 }
 
 /* ---- Members without a sample ---- */
 
 /* What the recorded members' connections show about another member. */
-struct testimony {
+struct peer_view {
     bool is_reached, is_new;
     struct model_failure failure; /* `why` is NULL if they prove no failure */
 };
 
 /* A peer without a leader may be cut off itself, so its view counts only if its connection was refused. */
-static struct testimony testimony_of(const struct playback *playback, const struct model_member *member)
+static struct peer_view peer_view_of(const struct playback *playback, const struct model_member *member)
 {
-    struct testimony said = {.is_reached = false};
-    EACH_SEAT (seat, playback) {
-        const struct model_member *witness = model_member_by_id(playback->model, seat->track->member.id);
-        if (seat->presence < HELD || witness == NULL || witness == member) continue;
-        const Cetcdpb__Report *report = seat->sample->report;
-        if (report->is_stopping || (seat->presence == HELD && !seat->goes_on)) continue;
+    struct peer_view view = {.is_reached = false};
+    EACH_PLAYER (player, playback) {
+        const struct model_member *peer = model_member_by_id(playback->model, player->track->member.id);
+        if (player->presence < HELD || peer == NULL || peer == member) continue;
+        const Cetcdpb__Report *report = player->sample->report;
+        if (report->is_stopping || (player->presence == HELD && !player->goes_on)) continue;
 
-        const struct link link = link_of(playback->model, witness, member);
-        said.is_reached |= link_carries(link.state);
+        const struct link link = link_of(playback->model, peer, member);
+        view.is_reached |= link_carries(link.state);
         for (size_t i = 0; i < report->n_links; i++)
-            said.is_new |= report->links[i]->peer == member->id && report->links[i]->age < FOUNDING_MS &&
+            view.is_new |= report->links[i]->peer == member->id && report->links[i]->age < FOUNDING_MS &&
                            member->client_url[0] == 0;
-        if (link.state != LINK_CUT || said.failure.trouble == MODEL_REFUSED) continue;
+        if (link.state != LINK_CUT || view.failure.trouble == MODEL_REFUSED) continue;
 
         if (sign_of(AT_PEER, link.error) == SIGN_PEER_REFUSES)
-            said.failure = (struct model_failure){MODEL_REFUSED, link.error};
-        else if (seat->sample->status->leader != 0 && seat->sample->status->leader != member->id)
-            said.failure =
+            view.failure = (struct model_failure){MODEL_REFUSED, link.error};
+        else if (player->sample->status->leader != 0 && player->sample->status->leader != member->id)
+            view.failure =
                 (struct model_failure){link.host_is_silent == MODEL_YES ? MODEL_UNREACHABLE : MODEL_HANGS,
                                        "the other members hear nothing from it"};
     }
-    return said;
+    return view;
 }
 
 /* Returns the failure that a live collector would have seen; `why` is NULL for an answer. Sets is_unseen. */
 static struct model_failure failure_of(const struct playback *playback, struct model_member *member,
-                                       const struct seat *seat)
+                                       const struct player *player)
 {
-    enum presence presence = seat == NULL ? ABSENT : seat->presence;
+    enum presence presence = player == NULL ? ABSENT : player->presence;
     member->is_unseen = false;
     if (presence == STALLED) return (struct model_failure){MODEL_HANGS, "its process stands still"};
-    if (presence >= HELD && seat->sample->report->is_stopping)
+    if (presence >= HELD && player->sample->report->is_stopping)
         return (struct model_failure){MODEL_REFUSED, "it is stopping"};
-    if (presence >= HELD && !seat->sample->report->is_serving)
+    if (presence >= HELD && !player->sample->report->is_serving)
         return (struct model_failure){MODEL_HANGS, WORDS_WAITS};
-    if (presence >= HELD && seat->goes_on) return (struct model_failure){0};
+    if (presence >= HELD && player->goes_on) return (struct model_failure){0};
 
-    const struct testimony said = testimony_of(playback, member);
+    const struct peer_view view = peer_view_of(playback, member);
     /* Without its own recorder, a host that has gone cannot be told from a cut link. */
-    bool is_proved = said.failure.why != NULL && (seat != NULL || said.failure.trouble != MODEL_UNREACHABLE);
-    if (is_proved && !said.is_reached && !said.is_new && presence != SAMPLED) return said.failure;
+    bool is_proved =
+        view.failure.why != NULL && (player != NULL || view.failure.trouble != MODEL_UNREACHABLE);
+    if (is_proved && !view.is_reached && !view.is_new && presence != SAMPLED) return view.failure;
     if (presence >= HELD) return (struct model_failure){0};
-    if (presence == STOPPED && !said.is_reached)
+    if (presence == STOPPED && !view.is_reached)
         return (struct model_failure){MODEL_REFUSED, "it does not run"};
 
     member->is_unseen = true;
@@ -217,11 +221,11 @@ static struct model_failure failure_of(const struct playback *playback, struct m
 
 static void give_reports(struct playback *playback, struct model_member *member)
 {
-    const struct seat *seat = seat_of(playback, member);
-    if (seat == NULL || seat->sample == NULL) return;
-    const struct answers answers = {playback->model, member, seat->point, seat->sample};
-    int64_t wall = seat->point->record.wall;
-    if (seat->presence < HELD) {
+    const struct player *player = player_of(playback, member);
+    if (player == NULL || player->sample == NULL) return;
+    const struct answers answers = {playback->model, member, player->point, player->sample};
+    int64_t wall = player->point->record.wall;
+    if (player->presence < HELD) {
         answers_give_reports(&answers, playback->tick, playback->tick - wall);
         return;
     }
@@ -235,45 +239,46 @@ static void give_answers(struct playback *playback, struct model_member *member,
                          const Cetcdpb__FlightSample *ahead)
 {
     struct model *model = playback->model;
-    struct seat *seat = seat_of(playback, member);
-    const struct model_failure failure = failure_of(playback, member, seat);
-    if (seat == NULL || ahead == NULL || failure.why != NULL) {
+    struct player *player = player_of(playback, member);
+    const struct model_failure failure = failure_of(playback, member, player);
+    if (player == NULL || ahead == NULL || failure.why != NULL) {
         model_fail_status(model, member->serial, failure);
         model_fail_metrics(model, member->serial, failure);
         return;
     }
 
     /* A reused sample takes its indexes from `ahead`, or its member would seem to lag. */
-    const struct answers answers = {model, member, seat->point, seat->sample};
-    bool is_held = seat->presence == HELD;
-    if (seat->sample->node_wait * MILLISECOND >= OVERDUE)
+    const struct answers answers = {model, member, player->point, player->sample};
+    bool is_held = player->presence == HELD;
+    if (player->sample->node_wait * MILLISECOND >= OVERDUE)
         model_fail_status(model, member->serial,
                           (struct model_failure){MODEL_HANGS, "it is busy with one long step"});
     else
-        answers_give_status(&answers, (is_held ? ahead : seat->sample)->status,
-                            is_held ? playback->tick : seat->point->record.wall);
+        answers_give_status(&answers, (is_held ? ahead : player->sample)->status,
+                            is_held ? playback->tick : player->point->record.wall);
 
     /* No rate is right across a step of the clock. */
-    if (seat->given != NULL && seat->given->chunk->head->clock_steps != seat->point->chunk->head->clock_steps)
+    if (player->given != NULL &&
+        player->given->chunk->head->clock_steps != player->point->chunk->head->clock_steps)
         member->scrape_count = 0;
-    if (seat->point != seat->given || member->scrape_count == 0) answers_give_metrics(&answers);
+    if (player->point != player->given || member->scrape_count == 0) answers_give_metrics(&answers);
     member->metrics.answered = playback->tick;
-    seat->given = seat->point;
+    player->given = player->point;
 }
 
 /* Moves the model to this tick. Returns whether any member has a sample. */
 static bool advance(struct playback *playback, int64_t tick)
 {
     playback->tick = tick;
-    EACH_SEAT (seat, playback) look_up(seat, tick);
+    EACH_PLAYER (player, playback) look_up(player, tick);
     choose_cluster(playback);
 
     struct model *model = playback->model;
-    const Cetcdpb__FlightSample *ahead = foremost(playback);
+    const Cetcdpb__FlightSample *ahead = most_advanced(playback);
     model->now = tick;
     if (ahead != NULL) model_apply_members(model, ahead->lists->members, tick, tick);
-    EACH_SEAT (seat, playback)
-        if (ahead == NULL && seat->presence >= STALLED) seat->presence = ABSENT;
+    EACH_PLAYER (player, playback)
+        if (ahead == NULL && player->presence >= STALLED) player->presence = ABSENT;
 
     for (size_t i = 0; i < model->member_count; i++) give_reports(playback, model->members[i]);
     for (size_t i = 0; i < model->member_count; i++) give_answers(playback, model->members[i], ahead);
@@ -307,7 +312,8 @@ static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t cal
 static int64_t next_tick(const struct playback *playback, int64_t calm_step)
 {
     int64_t next = INT64_MAX;
-    EACH_SEAT (seat, playback) next = clamp(next_tick_of(seat->track, playback->tick, calm_step), 0, next);
+    EACH_PLAYER (player, playback)
+        next = clamp(next_tick_of(player->track, playback->tick, calm_step), 0, next);
     return next;
 }
 
@@ -323,10 +329,10 @@ static int64_t calm_step_of(struct flight_span span)
 static int64_t covered(const struct playback *playback, int64_t most)
 {
     int64_t longest = SECOND;
-    EACH_SEAT (seat, playback) {
-        const struct track_point *point = seat->point;
-        if (seat->presence < STALLED) continue;
-        while (point > seat->track->points && playback->tick - point->record.wall < most &&
+    EACH_PLAYER (player, playback) {
+        const struct track_point *point = player->point;
+        if (player->presence < STALLED) continue;
+        while (point > player->track->points && playback->tick - point->record.wall < most &&
                track_continues(point - 1, point))
             point--;
         longest = clamp(playback->tick - point->record.wall, longest, most);
@@ -349,7 +355,7 @@ void playback_run(struct flights *flights, struct flight_span span, const struct
         if (tick >= span.since && !take(context, playback.model, covered(&playback, step))) break;
     }
     model_free(playback.model);
-    free(playback.seats);
+    free(playback.players);
 }
 
 /* ---- Replaying one moment ---- */
@@ -398,7 +404,7 @@ static struct model *watch_until(struct flights *flights, int64_t last, int64_t 
         (left < judged_steps ? model_refresh : model_derive)(playback.model, tick, tick);
         if (step > LEAD_IN) show_peaks(playback.model);
     }
-    free(playback.seats);
+    free(playback.players);
     playback.model->interval = step;
     return playback.model;
 }

@@ -10,7 +10,7 @@
 #include "net/early_probe.h"
 #include "tls/tls.h"
 #include "tools/triage/collect/failure.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 
 #include <assert.h>
@@ -150,7 +150,7 @@ int64_t collector_clock(struct collector *collector)
 void collector_excuse(struct collector *collector, int64_t waited)
 {
     struct question *question;
-    int64_t excused = delay_excuse(&collector->delays, waited, delay_read_queued());
+    int64_t excused = delay_exclude(&collector->delays, waited, delay_read_queued());
     LIST_FOREACH (question, &collector->questions, all) delay_add(&question->delay, excused);
     collector_clock(collector);
 }

@@ -49,12 +49,12 @@ int64_t delay_sample(struct delay_meter *meter, int64_t now, int64_t queued)
     return lost;
 }
 
-int64_t delay_excuse(struct delay_meter *meter, int64_t waited, int64_t queued)
+int64_t delay_exclude(struct delay_meter *meter, int64_t waited, int64_t queued)
 {
-    int64_t excused = meter->sampled == 0 ? 0 : MAX(0, waited - MAX(0, queued - meter->queued));
-    meter->sampled += excused;
-    meter->total += excused;
-    return excused;
+    int64_t excluded = meter->sampled == 0 ? 0 : MAX(0, waited - MAX(0, queued - meter->queued));
+    meter->sampled += excluded;
+    meter->total += excluded;
+    return excluded;
 }
 
 struct delay delay_recent(const struct delay_meter *meter)

@@ -32,7 +32,7 @@ int64_t delay_read_queued(void);
 /* Returns the time lost since the last sample. */
 int64_t delay_sample(struct delay_meter *meter, int64_t now, int64_t queued);
 /* Excludes a deliberate wait from the next sample, except for its time in the run queue. Returns the time excluded. */
-int64_t delay_excuse(struct delay_meter *meter, int64_t waited, int64_t queued);
+int64_t delay_exclude(struct delay_meter *meter, int64_t waited, int64_t queued);
 void delay_add(struct delay *delay, int64_t lost);
 struct delay delay_recent(const struct delay_meter *meter);
 

@@ -8,7 +8,7 @@
 #include "base/visible.h"
 #include "client/endpoint.h"
 #include "tools/triage/collect/failure.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/collect/model_internal.h"
 
@@ -59,7 +59,7 @@ void model_free(struct model *model)
     if (model == NULL) return;
     for (size_t i = 0; i < model->member_count; i++) member_free(model->members[i]);
     access_deinit(&model->access);
-    host_account_free(model->host);
+    host_report_free(model->host);
     arena_free(model->facts_arena);
     arena_free(model->clients.now_arena);
     arena_free(model->clients.before_arena);
@@ -462,8 +462,8 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
 /* Until there is a member list, the endpoints that this host has found stand in for it. */
 static void take_survey(struct model *model, const char *account)
 {
-    host_account_free(model->host);
-    model->host = host_account_read(account);
+    host_report_free(model->host);
+    model->host = host_report_read(account);
 
     for (size_t i = 0; i < model->host->endpoint_count && model->member_list.answered == 0; i++) {
         size_t row = model->member_count;

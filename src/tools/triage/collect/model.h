@@ -262,7 +262,7 @@ struct model {
     int64_t own_delay; /* for how long this program was kept from running lately; 0: not enough to matter */
     int64_t
         slack; /* how much later than usual an answer may come, for that reason or by the given timeouts */
-    struct model_host *host; /* what this host shows (collect/host_account.h); NULL: nothing */
+    struct model_host *host; /* what this host shows (collect/host_report.h); NULL: nothing */
     int64_t watched_since;   /* monotonic; the first refresh */
 
     struct model_member *members[MODEL_MEMBERS_MAX]; /* sorted by name; those without one come last */

@@ -52,19 +52,19 @@ static void gather_symptoms(const struct gathering *on)
     double mean = member->waits.source == WAITS_MEASURED && member->waits.calls >= 1
                       ? waits_service(&member->waits) / member->waits.calls
                       : 0;
-    if (member->has_lapsed && member->is_up) STATE(on, LAPSED);
+    if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
     if (is_only_far(on)) return;
     if (experience_has_waits(experience))
-        STATE(on, SLOW, .text = describe(on));
+        ADD_FACT(on, SLOW, .text = describe(on));
     else if (experience->is_bad)
-        STATE(on, FAILING, .text = describe(on));
+        ADD_FACT(on, FAILING, .text = describe(on));
     else if (mean > CALLS_SLOW)
-        STATE(on, SLOW,
-              .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
+        ADD_FACT(on, SLOW,
+                 .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
     if (experience->is_doubtful)
-        STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
     else if (experience->is_bad || HAS(on, SLOW))
-        STATE(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);
+        ADD_FACT(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);
 }
 
 /* Whether writes that clients have sent here have been committed since the metrics before the last. */
@@ -84,25 +84,25 @@ void gather_experience(const struct gathering *on)
     double cpu = RATE(on, cpu), status = status_time(member), open = 0;
     gather_symptoms(on);
 
-    if (member->is_up && member->read.good) STATE(on, READS_WORK);
-    if (commits_writes(on)) STATE(on, WRITES_COMMIT);
-    if (experience->writes_are_stuck) STATE(on, WRITES_STUCK);
+    if (member->is_up && member->read.good) ADD_FACT(on, READS_WORK);
+    if (commits_writes(on)) ADD_FACT(on, WRITES_COMMIT);
+    if (experience->writes_are_stuck) ADD_FACT(on, WRITES_STUCK);
     if (experience->cannot_read)
-        STATE(on, CANNOT_READ, .text = experience->read_error);
+        ADD_FACT(on, CANNOT_READ, .text = experience->read_error);
     else if (experience->reads_are_bad && experience->reads_failed > 0)
-        STATE(on, READS_FAIL, .text = experience->read_error);
+        ADD_FACT(on, READS_FAIL, .text = experience->read_error);
     if (!experience->reads_are_bad && experience->read_typical < EXPERIENCE_SLOW)
-        STATE(on, READS_QUICK, .value = experience->read_typical);
+        ADD_FACT(on, READS_QUICK, .value = experience->read_typical);
 
     /* A status that is a little slow does not account for reads that take far longer. */
     if (status > fmax(EXPERIENCE_SLOW / 2, experience->read_typical / 4))
-        STATE(on, STATUS_SLOW, .value = status);
-    if (cpu >= CPU_HIGH) STATE(on, CPU_HIGH, .value = cpu);
-    if (cpu < CPU_LOW) STATE(on, CPU_LOW, .value = cpu);
+        ADD_FACT(on, STATUS_SLOW, .value = status);
+    if (cpu >= CPU_HIGH) ADD_FACT(on, CPU_HIGH, .value = cpu);
+    if (cpu < CPU_LOW) ADD_FACT(on, CPU_LOW, .value = cpu);
 
     for (enum scrape_method method = SCRAPE_RANGE; on->now != NULL && method <= SCRAPE_TXN; method++)
         open += scrape_open(on->now, method);
-    if (open > 2) STATE(on, CALLS_PILE_UP, .value = open);
+    if (open > 2) ADD_FACT(on, CALLS_PILE_UP, .value = open);
 }
 
 /* Names the resource for which calls wait most, and the client that uses it most. */
@@ -141,14 +141,14 @@ static void gather_outlier(const struct gathering *on)
     EACH_MEMBER (each, on)
         if (each != on && each->now != NULL) usual[count++] = &each->member->levels.now;
     if (series_outliers(&on->member->levels.now, usual, count > 0 ? count : 1, &outlier, 1) > 0)
-        STATE(on, OUTLIER,
-              .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
-                           LABEL(on->member), outlier.usual, outlier.unit,
-                           count > 0 ? "elsewhere" : "a minute ago"));
+        ADD_FACT(on, OUTLIER,
+                 .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
+                              LABEL(on->member), outlier.usual, outlier.unit,
+                              count > 0 ? "elsewhere" : "a minute ago"));
 }
 
 /* Every call passes the leader, so it is the suspect if clients wait at most members. */
-void gather_shared_pain(const struct gathering *on)
+void gather_shared_slowness(const struct gathering *on)
 {
     const struct gathering *leader = gather_by_id(on, on->model->leader);
     uint64_t slow = facts_having(on->facts, F_SLOW);
@@ -161,5 +161,6 @@ void gather_shared_pain(const struct gathering *on)
     }
     if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
         (HAS(leader, CANNOT_READ) || facts_having(on->facts, F_CANNOT_READ) == 0))
-        STATE(leader, ALL_SLOW, .others = slow, .text = facts_own(on->facts, leader->subject, F_SLOW)->text);
+        ADD_FACT(leader, ALL_SLOW, .others = slow,
+                 .text = facts_own(on->facts, leader->subject, F_SLOW)->text);
 }

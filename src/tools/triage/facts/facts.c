@@ -80,18 +80,18 @@ struct fact *facts_add(struct facts *facts, struct fact fact)
     if ((types[fact.kind].traits & OF_CLUSTER) != 0) fact.subject = FACTS_CLUSTER;
     if (facts->of[fact.subject] == NULL)
         facts->of[fact.subject] = arena_zalloc(facts->arena, FACT_KINDS * sizeof(struct fact *));
-    struct fact *kept = arena_alloc(facts->arena, sizeof(*kept));
-    *kept = fact;
-    kept->age = fmin(fmax(fact.age, 0), 1e9);
-    kept->text = copy_line(facts->arena, fact.text);
-    kept->client = (struct fact_client){copy_line(facts->arena, fact.client.name),
-                                        copy_line(facts->arena, fact.client.id),
-                                        copy_line(facts->arena, fact.client.requests)};
-    facts->of[fact.subject][fact.kind] = kept;
+    struct fact *stored = arena_alloc(facts->arena, sizeof(*stored));
+    *stored = fact;
+    stored->age = fmin(fmax(fact.age, 0), 1e9);
+    stored->text = copy_line(facts->arena, fact.text);
+    stored->client = (struct fact_client){copy_line(facts->arena, fact.client.name),
+                                          copy_line(facts->arena, fact.client.id),
+                                          copy_line(facts->arena, fact.client.requests)};
+    facts->of[fact.subject][fact.kind] = stored;
     facts->having[fact.kind] |= facts_bit(fact.subject);
     if (fact.subject < FACTS_CLUSTER && fact.subject >= facts->member_count)
         facts->member_count = fact.subject + 1;
-    return kept;
+    return stored;
 }
 
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind)

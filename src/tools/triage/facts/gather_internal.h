@@ -16,7 +16,7 @@
 #define LABEL(member) model_member_label(member).text
 #define TEXT(...)     arena_printf(on->arena, __VA_ARGS__)
 /* Adds a fact about a subject: ADD_FACT(on, DISK_SLOW, .value = 0.15). */
-#define STATE(about, name, ...)                                                                              \
+#define ADD_FACT(about, name, ...)                                                                           \
     facts_add((about)->facts, (struct fact){.kind = F_##name, .subject = (about)->subject, __VA_ARGS__})
 #define HAS(about, name) (facts_own((about)->facts, (about)->subject, F_##name) != NULL)
 /* Loops over all members; `each` is the struct gathering of the current one. */
@@ -81,14 +81,14 @@ struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, doub
 const char *gather_initial_cluster(const struct gathering *on, const char *unnamed);
 
 typedef void gather_fn(const struct gathering *on);
-gather_fn gather_identity, gather_shape;    /* shape.c: who the members are */
-gather_fn gather_reach, gather_access;      /* reach.c: whether they answer us */
-gather_fn gather_replication, gather_links; /* network.c: whether they reach each other */
-gather_fn gather_process, gather_settings;  /* process.c: what a process lacks, and how its runs have ended */
-gather_fn gather_log, gather_spells;        /* log.c: what they have logged */
-gather_fn gather_disk, gather_data;         /* storage.c: disks, space, hashes and backups */
-gather_fn gather_experience, gather_shared_pain;  /* calls.c: how calls fare, and where their time goes */
-gather_fn gather_member_load, gather_client_load; /* load.c: what clients do */
-gather_fn gather_survey, gather_host;             /* host.c: what this host shows */
+gather_fn gather_identity, gather_membership; /* membership.c: who the members are */
+gather_fn gather_reachability, gather_access; /* reachability.c: whether they answer us */
+gather_fn gather_replication, gather_links;   /* network.c: whether they reach each other */
+gather_fn gather_process, gather_settings; /* process.c: what a process lacks, and how its runs have ended */
+gather_fn gather_log, gather_slow_periods; /* log.c: what they have logged */
+gather_fn gather_disk, gather_data;        /* storage.c: disks, space, hashes and backups */
+gather_fn gather_experience, gather_shared_slowness; /* calls.c: how calls fare, and where their time goes */
+gather_fn gather_member_load, gather_client_load;    /* load.c: what clients do */
+gather_fn gather_survey, gather_host;                /* host.c: what this host shows */
 
 #endif

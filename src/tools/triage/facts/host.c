@@ -1,5 +1,5 @@
 /* Gathers facts by comparing the survey of local members with what they show over the network. */
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #include <string.h>
@@ -66,22 +66,22 @@ static bool gather_faults(const struct gathering *on)
         count++;
         if (is_worse(row, worst)) worst = row;
         if (row->state == CERTIFICATE_NOT_YET_VALID)
-            STATE(on, HOST_CERTS_EARLY, .value = (double)row->begins - (double)on->model->wall / 1e9);
+            ADD_FACT(on, HOST_CERTS_EARLY, .value = (double)row->begins - (double)on->model->wall / 1e9);
     }
     if (worst == NULL) return false;
 
     const char *text = count == 1 ? describe(on, worst)
                                   : TEXT("%s, and %zu more must be renewed", describe(on, worst), count - 1);
-    STATE(on, HOST_CERT_FILES, .text = files);
+    ADD_FACT(on, HOST_CERT_FILES, .text = files);
     if (worst->state == CERTIFICATE_ENDS_SOON) {
-        STATE(on, HOST_CERTS_END, .text = text,
-              .degree = seconds_left(on, worst) < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS);
+        ADD_FACT(on, HOST_CERTS_END, .text = text,
+                 .degree = seconds_left(on, worst) < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS);
         return true;
     }
 
-    STATE(on, HOST_CERTS_BAD, .text = text, .degree = worst->role == CERTIFICATE_OF_CLIENT ? -1 : 0,
-          .others = facts_having(on->facts, F_TLS_FAILS) | facts_having(on->facts, F_TLS_EXPIRED));
-    if (worst->role <= CERTIFICATE_OF_PEER) STATE(on, HOST_CERTS_OWN, .sign = sign_of_fault(worst));
+    ADD_FACT(on, HOST_CERTS_BAD, .text = text, .degree = worst->role == CERTIFICATE_OF_CLIENT ? -1 : 0,
+             .others = facts_having(on->facts, F_TLS_FAILS) | facts_having(on->facts, F_TLS_EXPIRED));
+    if (worst->role <= CERTIFICATE_OF_PEER) ADD_FACT(on, HOST_CERTS_OWN, .sign = sign_of_fault(worst));
     return true;
 }
 
@@ -107,7 +107,7 @@ static void gather_unused(const struct gathering *on)
             (HAS(on, CERTIFICATE_ENDS) && on->now != NULL && on->now->certificate_ends < (double)row->ends);
         if ((row->role == CERTIFICATE_OF_CA && is_newer && may_keep_ca) ||
             (row->role == CERTIFICATE_OF_SERVER && shows_older))
-            STATE(on, HOST_CERTS_UNUSED, .text = row->path, .degree = !on->member->is_up);
+            ADD_FACT(on, HOST_CERTS_UNUSED, .text = row->path, .degree = !on->member->is_up);
     }
 }
 
@@ -157,7 +157,7 @@ static void gather_replacement(const struct gathering *on)
         return;
 
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) copy_fact(on, steps[i], listed, steps[i]);
-    STATE(listed, REPLACE_AT, .text = LABEL(on->all[__builtin_ctzll(serving)].member));
+    ADD_FACT(listed, REPLACE_AT, .text = LABEL(on->all[__builtin_ctzll(serving)].member));
 
     const struct fact *error = facts_own(on->facts, listed->subject, F_HOST_ERROR);
     if (error != NULL && sign_entry(error->sign)->resource == CETCDPB__RESOURCE__DATA)
@@ -170,14 +170,14 @@ static void gather_replacement(const struct gathering *on)
     copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
     if (list != NULL && strlen(list) <= LIST_MAX &&
         facts_having(on->facts, F_UNSTARTED) == facts_bit(listed->subject))
-        STATE(listed, INITIAL_CLUSTER, .text = list);
-    STATE(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
+        ADD_FACT(listed, INITIAL_CLUSTER, .text = list);
+    ADD_FACT(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
 }
 
 /* ---- Entry points ---- */
 
 /* Returns the member's part of the host report, or NULL if it is not on this host. */
-static const struct host_account_member *account_of(const struct gathering *on)
+static const struct host_report_member *host_report_of(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
     for (size_t i = 0; host != NULL && i < host->member_count; i++)
@@ -188,8 +188,8 @@ static const struct host_account_member *account_of(const struct gathering *on)
 
 void gather_survey(const struct gathering *on)
 {
-    const struct host_account_member *account = account_of(on);
-    if (account != NULL) facts_read(on->facts, account->lines, on->subject);
+    const struct host_report_member *local = host_report_of(on);
+    if (local != NULL) facts_read(on->facts, local->lines, on->subject);
 }
 
 void gather_host(const struct gathering *on)
@@ -197,10 +197,10 @@ void gather_host(const struct gathering *on)
     EACH_MEMBER (each, on) {
         const struct fact *refusal = facts_own(on->facts, each->subject, F_TLS_EXPIRED);
         if (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED)
-            STATE(each, SERVES_EXPIRED, .sign = refusal->sign);
-        if (account_of(each) == NULL) continue;
+            ADD_FACT(each, SERVES_EXPIRED, .sign = refusal->sign);
+        if (host_report_of(each) == NULL) continue;
 
-        if (each->report != NULL) STATE(each, REPORTS);
+        if (each->report != NULL) ADD_FACT(each, REPORTS);
         if (!gather_faults(each)) gather_unused(each);
         gather_other_hosts(each);
         gather_replacement(each);

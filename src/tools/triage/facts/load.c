@@ -122,8 +122,8 @@ static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, con
 static void state_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
 {
     if (refusal != NULL)
-        STATE(on, REFUSAL, .text = TEXT("%s is refused with \"%s\"", refusal->method, refusal->error),
-              .sign = sign_of(AT_CALL, refusal->error));
+        ADD_FACT(on, REFUSAL, .text = TEXT("%s is refused with \"%s\"", refusal->method, refusal->error),
+                 .sign = sign_of(AT_CALL, refusal->error));
 }
 
 static void gather_refusals(const struct gathering *on)
@@ -132,20 +132,21 @@ static void gather_refusals(const struct gathering *on)
     const struct experience *experience = &on->member->experience;
     enum grpc_code code = experience->failed_code;
     if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
-        STATE(on, CALLS_REFUSED, .value = experience->failed_share,
-              .client = gather_heaviest(on, MEASURE_ERRORS),
-              .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
-                                                                                 : sign_of_code(code),
-              .text = TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
-                           LABEL(on->member), grpc_code_name(code)));
+        ADD_FACT(on, CALLS_REFUSED, .value = experience->failed_share,
+                 .client = gather_heaviest(on, MEASURE_ERRORS),
+                 .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
+                                                                                    : sign_of_code(code),
+                 .text =
+                     TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
+                          LABEL(on->member), grpc_code_name(code)));
         state_refusal(on, commonest_refusal(on, NULL, code));
     }
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
     for (size_t i = 0; on->report != NULL && i < on->report->n_refusals; i++) {
         const Cetcdpb__Refusal *refusal = on->report->refusals[i];
         if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= SEVERAL)
-            STATE(on, HTTP_REFUSED, .value = refusal->weight, .text = refusal->error,
-                  .degree = refusal->span >= LASTING_MS);
+            ADD_FACT(on, HTTP_REFUSED, .value = refusal->weight, .text = refusal->error,
+                     .degree = refusal->span >= LASTING_MS);
     }
 }
 
@@ -185,22 +186,22 @@ static void gather_watchers(const struct gathering *on)
     size_t steps = watchers_grow(on->member);
     const struct scrape *now = on->now, *first = model_scrape(on->member, steps);
     if (steps >= STEPS_LEAST && now->watchers >= WATCHERS_MANY)
-        STATE(on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
-              .text =
-                  TEXT("%s",
-                       units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text));
+        ADD_FACT(
+            on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
+            .text = TEXT("%s",
+                         units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text));
     else if (steps > 0)
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
     /* Slow watchers must be many or persist, since etcd takes a moment to send a new watcher its history. */
     if (on->model->clients.now == NULL && (now->slow_watchers >= SLOW_WATCHERS_MANY ||
                                            (now->slow_watchers > 0 && on->first->slow_watchers > 0 &&
                                             now->pending_events >= SLOW_WATCHERS_MANY)))
-        STATE(on, WATCHERS_SLOW, .value = now->slow_watchers,
-              .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
+        ADD_FACT(on, WATCHERS_SLOW, .value = now->slow_watchers,
+                 .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
 
 /* Gathers kinds of heavy load that count only while calls are slow. A member that copes may be as busy as it likes. */
-static void gather_strain(const struct gathering *on)
+static void gather_heavy_load(const struct gathering *on)
 {
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
     double applying = slow != NULL        ? gather_tally(slow->recent, slow->n_recent, 5, 0).share
@@ -210,20 +211,20 @@ static void gather_strain(const struct gathering *on)
            writes = RATE(on, methods[SCRAPE_PUT].handled) + RATE(on, methods[SCRAPE_TXN].handled);
 
     if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
-        STATE(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
+        ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
-        STATE(on, FAN_OUT, .value = on->member->event_rate,
-              .text = TEXT("%s", units_count(on->now->watchers).text),
-              .client = gather_heaviest(on, MEASURE_WATCHERS));
+        ADD_FACT(on, FAN_OUT, .value = on->member->event_rate,
+                 .text = TEXT("%s", units_count(on->now->watchers).text),
+                 .client = gather_heaviest(on, MEASURE_WATCHERS));
 
     if (RATE(on, received) >= RECEIVED_HIGH)
-        STATE(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
-              .client = gather_heaviest(on, MEASURE_IN));
+        ADD_FACT(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
+                 .client = gather_heaviest(on, MEASURE_IN));
     else if (fmax(reads, writes) >= CALLS_MANY)
-        STATE(on, FLOOD,
-              .text = TEXT("%s %s a second", units_count(fmax(reads, writes)).text,
-                           reads > writes ? "reads" : "writes"),
-              .client = gather_heaviest(on, MEASURE_CALLS));
+        ADD_FACT(on, FLOOD,
+                 .text = TEXT("%s %s a second", units_count(fmax(reads, writes)).text,
+                              reads > writes ? "reads" : "writes"),
+                 .client = gather_heaviest(on, MEASURE_CALLS));
 }
 
 void gather_member_load(const struct gathering *on)
@@ -236,16 +237,16 @@ void gather_member_load(const struct gathering *on)
          is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
     double logins = RATE(on, methods[SCRAPE_LOGIN].handled),
            waiting = fmin(scrape_open(on->now, SCRAPE_LOGIN), scrape_open(on->first, SCRAPE_LOGIN));
-    if (hurts) gather_strain(on);
+    if (hurts) gather_heavy_load(on);
     if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
-        STATE(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
-              .client = gather_heaviest(on, MEASURE_ADMISSION));
+        ADD_FACT(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
+                 .client = gather_heaviest(on, MEASURE_ADMISSION));
     else if (member->waits.connections >= CONNECTIONS_MANY &&
              member->waits.connections >= member->waits.calls / 4 &&
              (is_strained || member->waits.connections >= 4 * CONNECTIONS_MANY))
-        STATE(on, HANDSHAKES, .value = member->waits.connections,
-              .text = TEXT("%s", units_count(member->waits.calls).text),
-              .client = gather_heaviest(on, MEASURE_CONNECTIONS));
+        ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
+                 .text = TEXT("%s", units_count(member->waits.calls).text),
+                 .client = gather_heaviest(on, MEASURE_CONNECTIONS));
 }
 
 /* ---- In the cluster ---- */
@@ -276,8 +277,8 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind)) {
-            STATE(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
-                  .client = client_of(on, client, MEASURE_ERRORS));
+            ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
+                     .client = client_of(on, client, MEASURE_ERRORS));
             state_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
 
@@ -320,7 +321,7 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
                                          units_count((double)load->backlog_revisions).text,
                                          units_bytes((double)load->backlog_bytes).text)});
     else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME)
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 
     /* A member may be behind its client for a moment, so the revision must have been awaited at the last refresh. */
     if (load->awaited_revision > (uint64_t)on->model->revision + 1 && clients->before != NULL &&
@@ -339,7 +340,7 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
                             .value = (double)client->connection_count,
                             .degree = client->connection_count > USUAL_MOST});
     else if (has_new)
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
 /* Finds heavy load in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
@@ -363,14 +364,14 @@ static void gather_sums(const struct gathering *on)
     double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
     if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
         facts_having(on->facts, F_LARGE_READS) == 0 && !HAS(on, LARGE_READS))
-        STATE(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
-              .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
-                           units_bytes(sent / answers).text));
+        ADD_FACT(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
+                 .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
+                              units_bytes(sent / answers).text));
 
     if (grants > GRANTS_MANY && facts_having(on->facts, F_LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
-        STATE(on, LEASE_GRANTS, .value = grants, .text = TEXT("%s", units_count(on->model->leases).text));
+        ADD_FACT(on, LEASE_GRANTS, .value = grants, .text = TEXT("%s", units_count(on->model->leases).text));
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
-        STATE(on, LEASES_EXPIRE, .value = expiries);
+        ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
 }
 
 /* Detects frequent compactions: two seen, or one plus a high average since the start. One alone may be hourly. */
@@ -386,11 +387,11 @@ static void gather_compactions(const struct gathering *on)
     }
     double rate = seen >= 2 ? seen / seconds : seen >= 1 ? usual : 0;
     if (rate >= COMPACTIONS_HIGH)
-        STATE(on, COMPACTS_OFTEN, .value = 1 / rate, .client = gather_heaviest(on, MEASURE_COMPACTIONS),
-              .text = TEXT("%.0f compaction%s in the last %s", seen, seen > 1 ? "s" : "",
-                           units_seconds(seconds).text));
+        ADD_FACT(on, COMPACTS_OFTEN, .value = 1 / rate, .client = gather_heaviest(on, MEASURE_COMPACTIONS),
+                 .text = TEXT("%.0f compaction%s in the last %s", seen, seen > 1 ? "s" : "",
+                              units_seconds(seconds).text));
     else if (seen > 0 || usual >= COMPACTIONS_HIGH)
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
 }
 
 static void gather_locks(const struct gathering *on)
@@ -403,11 +404,11 @@ static void gather_locks(const struct gathering *on)
         if (lock->waiters < LOCK_WAITERS_MANY || lock->held_milliseconds < LOCK_HELD_LONG_MS) return;
         const struct fact_client holder = {lock->holder == NULL ? NULL : caller_text(on, lock->holder),
                                            lock->holder_id, NULL};
-        STATE(on, LOCK_QUEUE, .value = (double)lock->waiters,
-              .age = (double)lock->longest_wait_milliseconds / 1e3);
-        STATE(on, LOCK_HELD, .value = (double)lock->held_milliseconds / 1e3, .text = lock->name,
-              .client = holder);
-        STATE(on, LOCK_LEASE, .text = TEXT("%" PRIx64, (uint64_t)lock->lease));
+        ADD_FACT(on, LOCK_QUEUE, .value = (double)lock->waiters,
+                 .age = (double)lock->longest_wait_milliseconds / 1e3);
+        ADD_FACT(on, LOCK_HELD, .value = (double)lock->held_milliseconds / 1e3, .text = lock->name,
+                 .client = holder);
+        ADD_FACT(on, LOCK_LEASE, .text = TEXT("%" PRIx64, (uint64_t)lock->lease));
         return;
     }
 
@@ -420,9 +421,9 @@ static void gather_locks(const struct gathering *on)
 
     if (waiting < LOCK_WAITERS_MANY || passed > 0) return;
     if (seconds >= PATIENCE_SOME)
-        STATE(on, LOCK_QUEUE, .value = waiting);
+        ADD_FACT(on, LOCK_QUEUE, .value = waiting);
     else
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
 }
 
 static void gather_hot_key(const struct gathering *on)
@@ -433,10 +434,10 @@ static void gather_hot_key(const struct gathering *on)
     double seconds = traffic_seconds(traffic);
     if (key == NULL || !(seconds > 0) || key->bytes / seconds <= HOT_BYTES || key->bytes < traffic->bytes / 2)
         return;
-    STATE(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
-          .client = gather_heaviest(on, MEASURE_IN));
-    STATE(on, HOT_KEY_RATE, .value = key->bytes / seconds,
-          .text = TEXT("%s", units_count(key->writes / seconds).text));
+    ADD_FACT(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
+             .client = gather_heaviest(on, MEASURE_IN));
+    ADD_FACT(on, HOT_KEY_RATE, .value = key->bytes / seconds,
+             .text = TEXT("%s", units_count(key->writes / seconds).text));
 }
 
 void gather_client_load(const struct gathering *on)
@@ -447,7 +448,7 @@ void gather_client_load(const struct gathering *on)
         ((double)now->load->total->bytes_out - (double)before->load->total->bytes_out > READ_HIGH / 4 ||
          (double)now->load->total->lease_grants - (double)before->load->total->lease_grants >
              GRANTS_HIGH / 4.0))
-        STATE(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
     gather_compactions(on);
     gather_locks(on);
     EACH_CLIENT (each, now) gather_client(on, *each);

@@ -90,8 +90,8 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
 static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     enum sign sign = gather_sign(condition);
-    if (sign == SIGN_RESTORED_APART) STATE(on, RESTORED_APART, .text = condition->detail);
-    if (sign == SIGN_STARTED_EMPTY) STATE(on, STARTED_EMPTY, .text = condition->detail);
+    if (sign == SIGN_RESTORED_APART) ADD_FACT(on, RESTORED_APART, .text = condition->detail);
+    if (sign == SIGN_STARTED_EMPTY) ADD_FACT(on, STARTED_EMPTY, .text = condition->detail);
     return sign == SIGN_RESTORED_APART || sign == SIGN_STARTED_EMPTY;
 }
 
@@ -132,36 +132,36 @@ void gather_log(const struct gathering *on)
                                 .text = TEXT("%s%s%s", condition->message,
                                              condition->detail[0] != 0 ? ": " : "", condition->detail)});
     }
-    if (member->is_up && member->errors[0] != 0) STATE(on, LOGS_ERROR, .text = member->errors);
+    if (member->is_up && member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = member->errors);
 }
 
 /* ---- Periods of slow calls ---- */
 
 enum {
-    SPELLS_WINDOW = 300,
+    PERIODS_WINDOW = 300,
     APART = 1,       /* slow calls closer than this belong to one period */
     FELT = 1,        /* a single wait of this length is worth a note */
     LASTING = 5,     /* one period of this length is as bad as many */
     AFTER_START = 5, /* slowness this soon after any member's start may be a planned restart */
-    SPELLS_MAX = 256,
-    SPELLS_MANY = 3,
+    PERIODS_MAX = 256,
+    PERIODS_MANY = 3,
 };
 
 /* A period in which clients had to wait. */
-struct spell {
+struct period {
     double began, ended; /* seconds before the last refresh */
     double longest;
     uint64_t members;
 };
 
-static struct spell spell_of(const struct gathering *on, const Cetcdpb__Occurrence *occurrence)
+static struct period period_of(const struct gathering *on, const Cetcdpb__Occurrence *occurrence)
 {
     double ended = (double)(on->model->now - on->member->reported) / 1e9 + occurrence->age / 1e3;
-    return (struct spell){ended + fmax(occurrence->span, occurrence->took) / 1e3, ended,
-                          occurrence->took / 1e3, facts_bit(on->subject)};
+    return (struct period){ended + fmax(occurrence->span, occurrence->took) / 1e3, ended,
+                           occurrence->took / 1e3, facts_bit(on->subject)};
 }
 
-static void join(struct spell *newer, const struct spell *older)
+static void join(struct period *newer, const struct period *older)
 {
     newer->began = fmax(newer->began, older->began);
     newer->longest = fmax(newer->longest, older->longest);
@@ -170,55 +170,55 @@ static void join(struct spell *newer, const struct spell *older)
 
 static int compare_ends(const void *a, const void *b)
 {
-    double first = ((const struct spell *)a)->ended, second = ((const struct spell *)b)->ended;
+    double first = ((const struct period *)a)->ended, second = ((const struct period *)b)->ended;
     return (first > second) - (first < second);
 }
 
 /* Merges the slow calls of all voters into periods, newest first. Returns their number. */
-static size_t find_spells(const struct gathering *on, struct spell spells[SPELLS_MAX])
+static size_t find_slow_periods(const struct gathering *on, struct period periods[PERIODS_MAX])
 {
     size_t count = 0, kept = 0;
     EACH_MEMBER (each, on)
         for (size_t k = 0; each->report != NULL && !each->member->is_learner &&
-                           k < each->report->n_slow_calls && count < SPELLS_MAX;
+                           k < each->report->n_slow_calls && count < PERIODS_MAX;
              k++) {
-            spells[count] = spell_of(each, each->report->slow_calls[k]);
-            count += spells[count].ended < SPELLS_WINDOW;
+            periods[count] = period_of(each, each->report->slow_calls[k]);
+            count += periods[count].ended < PERIODS_WINDOW;
         }
-    qsort(spells, count, sizeof(spells[0]), compare_ends);
+    qsort(periods, count, sizeof(periods[0]), compare_ends);
     for (size_t i = 0; i < count; i++) {
-        if (kept > 0 && spells[i].ended < spells[kept - 1].began + APART)
-            join(&spells[kept - 1], &spells[i]);
+        if (kept > 0 && periods[i].ended < periods[kept - 1].began + APART)
+            join(&periods[kept - 1], &periods[i]);
         else
-            spells[kept++] = spells[i];
+            periods[kept++] = periods[i];
     }
     return kept;
 }
 
 /* Whether the slow periods continue. They are over once the next one is long overdue. */
-static bool spells_go_on(const struct gathering *on, const struct spell *spells, size_t count)
+static bool periods_go_on(const struct gathering *on, const struct period *periods, size_t count)
 {
-    const struct spell *last = &spells[0], *third = &spells[SPELLS_MANY - 1];
+    const struct period *last = &periods[0], *third = &periods[PERIODS_MANY - 1];
     double settled = INFINITY;
     EACH_MEMBER (each, on) settled = fmin(settled, model_uptime(on->model, each->member) - AFTER_START);
     if (fmin(last->began, settled) - last->ended >= LASTING + last->longest &&
         last->ended < APART + last->longest)
         return true;
-    return count >= SPELLS_MANY && third->ended < settled &&
+    return count >= PERIODS_MANY && third->ended < settled &&
            last->ended < third->ended - last->began + last->longest;
 }
 
 /* Whether the member noted `sign` during most of the slow periods, and for about as long. */
-static bool coincides(const struct gathering *on, enum sign sign, const struct spell *spells, size_t count)
+static bool coincides(const struct gathering *on, enum sign sign, const struct period *periods, size_t count)
 {
-    const Cetcdpb__Condition *logged = gather_logged(on, sign, SPELLS_WINDOW);
+    const Cetcdpb__Condition *logged = gather_logged(on, sign, PERIODS_WINDOW);
     if (on->report == NULL || (logged == NULL && sign != SIGN_STOOD_STILL)) return false;
     Cetcdpb__Occurrence *const *recent = logged != NULL ? logged->recent : on->report->stalls;
     size_t fitting = 0;
-    for (const struct spell *spell = spells; spell < spells + count; spell++)
+    for (const struct period *period = periods; period < periods + count; period++)
         for (size_t i = 0; i < (logged != NULL ? logged->n_recent : on->report->n_stalls); i++) {
-            const struct spell noted = spell_of(on, recent[i]);
-            if (fmin(noted.began, spell->began) - fmax(noted.ended, spell->ended) < spell->longest / 2)
+            const struct period noted = period_of(on, recent[i]);
+            if (fmin(noted.began, period->began) - fmax(noted.ended, period->ended) < period->longest / 2)
                 continue;
             fitting++;
             break;
@@ -231,53 +231,53 @@ static bool gather_long_request(const struct gathering *on, enum sign sign)
 {
     enum { CURRENT = 30 };
     size_t count = 0;
-    EACH_MEMBER (each, on) count += gather_logged(each, sign, SPELLS_WINDOW) != NULL;
+    EACH_MEMBER (each, on) count += gather_logged(each, sign, PERIODS_WINDOW) != NULL;
     if (2 * count <= on->model->voters) return false;
 
     EACH_MEMBER (each, on) {
         const Cetcdpb__Condition *slow = gather_logged(each, sign, CURRENT);
         double took = slow == NULL ? 0 : gather_tally(slow->recent, slow->n_recent, CURRENT, 0).longest;
         if (took > 2 * EXPERIENCE_SLOW)
-            STATE(each, LONG_REQUEST, .value = took, .text = slow->detail, .sign = sign);
+            ADD_FACT(each, LONG_REQUEST, .value = took, .text = slow->detail, .sign = sign);
     }
     return true;
 }
 
-void gather_spells(const struct gathering *on)
+void gather_slow_periods(const struct gathering *on)
 {
     /* The order of `signs` matters: a stalled process also has slow syncs and slow requests. */
     enum sign request = gather_long_request(on, SIGN_SLOW_REVOKE) ? SIGN_SLOW_REVOKE : SIGN_NONE;
     if (gather_long_request(on, SIGN_SLOW_DELETE)) request = SIGN_SLOW_DELETE;
     const enum sign signs[] = {request, SIGN_STOOD_STILL, SIGN_SLOW_SYNC, SIGN_SLOW_APPLY};
 
-    struct spell spells[SPELLS_MAX];
-    size_t found = find_spells(on, spells), count = 0;
-    bool is_current = found > 0 && spells_go_on(on, spells, found);
-    for (size_t i = 0; i < found && count < SPELLS_MANY; i++)
-        if (is_current || spells[i].longest >= FELT) spells[count++] = spells[i];
+    struct period periods[PERIODS_MAX];
+    size_t found = find_slow_periods(on, periods), count = 0;
+    bool is_current = found > 0 && periods_go_on(on, periods, found);
+    for (size_t i = 0; i < found && count < PERIODS_MANY; i++)
+        if (is_current || periods[i].longest >= FELT) periods[count++] = periods[i];
     if (count == 0) return;
 
-    struct spell all = spells[0];
+    struct period all = periods[0];
     const char *times = NULL, *names = NULL;
     for (size_t i = 0; i < count; i++) {
-        join(&all, &spells[i]);
+        join(&all, &periods[i]);
         times = gather_join(on, times, ", ",
                             TEXT("%s for %s",
-                                 units_clock(on->model->wall - (int64_t)(spells[i].began * SECOND)).text,
-                                 units_seconds(spells[i].began - spells[i].ended).text));
+                                 units_clock(on->model->wall - (int64_t)(periods[i].began * SECOND)).text,
+                                 units_seconds(periods[i].began - periods[i].ended).text));
     }
 
     const struct gathering *at =
         __builtin_popcountll(all.members) == 1 ? &on->all[__builtin_ctzll(all.members)] : on;
     for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]) && names == NULL; k++) {
         EACH_MEMBER (each, on) {
-            if (signs[k] == SIGN_NONE || !coincides(each, signs[k], spells, count)) continue;
+            if (signs[k] == SIGN_NONE || !coincides(each, signs[k], periods, count)) continue;
             at = names == NULL ? each : on;
             names = gather_join(on, names, ", ", LABEL(each->member));
         }
-        if (names != NULL) STATE(at, SPELL_SIGN, .text = names, .sign = signs[k]);
+        if (names != NULL) ADD_FACT(at, SPELL_SIGN, .text = names, .sign = signs[k]);
     }
 
-    STATE(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
-          .text = TEXT("calls were slow from %s", times));
+    ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
+             .text = TEXT("calls were slow from %s", times));
 }

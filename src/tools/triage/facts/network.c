@@ -17,14 +17,14 @@ static void gather_client_links(const struct gathering *on)
         const Cetcdpb__ClientLink *link = on->report->client_links[i];
         double loss = (double)link->packets_lost / fmax(1, link->packets);
         if (link->is_heard)
-            STATE(on, CLIENTS_DEAF, .text = link->host);
+            ADD_FACT(on, CLIENTS_DEAF, .text = link->host);
         else if (link->age <= CURRENT_MS && link->packets_lost >= LOST_LEAST && 100 * loss >= LOST_PERCENT)
-            STATE(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host);
+            ADD_FACT(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host);
         else if (link->age <= CURRENT_MS && link->packets_slow >= SLOW_LEAST &&
                  link->packets_slow > link->packets / 2)
-            STATE(on, CLIENTS_SLOW, .value = link->round_trip_us / 1e6, .text = link->host);
+            ADD_FACT(on, CLIENTS_SLOW, .value = link->round_trip_us / 1e6, .text = link->host);
         else if (link->is_stuck)
-            STATE(on, CLIENTS_GONE, .text = link->host);
+            ADD_FACT(on, CLIENTS_GONE, .text = link->host);
     }
 }
 
@@ -34,13 +34,13 @@ static void gather_snapshots(const struct gathering *on, const struct gathering 
     const struct scrape_peer *peer = sender->now == NULL ? NULL : scrape_peer(sender->now, on->member->id);
     const Cetcdpb__Condition *failure = gather_logged(sender, SIGN_SNAPSHOT_FAILS, 10);
     if (peer != NULL && peer->snapshots > 0)
-        STATE(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size,
-              .text = TEXT("%s", LABEL(sender->member)));
+        ADD_FACT(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size,
+                 .text = TEXT("%s", LABEL(sender->member)));
     if (failure == NULL || (sender != on && failure->peer != on->member->id)) return;
     size_t count = gather_tally(failure->recent, failure->n_recent, STARTING, 0).count;
     if (count >= 3)
-        STATE(on, SNAPSHOTS_FAIL, .value = (double)count,
-              .text = TEXT("%s: %s", failure->message, failure->detail));
+        ADD_FACT(on, SNAPSHOTS_FAIL, .value = (double)count,
+                 .text = TEXT("%s: %s", failure->message, failure->detail));
 }
 
 void gather_replication(const struct gathering *on)
@@ -49,9 +49,9 @@ void gather_replication(const struct gathering *on)
     const struct model_member *member = on->member;
     int degree = member->is_learner ? -1 : 0;
     gather_client_links(on);
-    if (member->lag > LAG_HIGH) STATE(on, BEHIND, .value = member->lag, .degree = degree);
+    if (member->lag > LAG_HIGH) ADD_FACT(on, BEHIND, .value = member->lag, .degree = degree);
     if (RATE(on, heartbeat_failures) > 0)
-        STATE(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
+        ADD_FACT(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
     if (!member->listed) return;
     EACH_MEMBER (each, on) gather_snapshots(on, each);
     /* A member serves, and gets its name, only when it has caught up. */
@@ -59,26 +59,26 @@ void gather_replication(const struct gathering *on)
         on->report != NULL && !on->report->is_serving && model_uptime(model, member) < STARTING;
     if (model->leader != 0 && (!member->is_unseen || on->report != NULL) &&
         (HAS(on, GETS_SNAPSHOT) || (HAS(on, RUNS) && (member->client_url[0] == 0 || is_starting))))
-        STATE(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
+        ADD_FACT(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
     if (model_member_is_original(member) && model->voters > 2)
-        STATE(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
+        ADD_FACT(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
 
     /* Only an isolated etcd's next vote requests show which of its links still work. */
     if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
-        STATE(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
+        ADD_FACT(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
     double nearest = NAN;
     EACH_MEMBER (each, on) {
         struct link link = link_of(model, member, each->member);
         nearest = fmin(nearest, link.round_trip);
         if (each != on && each->member->is_up && each->member->listed &&
             model_uptime(model, member) < CONNECTING + 1 && link.state != LINK_WHOLE)
-            STATE(on, AWAIT_PEERS, .value = PATIENCE_MOST);
+            ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
     /* A candidate starts over when its timeout ends, so the votes must be back well before. */
     const char *timeout = gather_setting(on, "election-timeout");
     if (timeout != NULL && strtod(timeout, NULL) / 1e3 < 3 * nearest &&
         (model->leader == 0 || gather_has_symptoms(on)))
-        STATE(on, TIMER_SHORT, .value = nearest, .text = timeout);
+        ADD_FACT(on, TIMER_SHORT, .value = nearest, .text = timeout);
 }
 
 /* ---- Links ---- */
@@ -262,9 +262,9 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
         }
         is_dialed &= both[0]->link.state < LINK_ONE_WAY;
         is_told |= each->report != NULL;
-        if (both[1]->link.proxy[0] != 0) STATE(on, PROXIED, .text = both[1]->link.proxy);
+        if (both[1]->link.proxy[0] != 0) ADD_FACT(on, PROXIED, .text = both[1]->link.proxy);
         if (both[0]->about == on && listens_elsewhere(both[0]))
-            STATE(on, PEERS_ELSEWHERE, .text = on->report->listen_peer_urls);
+            ADD_FACT(on, PEERS_ELSEWHERE, .text = on->report->listen_peer_urls);
     }
     if (best == NULL) return;
 
@@ -273,10 +273,10 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
                                        .others = links,
                                        .sign = best->sign,
                                        .text = describe(on, best)});
-    STATE(on, LINK_BACK, .text = describe(on, other));
-    if (is_dialed) STATE(on, DIALS_NOBODY);
-    if (!is_told) STATE(on, LINKS_UNTOLD);
-    if (!is_dialed && new_peer_urls(on) != NULL) STATE(on, MOVED, .text = new_peer_urls(on));
+    ADD_FACT(on, LINK_BACK, .text = describe(on, other));
+    if (is_dialed) ADD_FACT(on, DIALS_NOBODY);
+    if (!is_told) ADD_FACT(on, LINKS_UNTOLD);
+    if (!is_dialed && new_peer_urls(on) != NULL) ADD_FACT(on, MOVED, .text = new_peer_urls(on));
 }
 
 /* Attributes the links with this fault to the most suspect member, and the remaining ones to the next. If all links
@@ -328,8 +328,8 @@ static void gather_mesh(const struct gathering *on)
             if (worst != LINK_WHOLE) *(worst == LINK_UNKNOWN ? &unknown : &unsound) |= facts_bit(b->subject);
         }
 
-        if (unsound != 0) STATE(a, LINKS_UNSOUND, .others = unsound);
-        if (unknown != 0) STATE(a, LINKS_UNKNOWN, .others = unknown);
+        if (unsound != 0) ADD_FACT(a, LINKS_UNSOUND, .others = unsound);
+        if (unknown != 0) ADD_FACT(a, LINKS_UNKNOWN, .others = unknown);
     }
 
     for (enum fact_kind fault = F_PEERS_FOREIGN; fault <= F_LINK_SLOW; fault++)
@@ -377,9 +377,9 @@ static void gather_elections(const struct gathering *on)
         seconds = uptime;
     }
     if (count - restarts < ELECTIONS_MANY) return;
-    STATE(on, LEADER_FLAPS, .value = count, .text = TEXT("%.0f min", ceil(seconds / 60)));
+    ADD_FACT(on, LEADER_FLAPS, .value = count, .text = TEXT("%.0f min", ceil(seconds / 60)));
     moves = fmax(moves, count_recent(model, model->moves, model->move_count));
-    if (2 * moves > count - restarts) STATE(on, LEADER_MOVED, .value = moves);
+    if (2 * moves > count - restarts) ADD_FACT(on, LEADER_MOVED, .value = moves);
 }
 
 void gather_links(const struct gathering *on)
@@ -393,5 +393,5 @@ void gather_links(const struct gathering *on)
                 gather_join(on, list, ",",
                             TEXT("%s=%s", LABEL(each->member),
                                  new_peer_urls(each) != NULL ? new_peer_urls(each) : each->member->peer_url));
-    if (list != NULL) STATE(on, NEW_PEER_URLS, .text = list);
+    if (list != NULL) ADD_FACT(on, NEW_PEER_URLS, .text = list);
 }

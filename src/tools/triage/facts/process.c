@@ -42,10 +42,10 @@ static void gather_last_words(const struct gathering *on, const char *words, dou
          is_locked_out = HAS(on, HANGS) && sign == SIGN_LOCKED;
     if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
         return;
-    STATE(on, LAST_WORDS, .value = age, .age = age, .text = words, .sign = sign);
-    if ((sign_entry(sign)->effects & NO_START) == 0) STATE(on, START_HINT, .text = "start it again");
+    ADD_FACT(on, LAST_WORDS, .value = age, .age = age, .text = words, .sign = sign);
+    if ((sign_entry(sign)->effects & NO_START) == 0) ADD_FACT(on, START_HINT, .text = "start it again");
     const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
-    if (list != NULL) STATE(on, INITIAL_CLUSTER, .text = list);
+    if (list != NULL) ADD_FACT(on, INITIAL_CLUSTER, .text = list);
 }
 
 /* Gathers facts from the last report that a silent member sent to its peers. */
@@ -56,14 +56,14 @@ static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
         gather_last_words(on, last->last_words, age);
         return;
     }
-    if (last->is_stopping) STATE(on, STOPPING, .value = age);
+    if (last->is_stopping) ADD_FACT(on, STOPPING, .value = age);
     if (!HAS(on, DOWN)) return;
     if (last->log_wait >= LOG_WAIT_LONG_MS)
-        STATE(on, ENDED_ON_DISK, .value = last->log_wait / 1e3);
+        ADD_FACT(on, ENDED_ON_DISK, .value = last->log_wait / 1e3);
     else if (!last->is_stopping && lacks_memory(last))
-        STATE(on, ENDED_AT_LIMIT, .value = (double)last->memory_used,
-              .text = TEXT("%s", units_bytes((double)last->memory_limit).text));
-    if (!last->is_stopping) STATE(on, ENDED_SILENTLY, .value = age);
+        ADD_FACT(on, ENDED_AT_LIMIT, .value = (double)last->memory_used,
+                 .text = TEXT("%s", units_bytes((double)last->memory_limit).text));
+    if (!last->is_stopping) ADD_FACT(on, ENDED_SILENTLY, .value = age);
 }
 
 struct restarts {
@@ -128,21 +128,22 @@ static void gather_restarts(const struct gathering *on)
 
     /* The original etcd does not report earlier runs, so wait to see a second restart. */
     if (model_member_is_original(member) && restarts.rapid == 1 && uptime < 10)
-        STATE(on, AWAIT_RESTART, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_RESTART, .value = PATIENCE_MOST);
 
     /* A restart loop is over once a run has lasted much longer than those before. */
     if (are_many && !(uptime > 30 + 3 * (restarts.span - uptime) / count))
-        STATE(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span), .age = restarts.span);
+        ADD_FACT(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span),
+                 .age = restarts.span);
     else if (are_many || (member->is_up && (restarts.crashes >= 2 || has_reason)))
-        STATE(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
-              .degree = has_reason && uptime < FAILURE_NEWS);
+        ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
+                 .degree = has_reason && uptime < FAILURE_NEWS);
     else
         return;
 
-    if (!isnan(uptime)) STATE(on, JUST_STARTED, .value = uptime);
+    if (!isnan(uptime)) ADD_FACT(on, JUST_STARTED, .value = uptime);
     if (run != NULL)
-        STATE(on, LAST_END, .text = run->error,
-              .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
+        ADD_FACT(on, LAST_END, .text = run->error,
+                 .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
 }
 
 /* ---- Resources ---- */
@@ -156,10 +157,10 @@ static void gather_descriptors(const struct gathering *on)
     double clients = report != NULL ? (double)report->connections : used;
     double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVE;
     if (limit > 0 && used >= NEARLY_ALL * limit)
-        STATE(on, DESCRIPTORS_LOW, .value = used, .text = TEXT("and its limit is %.0f", limit));
+        ADD_FACT(on, DESCRIPTORS_LOW, .value = used, .text = TEXT("and its limit is %.0f", limit));
     else if (allowed > 0 && clients >= NEARLY_ALL * allowed)
-        STATE(on, DESCRIPTORS_LOW, .value = used,
-              .text = TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
+        ADD_FACT(on, DESCRIPTORS_LOW, .value = used,
+                 .text = TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
 }
 
 static struct tally stalls_of(const struct gathering *on, double window, double least)
@@ -197,7 +198,7 @@ void gather_process(const struct gathering *on)
 
     if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
         gather_end(on, member->last_report);
-    if (report != NULL && report->is_stopping) STATE(on, NOT_SERVING);
+    if (report != NULL && report->is_stopping) ADD_FACT(on, NOT_SERVING);
     gather_restarts(on);
     gather_descriptors(on);
 
@@ -206,22 +207,23 @@ void gather_process(const struct gathering *on)
         const struct fact *status = facts_own(on->facts, on->subject, F_STATUS_SLOW);
         if (status != NULL && HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) &&
             !(member->fsync_typical > status->value / 4))
-            STATE(on, HELD_UP, .value = status->value, .text = TEXT("%s", units_percent(RATE(on, cpu)).text));
+            ADD_FACT(on, HELD_UP, .value = status->value,
+                     .text = TEXT("%s", units_percent(RATE(on, cpu)).text));
         return;
     }
 
     const char *limit =
         report->memory_limit == 0 ? NULL : TEXT("%s", units_bytes((double)report->memory_limit).text);
     if (lacks_memory(report))
-        STATE(on, MEMORY_FULL, .value = (double)report->memory_used, .text = limit);
+        ADD_FACT(on, MEMORY_FULL, .value = (double)report->memory_used, .text = limit);
     else if (report->page_faults >= PAGE_FAULTS_MANY && gather_has_symptoms(on))
-        STATE(on, PAGING, .value = report->page_faults, .text = limit);
+        ADD_FACT(on, PAGING, .value = report->page_faults, .text = limit);
 
     if (report->throttled_percent >= THROTTLED_PERCENT)
-        STATE(on, THROTTLED, .value = report->throttled_percent / 100.0);
+        ADD_FACT(on, THROTTLED, .value = report->throttled_percent / 100.0);
     if (is_starved(on))
-        STATE(on, STARVED, .value = stalls_of(on, FREEZES_WINDOW, 0).longest,
-              .text = TEXT("%s", units_percent(stalls_of(on, STALLS_WINDOW, 0).share).text));
+        ADD_FACT(on, STARVED, .value = stalls_of(on, FREEZES_WINDOW, 0).longest,
+                 .text = TEXT("%s", units_percent(stalls_of(on, STALLS_WINDOW, 0).share).text));
 }
 
 /* ---- Settings ---- */
@@ -253,23 +255,23 @@ void gather_settings(const struct gathering *on)
             const char *usual = usual_value(on, setting->name);
             bool differs = strcmp(usual, setting->value) != 0;
             if (strcmp(setting->name, "unsafe-no-fsync") == 0) {
-                if (strcmp(setting->value, "true") == 0) STATE(each, SYNCS_OFF);
+                if (strcmp(setting->value, "true") == 0) ADD_FACT(each, SYNCS_OFF);
                 continue;
             }
             if (!differs) continue;
-            if (values == NULL) STATE(each, SETTING_DIFFERS, .text = setting->name);
+            if (values == NULL) ADD_FACT(each, SETTING_DIFFERS, .text = setting->name);
             if (strcmp(setting->name, "election-timeout") == 0 ||
                 strcmp(setting->name, "heartbeat-interval") == 0)
-                STATE(each, TIMER_DIFFERS);
+                ADD_FACT(each, TIMER_DIFFERS);
             values =
                 gather_join(on, values, "; ",
                             TEXT("--%s is %s there, and %s elsewhere", setting->name, setting->value, usual));
         }
-        if (values != NULL) STATE(each, SETTING_VALUES, .text = values);
+        if (values != NULL) ADD_FACT(each, SETTING_VALUES, .text = values);
     }
 
     /* Tests and throwaway clusters do without syncs on all members. On only some, it is a leftover. */
     if ((size_t)__builtin_popcountll(facts_having(on->facts, F_SYNCS_OFF)) >= on->model->voters_up) return;
     EACH_MEMBER (each, on)
-        if (HAS(each, SYNCS_OFF)) STATE(each, SYNCS_OFF, .degree = 1);
+        if (HAS(each, SYNCS_OFF)) ADD_FACT(each, SYNCS_OFF, .degree = 1);
 }

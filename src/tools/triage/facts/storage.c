@@ -70,18 +70,18 @@ static void gather_speed(const struct gathering *on)
     EACH_MEMBER (each, on)
         if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
 
-    if (member->fsync > 1) STATE(on, SYNC_TOO_SLOW); /* votes miss the default election timeout */
+    if (member->fsync > 1) ADD_FACT(on, SYNC_TOO_SLOW); /* votes miss the default election timeout */
     if (member->fsync_typical > MODEL_FSYNC_SLOW) {
         if (!(member->fsync_typical < SLOWER_THAN_OTHERS * quickest))
-            STATE(on, DISK_SLOW, .value = member->fsync_typical,
-                  .text = isnan(quickest) ? NULL : TEXT("%s", units_seconds(quickest).text));
+            ADD_FACT(on, DISK_SLOW, .value = member->fsync_typical,
+                     .text = isnan(quickest) ? NULL : TEXT("%s", units_seconds(quickest).text));
     } else if (gather_has_symptoms(on) && member->fsync > WRITE_VERY_SLOW && stall < member->fsync / 4 &&
                (on->report != NULL || !HAS(on, STATUS_SLOW))) {
-        STATE(on, DISK_STUMBLES, .value = member->fsync, .text = typical);
+        ADD_FACT(on, DISK_STUMBLES, .value = member->fsync, .text = typical);
     } else if (commit > WRITE_VERY_SLOW) {
-        STATE(on, DATABASE_SLOW, .value = commit, .text = typical);
+        ADD_FACT(on, DATABASE_SLOW, .value = commit, .text = typical);
     } else if (member->fsync < WRITE_VERY_SLOW / 2 && !isnan(member->fsync_typical)) {
-        STATE(on, DISK_QUICK, .value = member->fsync_typical);
+        ADD_FACT(on, DISK_QUICK, .value = member->fsync_typical);
     }
 }
 
@@ -95,13 +95,13 @@ static void gather_room(const struct gathering *on)
                                     : NAN;
     uint64_t inodes = report == NULL || report->inodes_total == 0 ? UINT64_MAX : report->inodes_available;
     if (space < SPACE_LOW)
-        STATE(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
+        ADD_FACT(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
     else if (inodes < INODES_LAST || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
-        STATE(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
+        ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
     /* The first releases tell only the fuller of a member's two disks. */
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
     if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
-        STATE(on, NO_ROOM_FOR_COPY, .value = space, .text = TEXT("%s", LABEL(on->member)));
+        ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = TEXT("%s", LABEL(on->member)));
 }
 
 static const char *logged_error(const struct gathering *on, enum sign sign)
@@ -115,22 +115,22 @@ void gather_disk(const struct gathering *on)
     const struct model_member *member = on->member;
     const struct scrape *now = on->now;
     double waited = member->disk_hangs ? model_log_wait(member) : seconds_without_sync(on);
-    if (waited >= WITHOUT_SYNC) STATE(on, DISK_HANGS, .value = waited, .age = waited);
+    if (waited >= WITHOUT_SYNC) ADD_FACT(on, DISK_HANGS, .value = waited, .age = waited);
     gather_room(on);
     if (now == NULL) return;
     if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
     /* cetcd members serve while they defragment, so it matters only if their clients suffer. */
     if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
         (!member->is_up || HAS(on, SLOW)))
-        STATE(on, DEFRAGMENTS);
+        ADD_FACT(on, DEFRAGMENTS);
     if (now->ship_failing == 1 || now->ship_waiting > SHIP_WAIT_MAX)
-        STATE(on, UNSHIPPED, .value = now->ship_waiting, .degree = now->unshipped_removed > 0);
-    if (now->ship_failing == 1) STATE(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
-    if (now->ship_trial_failed == 1) STATE(on, COPY_FAILED);
-    if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) STATE(on, COPY_UNPROVED);
+        ADD_FACT(on, UNSHIPPED, .value = now->ship_waiting, .degree = now->unshipped_removed > 0);
+    if (now->ship_failing == 1) ADD_FACT(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
+    if (now->ship_trial_failed == 1) ADD_FACT(on, COPY_FAILED);
+    if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) ADD_FACT(on, COPY_UNPROVED);
     if (now->archive_gaps > 0 && (double)on->model->wall / 1e9 - now->archive_since <= ARCHIVE_GAP_NEWS)
-        STATE(on, ARCHIVE_GAP,
-              .text = TEXT("%s", units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text));
+        ADD_FACT(on, ARCHIVE_GAP,
+                 .text = TEXT("%s", units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text));
 }
 
 static void gather_all_disks(const struct gathering *on)
@@ -146,7 +146,7 @@ static void gather_all_disks(const struct gathering *on)
         worst = fmax(worst, time);
         times = gather_join(on, times, ", ", TEXT("%s at %s", units_seconds(time).text, LABEL(each->member)));
     }
-    if (known > 1) STATE(on, DISKS_SLOW, .value = worst, .text = times);
+    if (known > 1) ADD_FACT(on, DISKS_SLOW, .value = worst, .text = times);
 }
 
 /* ---- Alarms and hashes ---- */
@@ -192,14 +192,14 @@ static void gather_hashes(const struct gathering *on)
                                                                member->hash.hash, member->hash.revision)));
         differ |= answers[MODEL_NO] > 0;
         if (2 * answers[MODEL_NO] > listed) odd = outvoted++ == 0 ? each : NULL;
-        if (listed > 1 && answers[MODEL_YES] == listed) STATE(on, HASHES_AGREE);
+        if (listed > 1 && answers[MODEL_YES] == listed) ADD_FACT(on, HASHES_AGREE);
     }
 
-    if (differ) STATE(on, HASHES, .text = hashes);
+    if (differ) ADD_FACT(on, HASHES, .text = hashes);
     if (corrupt != NULL)
-        STATE(corrupt, CORRUPT, .others = UINT64_MAX);
+        ADD_FACT(corrupt, CORRUPT, .others = UINT64_MAX);
     else if (differ && !is_split) /* the sides of a split brain always differ */
-        STATE(odd != NULL ? odd : on, HASH_ODD);
+        ADD_FACT(odd != NULL ? odd : on, HASH_ODD);
 }
 
 /* ---- Space ---- */
@@ -219,33 +219,33 @@ static double free_part(const struct model_member *member)
 /* The number of revisions that can still be read; NAN: unknown. */
 static double history_of(const struct gathering *on)
 {
-    double kept = NAN;
+    double history = NAN;
     EACH_MEMBER (each, on)
         if (each->member->is_up && each->now != NULL)
-            kept = fmin(kept, (double)each->member->revision - fmax(0, each->now->compact_revision));
-    return kept;
+            history = fmin(history, (double)each->member->revision - fmax(0, each->now->compact_revision));
+    return history;
 }
 
 /* Whether a compaction would free enough space. cetcd members report the size of their history. For etcd it is
  * estimated: before the first compaction, each key has used one revision, and the other revisions are history. */
-static bool compaction_frees(const struct model *model, double kept, double in_use, double room)
+static bool compaction_frees(const struct model *model, double history, double in_use, double room)
 {
     const struct usage *usage = &model->usage.total;
     double size = (double)usage_size(usage);
-    if (!(kept > 0)) return false;
+    if (!(history > 0)) return false;
     if (size > 0)
         return usage->history_bytes > usage->bytes / 10 && in_use * (double)usage->bytes / size < room;
-    return kept < (double)model->revision
-               ? kept > model->keys
-               : (kept - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
+    return history < (double)model->revision
+               ? history > model->keys
+               : (history - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
 }
 
 /* States what could bring the member below the share `goal` of its quota. */
-static void gather_ways_out(const struct gathering *on, double goal)
+static void gather_remedies(const struct gathering *on, double goal)
 {
     const struct model *model = on->model;
     const struct model_member *member = on->member;
-    double kept = history_of(on), room = goal * quota_of(member),
+    double history = history_of(on), room = goal * quota_of(member),
            in_use = (1 - free_part(member)) * (double)member->db_size;
     double size = (double)usage_size(&model->usage.total), others = NAN;
 
@@ -254,25 +254,27 @@ static void gather_ways_out(const struct gathering *on, double goal)
         if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
         others = fmax(others, (double)other->db_size);
         if ((double)member->db_size < goal * quota_of(other) && quota_of(other) > 1.1 * quota_of(member))
-            STATE(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
-        if (each->now != NULL && each->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
+            ADD_FACT(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
+        if (each->now != NULL && each->now->removals > 0 && history > 0 && size == 0)
+            ADD_FACT(on, KEYS_DELETED);
     }
 
-    if (on->now != NULL && on->now->removals > 0 && kept > 0 && size == 0) STATE(on, KEYS_DELETED);
+    if (on->now != NULL && on->now->removals > 0 && history > 0 && size == 0) ADD_FACT(on, KEYS_DELETED);
     if ((double)member->db_size > 1.5 * others + MIB)
-        STATE(on, GROWS_ALONE, .value = (double)member->db_size,
-              .text = TEXT("%s", units_bytes(others).text));
+        ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size,
+                 .text = TEXT("%s", units_bytes(others).text));
     if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
         scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
-        STATE(on, SNAPSHOT_OPEN);
+        ADD_FACT(on, SNAPSHOT_OPEN);
 
-    if (in_use < room && free_part(member) >= FREE_WORTH) STATE(on, PAGES_FREE, .value = free_part(member));
-    if (compaction_frees(model, kept, in_use, room))
-        STATE(on, HISTORY_FILLS, .value = kept, .text = TEXT("%s", units_count(model->keys).text));
+    if (in_use < room && free_part(member) >= FREE_WORTH)
+        ADD_FACT(on, PAGES_FREE, .value = free_part(member));
+    if (compaction_frees(model, history, in_use, room))
+        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = TEXT("%s", units_count(model->keys).text));
     /* Pages that a compaction has freed count as free only after the next write, and that may be refused. */
-    else if (size > 0 ? size < room / 2 : kept < 1 && free_part(member) >= FREE_SOME)
-        STATE(on, PAGES_MAYBE_FREE);
-    if (kept == 0) STATE(on, HISTORY_SHORT);
+    else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
+        ADD_FACT(on, PAGES_MAYBE_FREE);
+    if (history == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 
 static void gather_largest(const struct gathering *on)
@@ -285,13 +287,13 @@ static void gather_largest(const struct gathering *on)
     const struct model_share *share = is_one_key ? &usage->key : &usage->prefixes[0];
     char text[TRAFFIC_KEY_MAX + 1];
     if (total > 0)
-        STATE(on, LARGEST, .value = (double)usage_size(&share->usage) / total,
-              .text = TEXT("%s%s: %s now, %s of history", is_one_key ? "the key " : "", share->name,
-                           units_bytes((double)share->usage.bytes).text,
-                           units_bytes((double)share->usage.history_bytes).text));
+        ADD_FACT(on, LARGEST, .value = (double)usage_size(&share->usage) / total,
+                 .text = TEXT("%s%s: %s now, %s of history", is_one_key ? "the key " : "", share->name,
+                              units_bytes((double)share->usage.bytes).text,
+                              units_bytes((double)share->usage.history_bytes).text));
     if (prefix != NULL)
-        STATE(on, MOST_WRITTEN, .value = prefix->bytes / traffic->bytes,
-              .text = traffic_row_text(prefix, text));
+        ADD_FACT(on, MOST_WRITTEN, .value = prefix->bytes / traffic->bytes,
+                 .text = traffic_row_text(prefix, text));
 }
 
 /* Gathers the facts about the quota. `on` is the member that has used most of it. */
@@ -301,7 +303,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     const struct model_member *member = on->member;
     const char *sizes = TEXT("%s of %s, %s of it free pages", units_bytes((double)member->db_size).text,
                              units_bytes(quota_of(member)).text, units_percent(free_part(member)).text);
-    double used = member->quota_used, kept = history_of(on);
+    double used = member->quota_used, history = history_of(on);
     double with_room =
         fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member))); /* one request must still fit */
     int64_t left = model_quota_full_in(member);
@@ -310,33 +312,34 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     if (is_refusing && used < with_room) {
         /* `alarm disarm` would also lift a CORRUPT alarm, so do not suggest it then. */
         if (alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT) == NULL)
-            STATE(on, ALARM_LEFT, .value = used, .text = TEXT("%s", LABEL(member)));
+            ADD_FACT(on, ALARM_LEFT, .value = used, .text = TEXT("%s", LABEL(member)));
     } else if (is_refusing) {
-        STATE(on, QUOTA_FULL, .value = used, .text = sizes);
-        gather_ways_out(on, with_room);
+        ADD_FACT(on, QUOTA_FULL, .value = used, .text = sizes);
+        gather_remedies(on, with_room);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
-        STATE(on, QUOTA_HIGH, .value = used, .text = sizes,
-              .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR),
-              .client = is_soon ? gather_heaviest(on, MEASURE_IN) : (struct fact_client){0});
+        ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
+                 .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR),
+                 .client = is_soon ? gather_heaviest(on, MEASURE_IN) : (struct fact_client){0});
         if (is_soon)
-            STATE(on, FILLS, .value = (double)left / 1e9,
-                  .text = TEXT("%s", units_bytes(member->growth * 60).text));
+            ADD_FACT(on, FILLS, .value = (double)left / 1e9,
+                     .text = TEXT("%s", units_bytes(member->growth * 60).text));
         /* While the database grows, a step helps only if it frees a good part of the database. */
-        gather_ways_out(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
-    } else if (kept > HISTORY_LONG && kept >= 10 * model->keys &&
+        gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
+    } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
                used * (1 - free_part(member)) >= HISTORY_LARGE) {
-        STATE(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
-              .text = TEXT("%s revisions of %s keys", units_count(kept).text, units_count(model->keys).text));
+        ADD_FACT(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
+                 .text = TEXT("%s revisions of %s keys", units_count(history).text,
+                              units_count(model->keys).text));
     }
 
     if (left != 0 || on->now == NULL) return;
     /* A writer may pause for longer than the first look takes, so the average since the start counts, too. */
     double fast = (quota_of(member) - (double)member->db_size) / FULL_SOON;
     if (on->now->db_size > on->first->db_size && RATE(on, db_size) > fast)
-        STATE(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
     else if (!is_refusing && on->now->puts > 0 &&
              (double)member->db_size / model_uptime(model, member) > fast)
-        STATE(on, AWAIT_GROWTH, .value = PATIENCE_LOAD);
+        ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_LOAD);
 }
 
 static void gather_space(const struct gathering *on)
@@ -360,17 +363,17 @@ static void gather_space(const struct gathering *on)
     }
 
     bool is_refusing = is_over || alarm_of(on, ETCDSERVERPB__ALARM_TYPE__NOSPACE) != NULL;
-    if (is_refusing || on->model->alarm_count > 0) STATE(on, ALARMED);
-    if (misses_one && answering != NULL) STATE(on, DEFRAG_ENDPOINTS, .text = answering);
+    if (is_refusing || on->model->alarm_count > 0) ADD_FACT(on, ALARMED);
+    if (misses_one && answering != NULL) ADD_FACT(on, DEFRAG_ENDPOINTS, .text = answering);
     if (emptiest != NULL)
-        STATE(on, FRAGMENTED, .value = (double)emptiest->member->db_size,
-              .text = TEXT("%s", units_bytes((double)emptiest->member->db_in_use).text));
+        ADD_FACT(on, FRAGMENTED, .value = (double)emptiest->member->db_size,
+                 .text = TEXT("%s", units_bytes((double)emptiest->member->db_in_use).text));
 
     gather_largest(on);
     if (fullest != NULL)
         gather_quota(fullest, is_refusing);
     else if (is_refusing)
-        STATE(on, QUOTA_FULL, .value = NAN, .text = "it does not tell its quota");
+        ADD_FACT(on, QUOTA_FULL, .value = NAN, .text = "it does not tell its quota");
 }
 
 /* ---- Backups ---- */
@@ -390,11 +393,11 @@ static void gather_backups(const struct gathering *on)
         if (each->now->backup_failed == 1) at = each;
     }
     bool is_late = is_known && now - (newest > 0 ? newest : since) > 2 * interval;
-    if (at != on) STATE(at, BACKUP_FAILS, .text = logged_error(at, SIGN_BACKUP_FAILS));
+    if (at != on) ADD_FACT(at, BACKUP_FAILS, .text = logged_error(at, SIGN_BACKUP_FAILS));
     if (is_late || at != on)
-        STATE(at, BACKUP_LATE, .value = interval, .degree = is_late || newest == 0 ? 0 : -1,
-              .text = newest > 0 ? TEXT("the newest backup is %s old", gather_age(on, now - newest))
-                                 : "there is no backup");
+        ADD_FACT(at, BACKUP_LATE, .value = interval, .degree = is_late || newest == 0 ? 0 : -1,
+                 .text = newest > 0 ? TEXT("the newest backup is %s old", gather_age(on, now - newest))
+                                    : "there is no backup");
 }
 
 /* Reports archives that lag or fail. Members without a leader have nothing to archive, and the problem is mild while
@@ -409,12 +412,12 @@ static void gather_archives(const struct gathering *on)
         bool is_broken = now->archive_failing == 1 || now->archive_trial_failed == 1;
         least_lag = fmin(least_lag, is_broken && now->archive_since == 0 ? INFINITY : now->archive_lag);
         least_age = fmin(least_age, isnan(now->restorable_age) ? now->archive_lag : now->restorable_age);
-        if (is_broken) STATE(each, ARCHIVE_FAILS, .text = logged_error(each, SIGN_ARCHIVE_FAILS));
+        if (is_broken) ADD_FACT(each, ARCHIVE_FAILS, .text = logged_error(each, SIGN_ARCHIVE_FAILS));
         if (is_broken || now->archive_lag > ARCHIVE_LAG_MAX) late |= facts_bit(each->subject);
     }
     EACH_MEMBER (each, on)
         if ((late & facts_bit(each->subject)) != 0)
-            STATE(each, ARCHIVE_LATE, .value = least_age, .degree = least_lag > ARCHIVE_LAG_MAX ? 0 : -1);
+            ADD_FACT(each, ARCHIVE_LATE, .value = least_age, .degree = least_lag > ARCHIVE_LAG_MAX ? 0 : -1);
 }
 
 void gather_data(const struct gathering *on)

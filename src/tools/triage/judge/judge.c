@@ -15,16 +15,16 @@
     (LAYER(ELECTIONS) | LAYER(LAG) | LAYER(VICTIMS) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS) |          \
      LAYER(PAST) | LAYER(PROBE) | LAYER(HINT))
 
-struct trial {
+struct judge_state {
     const struct facts *facts;
     const struct model_verdict *verdict;
-    struct reading *readings;
+    struct match *matches;
     size_t count;
 };
 
-static enum layer layer_of(const struct reading *reading)
+static enum layer layer_of(const struct match *match)
 {
-    return fact_type(reading->lead->kind)->layer;
+    return fact_type(match->lead->kind)->layer;
 }
 
 static size_t count_needs(const struct row *row)
@@ -51,7 +51,7 @@ static bool is_likelier(const struct row *a, const struct row *b)
     return count_needs(a) != count_needs(b) ? count_needs(a) > count_needs(b) : strcmp(a->code, b->code) < 0;
 }
 
-const struct row *judge_read(const struct facts *facts, const struct fact *lead)
+const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
 {
     const struct row *best = NULL;
     for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++)
@@ -61,30 +61,29 @@ const struct row *judge_read(const struct facts *facts, const struct fact *lead)
     return best;
 }
 
-static struct reading *reading_of(struct trial *trial, const struct fact *lead)
+static struct match *match_of(struct judge_state *state, const struct fact *lead)
 {
-    for (size_t i = 0; i < trial->count; i++)
-        if (trial->readings[i].lead == lead) return &trial->readings[i];
+    for (size_t i = 0; i < state->count; i++)
+        if (state->matches[i].lead == lead) return &state->matches[i];
 
-    const struct reading added = {.subject = lead->subject,
-                                  .lead = lead,
-                                  .subjects = facts_bit(lead->subject)};
-    ARRAY_ADD(trial->readings, trial->count, added);
-    return &trial->readings[trial->count - 1];
+    const struct match added = {.subject = lead->subject, .lead = lead, .subjects = facts_bit(lead->subject)};
+    ARRAY_ADD(state->matches, state->count, added);
+    return &state->matches[state->count - 1];
 }
 
-static void try_row(struct trial *trial, const struct row *row, size_t subject)
+static void try_row(struct judge_state *state, const struct row *row, size_t subject)
 {
-    const struct fact *lead = facts_own(trial->facts, subject, row->needs[0]);
-    if (lead == NULL || !applies(trial->facts, row, subject)) return;
-    struct reading *reading = reading_of(trial, lead);
-    if (is_likelier(row, reading->row)) {
-        const struct row *beaten = reading->row;
-        reading->row = row;
+    const struct fact *lead = facts_own(state->facts, subject, row->needs[0]);
+    if (lead == NULL || !applies(state->facts, row, subject)) return;
+    struct match *match = match_of(state, lead);
+    if (is_likelier(row, match->row)) {
+        const struct row *beaten = match->row;
+        match->row = row;
         row = beaten;
     }
-    if (row != NULL && count_needs(row) > 1 && (row->traits & GUESS) == 0 && is_likelier(row, reading->rival))
-        reading->rival = row;
+    if (row != NULL && count_needs(row) > 1 && (row->traits & GUESS) == 0 &&
+        is_likelier(row, match->runner_up))
+        match->runner_up = row;
 }
 
 /* Whether the subject is a member that clients would use, and that does not serve us. */
@@ -94,39 +93,39 @@ static bool is_absent(const struct facts *facts, size_t subject)
     return (expected & facts_bit(subject) & (~HAVING(ANSWERS) | HAVING(ISOLATED))) != 0;
 }
 
-static void complete(const struct facts *facts, struct reading *reading)
+static void complete(const struct facts *facts, struct match *match)
 {
-    const struct row *row = reading->row;
-    int severity = (int)row->severity + reading->lead->degree;
-    reading->key = facts_get(facts, reading->subject, row->needs[count_needs(row) - 1]);
-    reading->severity = severity < 0             ? MODEL_NOTE
-                        : severity > MODEL_ALERT ? MODEL_ALERT
-                                                 : (enum model_severity)severity;
-    reading->hurts = (SYMPTOMS >> layer_of(reading) & 1) != 0 || reading->lead->kind == F_NO_LEADER ||
-                     ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, reading->subject));
+    const struct row *row = match->row;
+    int severity = (int)row->severity + match->lead->degree;
+    match->key = facts_get(facts, match->subject, row->needs[count_needs(row) - 1]);
+    match->severity = severity < 0             ? MODEL_NOTE
+                      : severity > MODEL_ALERT ? MODEL_ALERT
+                                               : (enum model_severity)severity;
+    match->hurts = (SYMPTOMS >> layer_of(match) & 1) != 0 || match->lead->kind == F_NO_LEADER ||
+                   ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, match->subject));
     for (size_t i = 0; i < ROW_SHOWS_MAX && row->shows[i] != F_NONE; i++) {
-        uint64_t where = reading->subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(reading->subject);
-        reading->is_confirmed |= (fact_type(row->shows[i])->traits & CONFIRMS) != 0 &&
-                                 (facts_having(facts, row->shows[i]) & where) != 0;
+        uint64_t where = match->subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(match->subject);
+        match->is_confirmed |= (fact_type(row->shows[i])->traits & CONFIRMS) != 0 &&
+                               (facts_having(facts, row->shows[i]) & where) != 0;
     }
 }
 
 /* ---- Linking causes to effects ---- */
 
 /* Whether any member's fault may affect all clients. A follower's does not, while the others form a quorum. */
-static bool is_shaky(const struct trial *trial)
+static bool is_shaky(const struct judge_state *state)
 {
-    const struct facts *facts = trial->facts;
+    const struct facts *facts = state->facts;
     uint64_t faulty = 0;
-    for (const struct reading *reading = trial->readings; reading < trial->readings + trial->count; reading++)
-        if ((reading->row->explains & LAYER(WAITS)) != 0 && layer_of(reading) < LAYER_SPACE)
-            faulty |= facts_bit(reading->subject);
+    for (const struct match *match = state->matches; match < state->matches + state->count; match++)
+        if ((match->row->explains & LAYER(WAITS)) != 0 && layer_of(match) < LAYER_SPACE)
+            faulty |= facts_bit(match->subject);
     return !HOLDS(HAS_LEADER) || HOLDS(ELECTED) ||
            2 * __builtin_popcountll(faulty & HAVING(VOTER)) >= __builtin_popcountll(HAVING(VOTER));
 }
 
 /* Whether calls are refused for a specific reason that the load in `cause` cannot explain. */
-static bool is_unrelated(const struct reading *cause, const struct reading *effect)
+static bool is_unrelated(const struct match *cause, const struct match *effect)
 {
     enum sign sign = effect->key->sign;
     return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) &&
@@ -134,8 +133,7 @@ static bool is_unrelated(const struct reading *cause, const struct reading *effe
            sign != cause->row->provokes;
 }
 
-static bool explains(const struct judge_roles *roles, const struct reading *cause,
-                     const struct reading *effect)
+static bool explains(const struct judge_roles *roles, const struct match *cause, const struct match *effect)
 {
     unsigned layer = 1U << layer_of(effect);
     uint64_t here = facts_bit(cause->subject), there = facts_bit(effect->subject);
@@ -161,22 +159,22 @@ bool judge_explains(const struct judge_roles *roles, const struct row *row, cons
 {
     return explains(
         roles,
-        &(struct reading){.row = row, .subject = cause->subject, .lead = cause, .severity = MODEL_WARNING},
-        &(struct reading){.subject = effect->subject, .lead = effect, .key = effect});
+        &(struct match){.row = row, .subject = cause->subject, .lead = cause, .severity = MODEL_WARNING},
+        &(struct match){.subject = effect->subject, .lead = effect, .key = effect});
 }
 
 static int compare_depths(const void *first, const void *second)
 {
-    const struct reading *a = first, *b = second;
+    const struct match *a = first, *b = second;
     if (layer_of(a) != layer_of(b)) return layer_of(a) > layer_of(b) ? -1 : 1;
     return a->lead->kind != b->lead->kind ? (int)a->lead->kind - (int)b->lead->kind
                                           : (int)a->subject - (int)b->subject;
 }
 
-static void note_symptom(struct reading *cause, const struct fact *symptom)
+static void note_symptom(struct match *cause, const struct fact *symptom)
 {
     if (symptom == NULL || fact_type(symptom->kind)->sentence[0] == 0) return;
-    for (size_t i = 0; i < READING_SYMPTOMS_MAX; i++) {
+    for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) {
         if (cause->symptoms[i] == symptom) return;
         if (cause->symptoms[i] != NULL) continue;
         cause->symptoms[i] = symptom;
@@ -185,20 +183,20 @@ static void note_symptom(struct reading *cause, const struct fact *symptom)
 }
 
 /* Marks the matches that others explain. It goes from symptoms to root causes, so `hurts` passes up each chain. */
-static void explain(struct trial *trial)
+static void explain(struct judge_state *state)
 {
-    struct reading *end = trial->readings + trial->count;
-    if (trial->count > 1) qsort(trial->readings, trial->count, sizeof(trial->readings[0]), compare_depths);
-    const struct judge_roles roles = {facts_having(trial->facts, F_LEADER),
-                                      facts_having(trial->facts, F_LEARNER), is_shaky(trial)};
-    for (struct reading *effect = trial->readings; effect < end; effect++)
-        for (struct reading *cause = effect + 1; cause < end; cause++) {
+    struct match *end = state->matches + state->count;
+    if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_depths);
+    const struct judge_roles roles = {facts_having(state->facts, F_LEADER),
+                                      facts_having(state->facts, F_LEARNER), is_shaky(state)};
+    for (struct match *effect = state->matches; effect < end; effect++)
+        for (struct match *cause = effect + 1; cause < end; cause++) {
             if (!explains(&roles, cause, effect)) continue;
             effect->is_explained = true;
             cause->hurts |= effect->hurts;
             /* A note that explains a warning becomes a warning, or the problem would be hidden. */
             if (effect->severity > MODEL_NOTE && cause->severity == MODEL_NOTE &&
-                (facts_having(trial->facts, F_LEARNER) & facts_bit(effect->subject)) == 0)
+                (facts_having(state->facts, F_LEARNER) & facts_bit(effect->subject)) == 0)
                 cause->severity = MODEL_WARNING;
             if (effect->severity > MODEL_NOTE && layer_of(effect) < LAYER_PAST)
                 note_symptom(cause, effect->lead);
@@ -207,36 +205,35 @@ static void explain(struct trial *trial)
 
 /* ---- Ranking the findings ---- */
 
-static void weigh(const struct trial *trial, struct reading *reading)
+static void weigh(const struct judge_state *state, struct match *match)
 {
-    const struct model_verdict *verdict = trial->verdict;
-    reading->hurts |=
-        verdict->health == MODEL_UNKNOWN && reading->severity == MODEL_ALERT && reading->row->brief != NULL;
-    reading->hurts |=
-        verdict->writes == MODEL_NO && (reading->row->explains & LAYER(FAILS)) != 0 &&
-        (reading->severity == MODEL_ALERT || (fact_type(reading->lead->kind)->traits & UNSOUND) != 0);
-    if (!reading->hurts) return;
-    bool is_last_straw = verdict->spare == 0 && is_absent(trial->facts, reading->subject);
-    reading->severity = verdict->writes != MODEL_YES || is_last_straw || reading->severity == MODEL_ALERT
-                            ? MODEL_ALERT
-                            : MODEL_WARNING;
+    const struct model_verdict *verdict = state->verdict;
+    match->hurts |=
+        verdict->health == MODEL_UNKNOWN && match->severity == MODEL_ALERT && match->row->brief != NULL;
+    match->hurts |= verdict->writes == MODEL_NO && (match->row->explains & LAYER(FAILS)) != 0 &&
+                    (match->severity == MODEL_ALERT || (fact_type(match->lead->kind)->traits & UNSOUND) != 0);
+    if (!match->hurts) return;
+    bool leaves_no_spare = verdict->spare == 0 && is_absent(state->facts, match->subject);
+    match->severity = verdict->writes != MODEL_YES || leaves_no_spare || match->severity == MODEL_ALERT
+                          ? MODEL_ALERT
+                          : MODEL_WARNING;
 }
 
 /* A finding about the cluster never ranks as a guess: a missing leader is certain even if the reason is not. */
-static bool is_guess(const struct reading *reading)
+static bool is_guess(const struct match *match)
 {
-    return (reading->row->traits & GUESS) != 0 && reading->subject != FACTS_CLUSTER;
+    return (match->row->traits & GUESS) != 0 && match->subject != FACTS_CLUSTER;
 }
 
 /* However grave a guess is, it does not get ahead of a proved cause that clients feel. */
-static double urgency_of(const struct reading *reading)
+static double urgency_of(const struct match *match)
 {
-    return is_guess(reading) && reading->hurts ? MODEL_WARNING : reading->severity;
+    return is_guess(match) && match->hurts ? MODEL_WARNING : match->severity;
 }
 
 static int compare_ranks(const void *first, const void *second)
 {
-    const struct reading *a = first, *b = second;
+    const struct match *a = first, *b = second;
     const double keys[][2] = {
         {a->is_explained, b->is_explained},
         {-urgency_of(a), -urgency_of(b)},
@@ -255,50 +252,48 @@ static int compare_ranks(const void *first, const void *second)
     return 0;
 }
 
-static bool are_alike(const struct reading *a, const struct reading *b)
+static bool are_alike(const struct match *a, const struct match *b)
 {
     return a->row == b->row && (a->row->traits & APART) == 0 && a->key->sign == b->key->sign &&
            a->subject != FACTS_CLUSTER && b->subject != FACTS_CLUSTER &&
            strcmp(a->lead->client.id, b->lead->client.id) == 0;
 }
 
-static void write_findings(struct trial *trial, struct judgement *judgement)
+static void write_findings(struct judge_state *state, struct judgement *judgement)
 {
-    struct reading *end = trial->readings + trial->count;
-    for (struct reading *reading = trial->readings; reading < end; reading++) weigh(trial, reading);
-    if (trial->count > 1) qsort(trial->readings, trial->count, sizeof(trial->readings[0]), compare_ranks);
-    for (struct reading *reading = trial->readings;
-         reading < end && judgement->finding_count < MODEL_FINDINGS_MAX; reading++) {
-        if (reading->is_explained) continue;
-        for (struct reading *other = reading + 1; other < end; other++) {
-            if (other->is_explained || !are_alike(reading, other)) continue;
-            reading->subjects |= other->subjects;
+    struct match *end = state->matches + state->count;
+    for (struct match *match = state->matches; match < end; match++) weigh(state, match);
+    if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_ranks);
+    for (struct match *match = state->matches; match < end && judgement->finding_count < MODEL_FINDINGS_MAX;
+         match++) {
+        if (match->is_explained) continue;
+        for (struct match *other = match + 1; other < end; other++) {
+            if (other->is_explained || !are_alike(match, other)) continue;
+            match->subjects |= other->subjects;
             other->is_explained = true;
         }
-        wording_write(trial->facts, trial->verdict, reading,
-                      &judgement->findings[judgement->finding_count++]);
+        wording_write(state->facts, state->verdict, match, &judgement->findings[judgement->finding_count++]);
     }
 }
 
 /* ---- The final judgement ---- */
 
 /* Whether any warning is the cluster's fault. A missing login of this tool is not. */
-static bool blames_cluster(const struct trial *trial)
+static bool blames_cluster(const struct judge_state *state)
 {
-    for (const struct reading *reading = trial->readings; reading < trial->readings + trial->count; reading++)
-        if (!reading->is_explained && reading->severity > MODEL_NOTE &&
-            reading->row->needs[0] != F_LOGIN_NEEDED)
+    for (const struct match *match = state->matches; match < state->matches + state->count; match++)
+        if (!match->is_explained && match->severity > MODEL_NOTE && match->row->needs[0] != F_LOGIN_NEEDED)
             return true;
     return false;
 }
 
-static void conclude(const struct trial *trial, struct judgement *judgement)
+static void conclude(const struct judge_state *state, struct judgement *judgement)
 {
-    const struct facts *facts = trial->facts;
+    const struct facts *facts = state->facts;
     struct model_verdict *verdict = &judgement->verdict;
     const struct model_finding *first = judgement->finding_count > 0 ? &judgement->findings[0] : NULL;
     if (verdict->health == MODEL_HEALTHY && first != NULL && first->severity > MODEL_NOTE)
-        verdict->health = blames_cluster(trial) ? MODEL_DEGRADED : MODEL_UNKNOWN;
+        verdict->health = blames_cluster(state) ? MODEL_DEGRADED : MODEL_UNKNOWN;
     if (verdict->health == MODEL_UNKNOWN)
         verdict->why = first == NULL ? "asking" : first->brief != NULL ? first->brief : "nothing answers";
     judgement->is_decided = first != NULL && first->hurts && !first->is_guess && HAVING(AWAIT_ANSWER) == 0 &&
@@ -315,20 +310,20 @@ static void conclude(const struct trial *trial, struct judgement *judgement)
 
 void judge(struct facts *facts, struct judgement *judgement)
 {
-    struct trial trial = {.facts = facts, .verdict = &judgement->verdict};
+    struct judge_state state = {.facts = facts, .verdict = &judgement->verdict};
     judgement->verdict = verdict_of(facts);
     judgement->finding_count = judgement->patience = 0;
     judgement->awaited[0] = 0;
     for (size_t i = 0; i < catalogue_size(); i++) {
         const struct row *row = catalogue_row(i);
-        try_row(&trial, row, FACTS_CLUSTER);
+        try_row(&state, row, FACTS_CLUSTER);
         for (uint64_t left = facts_having(facts, row->needs[0]); left != 0; left &= left - 1)
-            try_row(&trial, row, (size_t)__builtin_ctzll(left));
+            try_row(&state, row, (size_t)__builtin_ctzll(left));
     }
-    for (size_t i = 0; i < trial.count; i++) complete(facts, &trial.readings[i]);
-    explain(&trial);
-    write_findings(&trial, judgement);
-    conclude(&trial, judgement);
+    for (size_t i = 0; i < state.count; i++) complete(facts, &state.matches[i]);
+    explain(&state);
+    write_findings(&state, judgement);
+    conclude(&state, judgement);
     judgement->broken = invariants_enforce(facts, judgement);
-    free(trial.readings);
+    free(state.matches);
 }

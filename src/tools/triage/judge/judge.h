@@ -37,7 +37,7 @@ struct judge_roles {
 };
 
 /* Returns the likeliest row of the catalogue for a fact, which must not be mere context. */
-const struct row *judge_read(const struct facts *facts, const struct fact *lead)
+const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
 /* Whether `cause`, read as this row, can have led to `effect`. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,

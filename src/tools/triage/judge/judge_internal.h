@@ -8,10 +8,10 @@
 #define HOLDS(name)  (facts_own(facts, FACTS_CLUSTER, F_##name) != NULL)
 #define HAVING(name) facts_having(facts, F_##name)
 
-enum { READING_SYMPTOMS_MAX = 2 };
+enum { MATCH_SYMPTOMS_MAX = 2 };
 
 /* A row of the catalogue that applies to a subject: a candidate for a finding. */
-struct reading {
+struct match {
     const struct row *row;
     size_t subject;
     const struct fact *lead, *key;
@@ -19,8 +19,8 @@ struct reading {
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
     const struct fact
-        *symptoms[READING_SYMPTOMS_MAX]; /* the facts that this match explains, last effect first; or NULL */
-    const struct row *rival;             /* the next likeliest row with evidence of its own, or NULL */
+        *symptoms[MATCH_SYMPTOMS_MAX]; /* the facts that this match explains, last effect first; or NULL */
+    const struct row *runner_up;       /* the next likeliest row with evidence of its own, or NULL */
 };
 
 /* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */
@@ -28,8 +28,8 @@ struct model_verdict verdict_of(struct facts *facts);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);
 
-void wording_write(const struct facts *facts, const struct model_verdict *verdict,
-                   const struct reading *reading, struct model_finding *finding);
+void wording_write(const struct facts *facts, const struct model_verdict *verdict, const struct match *match,
+                   struct model_finding *finding);
 
 /* Corrects a judgement that breaks an invariant. Returns the name of the first broken one, or NULL. */
 const char *invariants_enforce(const struct facts *facts, struct judgement *judgement);

@@ -27,47 +27,47 @@ static void show(struct model_finding *finding, const struct facts *facts, const
 }
 
 /* Adds as evidence the facts of this kind about the finding's members, or about any member for the cluster. */
-static void show_all(struct model_finding *finding, const struct facts *facts, const struct reading *reading,
+static void show_all(struct model_finding *finding, const struct facts *facts, const struct match *match,
                      enum fact_kind kind)
 {
     enum { SHOWN = 3 };
     uint64_t left = kind == F_NONE ? 0
                                    : facts_having(facts, kind) &
-                                         (reading->subject == FACTS_CLUSTER ? UINT64_MAX : reading->subjects);
-    if (kind != F_NONE) show(finding, facts, facts_get(facts, reading->subject, kind));
+                                         (match->subject == FACTS_CLUSTER ? UINT64_MAX : match->subjects);
+    if (kind != F_NONE) show(finding, facts, facts_get(facts, match->subject, kind));
     for (int i = 0; i < SHOWN && left != 0; i++, left &= left - 1)
         show(finding, facts, facts_own(facts, (size_t)__builtin_ctzll(left), kind));
 }
 
 /* A brief report shows only two lines of evidence, so the deciding fact and the clients' symptom come first. */
-static void write_evidence(const struct facts *facts, const struct reading *reading,
+static void write_evidence(const struct facts *facts, const struct match *match,
                            const struct fact_client *client, struct model_finding *finding)
 {
-    const struct row *row = reading->row;
+    const struct row *row = match->row;
     char line[sizeof(finding->evidence[0])];
-    show(finding, facts, reading->key);
-    if (reading->subject != FACTS_CLUSTER || finding->evidence_count > 0)
-        show(finding, facts, reading->symptoms[0]);
+    show(finding, facts, match->key);
+    if (match->subject != FACTS_CLUSTER || finding->evidence_count > 0)
+        show(finding, facts, match->symptoms[0]);
     if (client != NULL) {
         snprintf(line, sizeof(line), "client %s: %s%s%s", client->id, client->name,
                  client->requests[0] != 0 ? "; its requests: " : "", client->requests);
         add_evidence(finding, line);
     }
-    for (size_t i = 0; i < ROW_NEEDS_MAX; i++) show_all(finding, facts, reading, row->needs[i]);
-    for (size_t i = 0; i < ROW_SHOWS_MAX; i++) show_all(finding, facts, reading, row->shows[i]);
-    for (size_t i = 0; i < READING_SYMPTOMS_MAX; i++) show(finding, facts, reading->symptoms[i]);
-    if (reading->subject == FACTS_CLUSTER) return;
-    show(finding, facts, facts_own(facts, reading->subject, F_LOGS_NOTE));
-    show(finding, facts, facts_own(facts, reading->subject, F_LOGGED));
+    for (size_t i = 0; i < ROW_NEEDS_MAX; i++) show_all(finding, facts, match, row->needs[i]);
+    for (size_t i = 0; i < ROW_SHOWS_MAX; i++) show_all(finding, facts, match, row->shows[i]);
+    for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) show(finding, facts, match->symptoms[i]);
+    if (match->subject == FACTS_CLUSTER) return;
+    show(finding, facts, facts_own(facts, match->subject, F_LOGS_NOTE));
+    show(finding, facts, facts_own(facts, match->subject, F_LOGGED));
 }
 
-static const struct fact_client *client_of(const struct facts *facts, const struct reading *reading)
+static const struct fact_client *client_of(const struct facts *facts, const struct match *match)
 {
-    const struct row *row = reading->row;
+    const struct row *row = match->row;
     for (size_t i = 0; i < ROW_NEEDS_MAX + ROW_SHOWS_MAX && row->resource == CETCDPB__RESOURCE__CLIENTS;
          i++) {
         enum fact_kind kind = i < ROW_NEEDS_MAX ? row->needs[i] : row->shows[i - ROW_NEEDS_MAX];
-        const struct fact *fact = kind == F_NONE ? NULL : facts_get(facts, reading->subject, kind);
+        const struct fact *fact = kind == F_NONE ? NULL : facts_get(facts, match->subject, kind);
         if (fact != NULL && fact->client.name[0] != 0) return &fact->client;
     }
     return NULL;
@@ -169,30 +169,30 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     buf_deinit(&line);
 }
 
-void wording_write(const struct facts *facts, const struct model_verdict *verdict,
-                   const struct reading *reading, struct model_finding *finding)
+void wording_write(const struct facts *facts, const struct model_verdict *verdict, const struct match *match,
+                   struct model_finding *finding)
 {
-    const struct row *row = reading->row;
-    const struct fact_client *client = client_of(facts, reading);
+    const struct row *row = match->row;
+    const struct fact_client *client = client_of(facts, match);
     const struct phrase phrase = {facts,
-                                  reading->subject,
-                                  reading->subjects,
-                                  reading->key,
+                                  match->subject,
+                                  match->subjects,
+                                  match->key,
                                   client == NULL || client->id[0] == 0 ? NULL : client->id,
-                                  reading->lead};
-    Cetcdpb__Resource told = sign_entry(reading->key->sign)->resource;
-    bool is_one = __builtin_popcountll(reading->subjects) == 1;
+                                  match->lead};
+    Cetcdpb__Resource told = sign_entry(match->key->sign)->resource;
+    bool is_one = __builtin_popcountll(match->subjects) == 1;
 
     *finding =
         (struct model_finding){.code = row->code,
-                               .sign = reading->key->sign,
-                               .severity = reading->severity,
+                               .sign = match->key->sign,
+                               .severity = match->severity,
                                .resource = told != CETCDPB__RESOURCE__UNSPECIFIED ? told : row->resource,
-                               .member = is_one ? reading->subject + 1 : 0,
-                               .subject = is_one ? 0 : reading->key->sign,
-                               .hurts = reading->hurts,
+                               .member = is_one ? match->subject + 1 : 0,
+                               .subject = is_one ? 0 : match->key->sign,
+                               .hurts = match->hurts,
                                .is_guess = (row->traits & GUESS) != 0,
-                               .since = -(int64_t)(reading->lead->age * (double)SECOND),
+                               .since = -(int64_t)(match->lead->age * (double)SECOND),
                                .brief = row->brief,
                                .state = row->state};
     snprintf(finding->id, sizeof(finding->id), "%.*s", catalogue_id_size(row->code), row->code);
@@ -206,13 +206,13 @@ void wording_write(const struct facts *facts, const struct model_verdict *verdic
     phrase_write(finding->check, sizeof(finding->check), &phrase,
                  row->check != NULL ? row->check : "this finding disappears");
 
-    write_evidence(facts, reading, client, finding);
+    write_evidence(facts, match, client, finding);
     write_advice(&phrase, verdict, row, finding);
     write_command(&phrase, verdict, row->next, finding);
 
-    if (reading->rival != NULL && finding->evidence_count >= 2) {
+    if (match->runner_up != NULL && finding->evidence_count >= 2) {
         char line[MODEL_TEXT];
-        snprintf(line, sizeof(line), "the facts also fit %s, which is less likely", reading->rival->code);
+        snprintf(line, sizeof(line), "the facts also fit %s, which is less likely", match->runner_up->code);
         add_evidence(finding, line);
     }
 }

@@ -12,7 +12,7 @@ static void add_gap(struct timeline *timeline, struct timeline_gap gap, int64_t 
     const struct history *history = timeline->history;
     gap.span = (struct span){time_max(gap.span.begin, history->wanted.begin),
                              time_min(gap.span.end, history->wanted.end)};
-    if (span_length(gap.span) - time_max(0, runs_absent(history, gap.member, gap.span, 0)) > least)
+    if (span_length(gap.span) - time_max(0, downtime_within(history, gap.member, gap.span, 0)) > least)
         ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count, gap);
 }
 

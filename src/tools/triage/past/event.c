@@ -410,16 +410,16 @@ static void read_client(struct classifier *classifier, const struct log_line *li
 static void read_host(struct classifier *classifier, const struct log_line *line, struct event *event)
 {
     const char *text = line->message;
-    if (line->voice == LOG_VOICE_SYSTEMD &&
+    if (line->author == LOG_AUTHOR_SYSTEMD &&
         has(text, "^etcd.service|^etcd@|^etcd-member.service|^k3s.service|^etcd3.service")) {
         event->sign = find_sign(classifier, AT_UNIT, text);
         if (event->sign == SIGN_NONE) event->sign = find_sign(classifier, AT_EXIT, text);
         if (event->sign != SIGN_NONE)
             event->kind = event->sign == SIGN_EXIT_SUCCESS ? EVENT_STOPS : EVENT_EXITS;
-    } else if (line->voice == LOG_VOICE_KERNEL && has(text, "Killed process") && has(text, "(etcd)|(k3s")) {
+    } else if (line->author == LOG_AUTHOR_KERNEL && has(text, "Killed process") && has(text, "(etcd)|(k3s")) {
         event->kind = EVENT_EXITS;
         event->sign = SIGN_NO_MEMORY;
-    } else if (line->voice == LOG_VOICE_KERNEL && has(text, "task etcd:") &&
+    } else if (line->author == LOG_AUTHOR_KERNEL && has(text, "task etcd:") &&
                has(text, "blocked for more than")) {
         event->kind = EVENT_SLOW_SYNC;
         event->value = fmin(number_after(text, "more than "), DELAY_LONGEST);
@@ -431,11 +431,11 @@ enum event_clue classifier_read(struct classifier *classifier, const struct log_
                                 struct event *event)
 {
     *event = (struct event){.begin = line->wall, .end = line->wall, .count = 1, .line = line->number};
-    if (line->voice == LOG_VOICE_MEMBER) return read_member(classifier, line, event);
+    if (line->author == LOG_AUTHOR_MEMBER) return read_member(classifier, line, event);
 
-    if (line->voice == LOG_VOICE_SYSTEMD || line->voice == LOG_VOICE_KERNEL) {
+    if (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL) {
         read_host(classifier, line, event);
-    } else if (line->voice == LOG_VOICE_OTHER) {
+    } else if (line->author == LOG_AUTHOR_OTHER) {
         read_client(classifier, line, event);
     } else if (line->level == LOG_FATAL || has(line->message, "^out of memory: ")) {
         event->kind = EVENT_PANICS;

@@ -162,9 +162,9 @@ static void add_event(struct history *history, struct event *event, const struct
 static void read_loose(struct history *history, const struct log_line *line, struct event *event)
 {
     struct log_line bare = *line;
-    if (line->voice != LOG_VOICE_PRINTED || history->loose_lines++ >= LOOSE_LINES_MAX) return;
+    if (line->author != LOG_AUTHOR_UNKNOWN || history->loose_lines++ >= LOOSE_LINES_MAX) return;
 
-    bare.voice = LOG_VOICE_MEMBER;
+    bare.author = LOG_AUTHOR_MEMBER;
     bare.is_bare = false;
     (void)classifier_read(history->classifier, &bare, event);
     event->is_loose = true;
@@ -176,9 +176,9 @@ void history_add_line(struct history *history, const struct log_line *line)
     assert(!history->is_closed);
     if (line->wall < 0 || line->wall > WALL_LATEST) return;
     enum event_clue clue = classifier_read(history->classifier, line, &event);
-    history->has_member_lines |= line->voice == LOG_VOICE_MEMBER;
+    history->has_member_lines |= line->author == LOG_AUTHOR_MEMBER;
     if (event.kind == EVENT_NONE && !history->has_member_lines) read_loose(history, line, &event);
-    if (event.kind == EVENT_NONE && line->voice != LOG_VOICE_MEMBER) return;
+    if (event.kind == EVENT_NONE && line->author != LOG_AUTHOR_MEMBER) return;
 
     struct writer *writer = writers_read(&history->writers, line, clue, &event);
     if (writer == NULL) return;

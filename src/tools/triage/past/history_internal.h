@@ -141,7 +141,7 @@ struct timed_fact *history_conclude(struct history *history, enum fact_kind kind
                                     struct span span) __attribute__((returns_nonnull));
 
 /* These conclude facts from the events. Call them in this order. */
-void runs_conclude(struct history *history);
+void downtime_conclude(struct history *history);
 void leaders_conclude(struct history *history);
 void links_conclude(struct history *history);
 void warnings_conclude(struct history *history);
@@ -151,7 +151,7 @@ void coverage_describe(struct history *history, struct timeline *timeline);
 
 /* For how much of the span the member was absent, if each absence is taken to be longer by `margin` at both ends.
  * Negative if none touches it. */
-int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin);
+int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool links_is_of_peer(const struct history *history, const struct event *rejection);
 /* Returns the last leader elected by this time, or FACTS_CLUSTER if none is known. */

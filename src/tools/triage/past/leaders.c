@@ -61,7 +61,7 @@ static void conclude_leaderless(struct history *history, const struct event *eve
         (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
         return;
     if (found != NULL && is_starting(history, event->member, span.end)) return;
-    if (found == NULL && runs_absent(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
+    if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
         return;
 
     struct timed_fact *timed = history_conclude(history, F_HAD_NO_LEADER, event, span);

@@ -23,8 +23,8 @@ struct complaint_list {
 /* Whether the complaint says no more than that the member was down. */
 static bool is_of_absence(const struct history *history, size_t member, struct span span)
 {
-    return runs_absent(history, member, span, ECHO) >= 0 &&
-           span_length(span) - time_max(0, runs_absent(history, member, span, 2 * SECOND)) <
+    return downtime_within(history, member, span, ECHO) >= 0 &&
+           span_length(span) - time_max(0, downtime_within(history, member, span, 2 * SECOND)) <
                ECHO - 2 * SECOND;
 }
 
@@ -40,7 +40,8 @@ static enum fact_kind kind_of(const struct event *event)
                                                                                 : F_LINK_FAILED;
 }
 
-static void hear(const struct history *history, const struct event *event, struct complaint_list *complaints)
+static void add_complaint(const struct history *history, const struct event *event,
+                          struct complaint_list *complaints)
 {
     struct complaint complaint = {event->kind == EVENT_PEER_CLOSES ? span_of(event)
                                                                    : history_outage(history, event),
@@ -77,8 +78,8 @@ static void hear(const struct history *history, const struct event *event, struc
 }
 
 /* A member that campaigns while the leader stays in office does not hear that leader. etcd 3.6 logs little else. */
-static void hear_campaign(const struct history *history, const struct event *event,
-                          struct complaint_list *complaints)
+static void add_campaign(const struct history *history, const struct event *event,
+                         struct complaint_list *complaints)
 {
     struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
     size_t leader = leaders_at(history, late.begin);
@@ -87,8 +88,8 @@ static void hear_campaign(const struct history *history, const struct event *eve
                   leaders_at(history, event->begin - SECOND) == leader &&
                   leaders_at(history, event->end + ECHO) == leader;
     if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
-        !history_covers(history, leader, late) || runs_absent(history, leader, late, 0) >= 0 ||
-        runs_absent(history, event->member, late, 0) > 0 ||
+        !history_covers(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
+        downtime_within(history, event->member, late, 0) > 0 ||
         history_first(history, EVENT_NO_LEADER, leader, ANY_MEMBER, late.begin, late.end - SECOND) != NULL)
         return;
 
@@ -206,10 +207,10 @@ void links_conclude(struct history *history)
     struct complaint_list complaints = {0};
     drop_recorded_absences(history);
     for (size_t i = 0; i < sizeof(heard) / sizeof(heard[0]); i++)
-        EACH_IN (event, history->events[heard[i]]) hear(history, event, &complaints);
+        EACH_IN (event, history->events[heard[i]]) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_REJECTS])
-        if (links_is_of_peer(history, event)) hear(history, event, &complaints);
-    EACH_IN (event, history->events[EVENT_NO_LEADER]) hear_campaign(history, event, &complaints);
+        if (links_is_of_peer(history, event)) add_complaint(history, event, &complaints);
+    EACH_IN (event, history->events[EVENT_NO_LEADER]) add_campaign(history, event, &complaints);
     SORT_BY_SPAN(complaints);
 
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {

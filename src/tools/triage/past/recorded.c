@@ -28,7 +28,7 @@ static size_t subject_of(const struct step *step, size_t index)
                : FACTS_CLUSTER;
 }
 
-static const char *keep(const struct step *step, const char *text)
+static const char *copy_text(const struct step *step, const char *text)
 {
     return arena_string(step->history->arena, bytes_from_string(text));
 }
@@ -41,8 +41,8 @@ static void describe(const struct step *step, const struct fact *fact, const str
     phrase_write_fact(sentence, sizeof(sentence), step->model->facts, fact);
     bool tells_age = fact_type(fact->kind)->unit == UNIT_AGE; /* "5s ago" would mislead in a timeline */
     timed->evidence =
-        keep(step, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
-    timed->fact.text = keep(step, fact->text);
+        copy_text(step, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
+    timed->fact.text = copy_text(step, fact->text);
     timed->fact.value = fact->value;
     timed->fact.others = 0;
     for (uint64_t left = fact->others; left != 0; left &= left - 1)
@@ -51,9 +51,9 @@ static void describe(const struct step *step, const struct fact *fact, const str
 
     timed->row = catalogue_find(finding->code);
     timed->fact.sign = finding->sign;
-    timed->title = keep(step, finding->text);
-    timed->cause = keep(step, finding->cause);
-    timed->advice = keep(step, finding->advice);
+    timed->title = copy_text(step, finding->text);
+    timed->cause = copy_text(step, finding->cause);
+    timed->advice = copy_text(step, finding->advice);
 }
 
 static bool is_much_worse(const struct fact *fact, double before)

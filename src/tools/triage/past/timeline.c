@@ -230,7 +230,7 @@ static int64_t length_of_union(const struct span_list *spans)
 
 /* Whether `a` makes the better title. Log lines beat recorded findings: they are worded for the past, and can be
  * looked up. */
-static bool speaks_better(const struct node *a, const struct node *b)
+static bool is_better_lead(const struct node *a, const struct node *b)
 {
     if (is_guess(a) != is_guess(b)) return is_guess(b);
     if ((a->timed->event == NULL) != (b->timed->event == NULL)) return b->timed->event == NULL;
@@ -281,7 +281,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         int own = node->timed->title != NULL && node->row->severity == MODEL_NOTE
                       ? MODEL_WARNING
                       : (int)node->row->severity + fact_of(node)->degree;
-        if (node->cause == NULL && speaks_better(node, draft.lead)) draft.lead = node;
+        if (node->cause == NULL && is_better_lead(node, draft.lead)) draft.lead = node;
         if (node->cause == NULL)
             draft.lasted +=
                 time_min(span_length(node->timed->span), span_length(first->causes_span) - draft.lasted);
@@ -459,7 +459,7 @@ static void write_episodes(struct builder *builder, struct timeline *timeline)
 const struct timeline *timeline_of(struct history *history)
 {
     history_close(history);
-    runs_conclude(history);
+    downtime_conclude(history);
     leaders_conclude(history);
     links_conclude(history);
     warnings_conclude(history);
@@ -472,7 +472,7 @@ const struct timeline *timeline_of(struct history *history)
     for (size_t i = 0; i < builder.count; i++) {
         const struct timed_fact *timed = builder.nodes[i].timed = &history->facts.items[i];
         const struct phrase phrase = phrase_of(&builder, timed, 0);
-        builder.nodes[i].row = timed->row != NULL ? timed->row : judge_read(phrase.facts, phrase.key);
+        builder.nodes[i].row = timed->row != NULL ? timed->row : judge_best_row(phrase.facts, phrase.key);
     }
     find_causes(&builder);
     find_episodes(&builder);

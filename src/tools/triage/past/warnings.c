@@ -74,7 +74,8 @@ static void conclude_error(struct history *history, const struct event *event)
     struct span span = span_of(event);
     bool is_shortage = event->kind == EVENT_ERROR && event->sign != SIGN_PEER_UNLISTED &&
                        event->sign != SIGN_OWN_NAME_UNKNOWN;
-    if (!is_shortage && runs_absent(history, event->member, (struct span){span.end, span.end}, SECOND) >= 0)
+    if (!is_shortage &&
+        downtime_within(history, event->member, (struct span){span.end, span.end}, SECOND) >= 0)
         return;
 
     bool persists = !has_passed(history, event) || span_length(span) >= PASSING;
@@ -92,7 +93,7 @@ static void conclude_plain(struct history *history, const struct event *event, e
     struct span span = span_of(event);
     bool is_about_peer = kind == F_DROPPED_MESSAGES || kind == F_SNAPSHOT_FAILED;
     if (kind == F_COMPACTED && event->is_mild) return;
-    if (is_about_peer && runs_absent(history, event->peer, span, PASSING) >= span_length(span)) return;
+    if (is_about_peer && downtime_within(history, event->peer, span, PASSING) >= span_length(span)) return;
 
     struct timed_fact *timed = history_conclude(history, kind, event, span);
     if (kind == F_DEFRAGMENTED) timed->fact.value = (double)span_length(span) / 1e9;

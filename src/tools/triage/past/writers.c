@@ -13,7 +13,7 @@ enum { NAME_MAX_SIZE = 63, URL_MAX_SIZE = 255 };
 
 /* ---- While the lines are read ---- */
 
-static const char *keep(struct writers *writers, const char *text)
+static const char *copy_text(struct writers *writers, const char *text)
 {
     return arena_string(writers->arena, bytes_from_string(text));
 }
@@ -22,9 +22,9 @@ void writers_add(struct writers *writers, struct writer writer)
 {
     writers->is_full |= writers->count == WRITERS_MAX;
     if (writers->count == WRITERS_MAX) return;
-    writer.file = keep(writers, writer.file);
-    writer.origin = keep(writers, writer.origin);
-    writer.name = keep(writers, writer.name);
+    writer.file = copy_text(writers, writer.file);
+    writer.origin = copy_text(writers, writer.origin);
+    writer.name = copy_text(writers, writer.name);
     writers->all[writers->count++] = writer;
 }
 
@@ -173,7 +173,7 @@ struct writer *writers_read(struct writers *writers, const struct log_line *line
 {
     struct writer *writer = &writers->all[writers->current];
     if (writers->count == 0 || !is_from(writer, line)) writer = find_writer(writers, line, 0);
-    if (writer == NULL || line->voice != LOG_VOICE_MEMBER) return writer;
+    if (writer == NULL || line->author != LOG_AUTHOR_MEMBER) return writer;
 
     /* If time goes back, another log was appended. A log in reverse order is exempt: it has no before_pause. */
     if (line->wall != 0 && line->wall < writer->last - DISORDER && writer->before_pause != 0)
@@ -289,24 +289,24 @@ static bool are_simultaneous(const struct writer *a, const struct writer *b)
 }
 
 /* The evidence that two writers are the same member, from none to the strongest. */
-enum kinship { KIN_NONE, KIN_PATH, KIN_FILE, KIN_HOST, KIN_NAME, KIN_ID };
+enum likeness { UNRELATED, NAME_IN_PATH, SAME_FILE, SAME_HOST, SAME_NAME, SAME_ID };
 
-static enum kinship kinship_of(const struct writer *writer, const struct writer *known)
+static enum likeness likeness_of(const struct writer *writer, const struct writer *known)
 {
     bool is_same_file = strcmp(writer->origin, known->origin) == 0 &&
                         bytes_equal(stem_of(writer->file), stem_of(known->file));
     bool overlap = are_simultaneous(writer, known);
     bool have_ids = writer->id != 0 && known->id != 0;
-    if (have_ids && writer->id == known->id) return KIN_ID;
+    if (have_ids && writer->id == known->id) return SAME_ID;
     if (writer->name[0] != 0 && known->name[0] != 0)
-        return strcmp(writer->name, known->name) == 0 && (!have_ids || is_same_file || !overlap) ? KIN_NAME
-                                                                                                 : KIN_NONE;
-    if (have_ids) return KIN_NONE;
+        return strcmp(writer->name, known->name) == 0 && (!have_ids || is_same_file || !overlap) ? SAME_NAME
+                                                                                                 : UNRELATED;
+    if (have_ids) return UNRELATED;
     if (writer->origin[0] != 0 &&
         (strcmp(writer->origin, known->origin) == 0 || has_word(writer->origin, known->name)))
-        return KIN_HOST;
-    if (is_same_file && !overlap) return KIN_FILE;
-    return has_word(writer->file, known->name) && !overlap ? KIN_PATH : KIN_NONE;
+        return SAME_HOST;
+    if (is_same_file && !overlap) return SAME_FILE;
+    return has_word(writer->file, known->name) && !overlap ? NAME_IN_PATH : UNRELATED;
 }
 
 static const char *label_writer(struct writers *writers, const struct writer *writer, bool is_alone)
@@ -326,18 +326,18 @@ static const char *label_writer(struct writers *writers, const struct writer *wr
 
 static void match(struct writers *writers, struct writer *writer)
 {
-    enum kinship closest = KIN_NONE;
+    enum likeness closest = UNRELATED;
     bool is_alone = true, has_etcd = false;
     for (const struct writer *known = writers->all;
-         known < writers->all + writers->count && closest != KIN_ID; known++) {
-        enum kinship kinship = known->member == FACTS_CLUSTER ? KIN_NONE : kinship_of(writer, known);
+         known < writers->all + writers->count && closest != SAME_ID; known++) {
+        enum likeness likeness = known->member == FACTS_CLUSTER ? UNRELATED : likeness_of(writer, known);
         has_etcd |= known->is_etcd;
         is_alone &= strcmp(known->file, writer->file) == 0;
-        if (kinship <= closest) continue;
-        closest = kinship;
+        if (likeness <= closest) continue;
+        closest = likeness;
         writer->member = known->member;
     }
-    if (closest != KIN_NONE || (writer->is_mixed && writer->id == 0)) return;
+    if (closest != UNRELATED || (writer->is_mixed && writer->id == 0)) return;
 
     writer->is_left_out = has_etcd && writer->has_lines && !writer->is_etcd && writer->name[0] == 0;
     if (writer->is_left_out) return;

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/visible.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/facts.h"
 #include "tools/triage/units.h"

@@ -1,6 +1,6 @@
 /* The model as JSON, for scripts. */
 #include "base/iso_time.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/report.h"
 

@@ -26,28 +26,28 @@ uid_t host_sudoer(void)
 }
 
 /* This uses raw system calls, because glibc's wrappers would change the ids of all threads. */
-struct host_loan host_borrow_rights(const struct host_user *user)
+struct host_saved_user host_drop_privileges(const struct host_user *user)
 {
-    struct host_loan loan = {.own.group = getegid(), .was_dumpable = prctl(PR_GET_DUMPABLE) == 1};
-    int count = getgroups(HOST_GROUPS_MAX, loan.own.groups);
-    if (geteuid() != 0 || user->id == 0 || count < 0) return loan;
-    loan.own.group_count = (size_t)count;
-    loan.is_made = syscall(SYS_setgroups, user->group_count, user->groups) == 0;
-    if (loan.is_made && (syscall(SYS_setresgid, UNCHANGED, (long)user->group, UNCHANGED) != 0 ||
-                         syscall(SYS_setresuid, UNCHANGED, (long)user->id, UNCHANGED) != 0))
-        host_return_rights(&loan);
-    return loan;
+    struct host_saved_user saved = {.own.group = getegid(), .was_dumpable = prctl(PR_GET_DUMPABLE) == 1};
+    int count = getgroups(HOST_GROUPS_MAX, saved.own.groups);
+    if (geteuid() != 0 || user->id == 0 || count < 0) return saved;
+    saved.own.group_count = (size_t)count;
+    saved.is_switched = syscall(SYS_setgroups, user->group_count, user->groups) == 0;
+    if (saved.is_switched && (syscall(SYS_setresgid, UNCHANGED, (long)user->group, UNCHANGED) != 0 ||
+                              syscall(SYS_setresuid, UNCHANGED, (long)user->id, UNCHANGED) != 0))
+        host_restore_privileges(&saved);
+    return saved;
 }
 
-void host_return_rights(struct host_loan *loan)
+void host_restore_privileges(struct host_saved_user *saved)
 {
     int kept = errno;
-    if (!loan->is_made) return;
+    if (!saved->is_switched) return;
     (void)syscall(SYS_setresuid, UNCHANGED, 0L, UNCHANGED);
-    (void)syscall(SYS_setresgid, UNCHANGED, (long)loan->own.group, UNCHANGED);
-    (void)syscall(SYS_setgroups, loan->own.group_count, loan->own.groups);
-    if (loan->was_dumpable) (void)prctl(PR_SET_DUMPABLE, 1L);
-    loan->is_made = false;
+    (void)syscall(SYS_setresgid, UNCHANGED, (long)saved->own.group, UNCHANGED);
+    (void)syscall(SYS_setgroups, saved->own.group_count, saved->own.groups);
+    if (saved->was_dumpable) (void)prctl(PR_SET_DUMPABLE, 1L);
+    saved->is_switched = false;
     errno = kept;
 }
 
@@ -63,15 +63,15 @@ static int refuse(int file, int reason)
 static bool may_be_read_by(const struct host_member *member, const struct stat *file)
 {
     return file->st_uid == member->user.id ||
-           (!member->is_strangers && (file->st_uid != geteuid() || (file->st_mode & S_IROTH) != 0));
+           (!member->is_untrusted && (file->st_uid != geteuid() || (file->st_mode & S_IROTH) != 0));
 }
 
 static int open_as_user(const struct host_member *member, const char *path)
 {
-    struct host_loan loan = host_borrow_rights(&member->user);
+    struct host_saved_user saved = host_drop_privileges(&member->user);
     bool has_rights = geteuid() == member->user.id;
     int file = host_open(path);
-    host_return_rights(&loan);
+    host_restore_privileges(&saved);
     if (file < 0) return -1;
     struct stat status;
     struct statfs system;

@@ -4,21 +4,21 @@
  * run; the member's own fatal error; what the process printed outside its log format; a signal that it logged; and
  * its exit status. An error that tools/triage/signs.h cannot classify is quoted, and nothing is concluded from it.
  */
-#ifndef TOOLS_HOST_ENDING_H
-#define TOOLS_HOST_ENDING_H
+#ifndef TOOLS_HOST_RUN_END_H
+#define TOOLS_HOST_RUN_END_H
 
 #include "tools/host/member_log.h"
 #include "tools/triage/signs.h"
 
-enum ending_kind {
-    ENDING_UNKNOWN, /* the log does not show the end */
-    ENDING_STOP,    /* an orderly shutdown */
-    ENDING_ABRUPT,  /* a signal or an exit status, without a logged reason */
-    ENDING_ERROR,
+enum run_end_kind {
+    RUN_END_UNKNOWN, /* the log does not show the end */
+    RUN_END_STOP,    /* an orderly shutdown */
+    RUN_END_ABRUPT,  /* a signal or an exit status, without a logged reason */
+    RUN_END_ERROR,
 };
 
-struct ending {
-    enum ending_kind kind;
+struct run_end {
+    enum run_end_kind kind;
     enum sign sign;
     const char *cause;                  /* the text of `line`, if there is one */
     const struct member_log_line *line; /* the line that shows the end, or NULL */
@@ -27,15 +27,15 @@ struct ending {
 };
 
 /* The first line of the last run that begins before the line `end`. */
-size_t ending_run_start(const struct member_log *log, size_t end);
+size_t run_first_line(const struct member_log *log, size_t end);
 /* Returns how the run ended that consists of the lines from `start` up to, but not including, `end`. */
-struct ending ending_of(const struct member_log *log, size_t start, size_t end, struct arena *arena);
+struct run_end run_end_of(const struct member_log *log, size_t start, size_t end, struct arena *arena);
 /* Returns how the previous run ended: the one before the run that begins at line `start`. */
-struct ending ending_before(const struct member_log *log, size_t start, struct arena *arena);
+struct run_end run_end_before(const struct member_log *log, size_t start, struct arena *arena);
 /* Whether the lines from `start` to `end` show that the member began to serve clients. */
-bool ending_has_served(const struct member_log *log, size_t start, size_t end);
+bool run_has_served(const struct member_log *log, size_t start, size_t end);
 
 /* Returns the line's message together with its error field, for quoting in a finding. */
-const char *ending_quote(struct arena *arena, const struct member_log_line *line);
+const char *run_end_quote(struct arena *arena, const struct member_log_line *line);
 
 #endif

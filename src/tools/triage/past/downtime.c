@@ -1,4 +1,4 @@
-/* runs: works out when each member was down, and how its run had ended. Its own log tells the reason. A process that
+/* downtime: works out when each member was down, and how its run had ended. Its own log tells the reason. A process that
  * is killed logs nothing, so then the time comes from the other members, whose connections to it close at once. */
 #include "tools/triage/past/history_internal.h"
 
@@ -83,7 +83,7 @@ static void add_absence(struct history *history, struct absence absence)
 }
 
 /* The error that the member has logged just before this time, if it has a sign or `takes_any`; otherwise NULL. */
-static const struct event *last_words(const struct run *run, int64_t time, bool takes_any)
+static const struct event *final_error(const struct run *run, int64_t time, bool takes_any)
 {
     int64_t since = time_max(time - START_BURST, run->start != NULL ? run->start->end : 0);
     const struct event *candidates[] = {
@@ -123,11 +123,11 @@ static void end_run(const struct run *run, const struct event *next)
     /* After an exit status, a panic or a start that got no further, the reason may be in the preceding line. */
     bool is_vague = end != NULL &&
                     (end->sign == SIGN_EXIT_FAILURE || end->sign == SIGN_FAILED || end->sign == SIGN_CRASHED);
-    bool is_stillborn = end == NULL && next != NULL && run->start != NULL && !run->has_served;
-    if (is_stillborn) absence.span.begin = last_alive(run, next);
-    const struct event *words = is_vague || is_stillborn
-                                    ? last_words(run, absence.span.begin + (is_stillborn ? 0 : SECOND / 2),
-                                                 is_vague && end->kind == EVENT_EXITS)
+    bool never_served = end == NULL && next != NULL && run->start != NULL && !run->has_served;
+    if (never_served) absence.span.begin = last_alive(run, next);
+    const struct event *words = is_vague || never_served
+                                    ? final_error(run, absence.span.begin + (never_served ? 0 : SECOND / 2),
+                                                  is_vague && end->kind == EVENT_EXITS)
                                     : NULL;
 
     if (words != NULL) {
@@ -233,7 +233,7 @@ static bool ends_before(const void *item, const void *key)
     return ((const struct absence *)item)->span.end < *(const int64_t *)key;
 }
 
-int64_t runs_absent(const struct history *history, size_t member, struct span span, int64_t margin)
+int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin)
 {
     const struct absence *absences = history->absences[member].items;
     size_t count = history->absences[member].count;
@@ -251,10 +251,11 @@ int64_t runs_absent(const struct history *history, size_t member, struct span sp
 static void note_missing(const struct history *history, const struct event *event, struct absence_list *found)
 {
     struct span span = span_of(event);
-    if (event->peer == FACTS_CLUSTER || runs_absent(history, event->peer, span, START_BURST) >= 0 ||
+    if (event->peer == FACTS_CLUSTER || downtime_within(history, event->peer, span, START_BURST) >= 0 ||
         history_covers(history, event->peer, (struct span){span.begin + SECOND, span.end + SECOND}))
         return;
-    if (event->kind == EVENT_PEER_CLOSES && runs_absent(history, event->member, span, SECOND) >= 0) return;
+    if (event->kind == EVENT_PEER_CLOSES && downtime_within(history, event->member, span, SECOND) >= 0)
+        return;
     if (is_removed_at(history, event->peer_id, span.begin)) return;
 
     span = history_outage(history, event);
@@ -366,7 +367,7 @@ static void conclude(struct history *history, const struct absence *absence, enu
         timed->context = F_SOON_BACK;
 }
 
-void runs_conclude(struct history *history)
+void downtime_conclude(struct history *history)
 {
     static const enum fact_kind kinds[] = {
         [ABSENCE_STOPPED] = F_WAS_STOPPED, [ABSENCE_FAILED] = F_HAS_FAILED,

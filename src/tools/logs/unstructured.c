@@ -4,7 +4,7 @@
 #include "tools/logs/scan.h"
 
 /* Whether the text is what a Go or C program prints as it dies. */
-static bool is_last_word(const char *text)
+static bool is_crash_message(const char *text)
 {
     return SCAN_OVER_ANY(text, "panic: ", "fatal error: ", "flag provided but not defined", "flag needs an ",
                          "invalid value ", "invalid boolean value ", "bad flag syntax",
@@ -61,20 +61,20 @@ void log_read_bare(struct log_entry *entry, const char *program, const char *tex
 {
     entry->kind = LOG_ENTRY_BARE;
     entry->message = (struct loose_value){.text = bytes_from_string(text)};
-    entry->voice = may_run_member(program) ? LOG_VOICE_PRINTED : LOG_VOICE_OTHER;
+    entry->author = may_run_member(program) ? LOG_AUTHOR_UNKNOWN : LOG_AUTHOR_OTHER;
 
     if (strcmp(program, "kernel") == 0) {
-        entry->voice = LOG_VOICE_KERNEL;
+        entry->author = LOG_AUTHOR_KERNEL;
     } else if (is_of_systemd(program, text)) {
-        entry->voice = LOG_VOICE_SYSTEMD;
+        entry->author = LOG_AUTHOR_SYSTEMD;
         if (strcasestr(text, "failed") != NULL || strstr(text, "process exited") != NULL)
             entry->level = LOG_ERROR;
-    } else if (is_last_word(text)) {
+    } else if (is_crash_message(text)) {
         entry->level = LOG_FATAL;
-    } else if (entry->voice == LOG_VOICE_PRINTED && !is_stack_trace(text)) {
+    } else if (entry->author == LOG_AUTHOR_UNKNOWN && !is_stack_trace(text)) {
         bool is_sentence = !scan_is_blank(*text) && *text != '{';
         if ((is_etcd(program) && is_sentence) || scan_over(text, "[WARNING] Deprecated ") != NULL)
-            entry->voice = LOG_VOICE_MEMBER;
+            entry->author = LOG_AUTHOR_MEMBER;
         else
             entry->kind = LOG_ENTRY_UNKNOWN;
     }
@@ -82,12 +82,12 @@ void log_read_bare(struct log_entry *entry, const char *program, const char *tex
 
 /* Recognizes a colour code or a mangled character at `at`, and returns its length, or 0 if there is none. *plain
  * becomes the original character, or 0 if the sequence is to be dropped. */
-static size_t find_disguise(const char *at, bool has_curly_json, char *plain)
+static size_t find_mangled(const char *at, bool has_curly_json, char *plain)
 {
     static const struct {
         const char *text;
         char plain;
-    } disguises[] = {
+    } mangled[] = {
         {"#011", '\t'}, {"\xc2\xa0", ' '}, {"\xef\xbb\xbf", 0}, {"\xe2\x80\x8b", 0}, {"&quot;", '"'}};
 
     *plain = 0;
@@ -95,10 +95,10 @@ static size_t find_disguise(const char *at, bool has_curly_json, char *plain)
         size_t size = 2 + strspn(at + 2, "0123456789;:?");
         return size + scan_is_letter(at[size]);
     }
-    for (size_t i = 0; i < sizeof(disguises) / sizeof(disguises[0]); i++) {
-        *plain = disguises[i].plain;
-        if (*at == disguises[i].text[0] && strncmp(at, disguises[i].text, strlen(disguises[i].text)) == 0)
-            return strlen(disguises[i].text);
+    for (size_t i = 0; i < sizeof(mangled) / sizeof(mangled[0]); i++) {
+        *plain = mangled[i].plain;
+        if (*at == mangled[i].text[0] && strncmp(at, mangled[i].text, strlen(mangled[i].text)) == 0)
+            return strlen(mangled[i].text);
     }
     *plain = '"';
     return has_curly_json && SCAN_OVER_ANY(at, "“", "”") != NULL ? strlen("“") : 0;
@@ -114,7 +114,7 @@ void log_clean(struct buf *text)
     bool has_curly_json = strstr(at + kept, "”:") != NULL;
     for (at += kept; *at != 0;) {
         char plain;
-        size_t size = find_disguise(at, has_curly_json, &plain);
+        size_t size = find_mangled(at, has_curly_json, &plain);
         if (size == 0) {
             size = 1 + strcspn(at + 1, first_bytes);
             memmove(text->data + kept, at, size);

@@ -6,14 +6,14 @@
  *     certificate ROLE STATE NEEDED POSITION BEGINS ENDS PATH
  *     endpoint URL             where another member of its cluster can be asked
  *     0 HOST_...               a fact (facts/facts.h) */
-#ifndef TOOLS_TRIAGE_COLLECT_HOST_ACCOUNT_H
-#define TOOLS_TRIAGE_COLLECT_HOST_ACCOUNT_H
+#ifndef TOOLS_TRIAGE_COLLECT_HOST_REPORT_H
+#define TOOLS_TRIAGE_COLLECT_HOST_REPORT_H
 
 #include "base/arena.h"
 #include "base/buf.h"
 #include "tools/triage/finding.h"
 
-enum { CERTIFICATE_SOON_DAYS = 21, CERTIFICATE_AT_ONCE_DAYS = 3, HOST_ACCOUNT_CERTIFICATES_MAX = 128 };
+enum { CERTIFICATE_SOON_DAYS = 21, CERTIFICATE_AT_ONCE_DAYS = 3, HOST_REPORT_CERTIFICATES_MAX = 128 };
 
 enum certificate_role {
     CERTIFICATE_OF_CA,
@@ -52,23 +52,23 @@ struct model_certificate {
 
 struct model_host {
     struct arena *arena;
-    struct host_account_member {
+    struct host_report_member {
         uint64_t serial;
         struct bytes lines;
     } members[MODEL_MEMBERS_MAX];
-    struct model_certificate certificates[HOST_ACCOUNT_CERTIFICATES_MAX];
+    struct model_certificate certificates[HOST_REPORT_CERTIFICATES_MAX];
     const char *endpoints[MODEL_MEMBERS_MAX];
     size_t member_count, certificate_count, endpoint_count;
 };
 
-void host_account_write_member(struct buf *out, uint64_t serial);
-void host_account_write_certificate(struct buf *out, const struct model_certificate *certificate);
-void host_account_write_endpoint(struct buf *out, const char *url);
+void host_report_write_member(struct buf *out, uint64_t serial);
+void host_report_write_certificate(struct buf *out, const struct model_certificate *certificate);
+void host_report_write_endpoint(struct buf *out, const char *url);
 
 /* Parses a report. Safe with any text. */
-struct model_host *host_account_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));
+struct model_host *host_report_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));
 /* NULL is allowed. */
-void host_account_free(struct model_host *host);
+void host_report_free(struct model_host *host);
 
 /* Return the names used in reports and JSON, such as "api-server" and "wrong-issuer". They must not change. */
 const char *certificate_role_name(enum certificate_role role);

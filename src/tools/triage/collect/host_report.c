@@ -1,4 +1,4 @@
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 
 #include "base/visible.h"
 
@@ -32,12 +32,12 @@ static void end_line(struct buf *out, const char *last_field)
     buf_append_byte(out, '\n');
 }
 
-void host_account_write_member(struct buf *out, uint64_t serial)
+void host_report_write_member(struct buf *out, uint64_t serial)
 {
     buf_printf(out, "member\t%" PRIu64 "\n", serial);
 }
 
-void host_account_write_certificate(struct buf *out, const struct model_certificate *certificate)
+void host_report_write_certificate(struct buf *out, const struct model_certificate *certificate)
 {
     buf_printf(out, "certificate\t%s\t%s\t%d\t%u\t%" PRId64 "\t%" PRId64 "\t", roles[certificate->role],
                states[certificate->state], certificate->is_needed, certificate->position, certificate->begins,
@@ -45,7 +45,7 @@ void host_account_write_certificate(struct buf *out, const struct model_certific
     end_line(out, certificate->path);
 }
 
-void host_account_write_endpoint(struct buf *out, const char *url)
+void host_report_write_endpoint(struct buf *out, const char *url)
 {
     buf_append_string(out, "endpoint\t");
     end_line(out, url);
@@ -75,15 +75,15 @@ static void read_certificate(struct model_host *host, uint64_t member, const cha
                                           .ends = time_of(fields[ENDS]),
                                           .path = fields[PATH]};
     if (row.role < CERTIFICATE_ROLES && row.state < CERTIFICATE_STATES &&
-        host->certificate_count < HOST_ACCOUNT_CERTIFICATES_MAX)
+        host->certificate_count < HOST_REPORT_CERTIFICATES_MAX)
         host->certificates[host->certificate_count++] = row;
 }
 
-struct model_host *host_account_read(const char *text)
+struct model_host *host_report_read(const char *text)
 {
     struct arena *arena = arena_new();
     struct model_host *host = arena_zalloc(arena, sizeof(*host));
-    struct host_account_member *member = NULL;
+    struct host_report_member *member = NULL;
     host->arena = arena;
 
     for (const char *at = arena_string(arena, bytes_from_string(text)), *next; *at != 0; at = next) {
@@ -95,7 +95,7 @@ struct model_host *host_account_read(const char *text)
 
         if (strcmp(fields[TYPE], "member") == 0 && host->member_count < MODEL_MEMBERS_MAX) {
             member = &host->members[host->member_count++];
-            *member = (struct host_account_member){strtoull(fields[1], NULL, 10), bytes_of(at, 0)};
+            *member = (struct host_report_member){strtoull(fields[1], NULL, 10), bytes_of(at, 0)};
         }
         if (member == NULL) continue;
 
@@ -107,7 +107,7 @@ struct model_host *host_account_read(const char *text)
     return host;
 }
 
-void host_account_free(struct model_host *host)
+void host_report_free(struct model_host *host)
 {
     if (host != NULL) arena_free(host->arena);
 }

@@ -4,16 +4,16 @@
 #include "tools/triage/facts/gather_internal.h"
 
 /* What the peers report about their links to one member. */
-struct hearsay {
+struct peer_view {
     bool is_reached, is_lost;
     uint64_t receivers; /* the peers that have just received messages from it */
     enum model_answer host_is_silent;
     const char *error;
 };
 
-static struct hearsay hearsay_of(const struct gathering *on)
+static struct peer_view peer_view_of(const struct gathering *on)
 {
-    struct hearsay said = {.error = ""};
+    struct peer_view said = {.error = ""};
     EACH_MEMBER (each, on) {
         if (!model_member_is_witness(each->member)) continue;
         struct link link = link_of(on->model, each->member, on->member);
@@ -29,7 +29,7 @@ static struct hearsay hearsay_of(const struct gathering *on)
 
 /* Whether the peers prove that the member runs. With the original etcd, a stopped process's connections look open
  * for a while, so only actual messages outweigh our timeout. */
-static bool is_heard(const struct gathering *on, const struct hearsay *said)
+static bool is_heard(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
     if (member->last_report == NULL)
@@ -69,16 +69,16 @@ static enum sign sign_at(const struct model_member *member)
 
 static void gather_error(const struct gathering *on, enum sign sign, const char *words)
 {
-    STATE(on, ERROR, .text = words);
-    if (sign_entry(sign)->meaning[0] != 0) STATE(on, KNOWN_ERROR, .text = words, .sign = sign);
+    ADD_FACT(on, ERROR, .text = words);
+    if (sign_entry(sign)->meaning[0] != 0) ADD_FACT(on, KNOWN_ERROR, .text = words, .sign = sign);
 }
 
 static void gather_listeners(const struct gathering *on, const char *url, enum model_trouble trouble)
 {
     const char *listeners = on->report == NULL ? "" : on->report->listen_client_urls;
     enum model_answer listens = listening_at(listeners, url);
-    if (listens == MODEL_YES) STATE(on, LISTENS_THERE, .text = listeners);
-    if (listens == MODEL_NO && trouble == MODEL_REFUSED) STATE(on, LISTENS_NOT, .text = listeners);
+    if (listens == MODEL_YES) ADD_FACT(on, LISTENS_THERE, .text = listeners);
+    if (listens == MODEL_NO && trouble == MODEL_REFUSED) ADD_FACT(on, LISTENS_NOT, .text = listeners);
 }
 
 /* Reports an advertised URL that does not lead to the member. A mere timeout is mild: the URL may work for other
@@ -86,17 +86,17 @@ static void gather_listeners(const struct gathering *on, const char *url, enum m
 static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
 {
     const struct model_member *member = on->member;
-    STATE(on, URL_ASTRAY, .text = member->client_url,
-          .degree = member->advertised.good || fetch->trouble == MODEL_REFUSED ? 0 : -1);
+    ADD_FACT(on, URL_ASTRAY, .text = member->client_url,
+             .degree = member->advertised.good || fetch->trouble == MODEL_REFUSED ? 0 : -1);
     if (member->advertised.good) {
-        STATE(on, URL_OF_OTHER, .text = TEXT("%" PRIx64, member->advertised_id));
+        ADD_FACT(on, URL_OF_OTHER, .text = TEXT("%" PRIx64, member->advertised_id));
     } else {
-        STATE(on, URL_ERROR, .text = fetch->why);
+        ADD_FACT(on, URL_ERROR, .text = fetch->why);
         gather_listeners(on, member->client_url, fetch->trouble);
     }
     /* A member publishes its flag before it serves, so another URL in the list comes from another process. */
     const char *flag = on->report != NULL && on->report->is_serving ? on->report->advertise_client_urls : "";
-    if (flag[0] != 0 && strcasestr(flag, member->client_url) == NULL) STATE(on, URL_OF_COPY, .text = flag);
+    if (flag[0] != 0 && strcasestr(flag, member->client_url) == NULL) ADD_FACT(on, URL_OF_COPY, .text = flag);
 }
 
 /* Reports a TLS failure. An alert says little, so the reason is taken from the member's log. */
@@ -107,17 +107,17 @@ static void gather_tls(const struct gathering *on, const struct model_fetch *fet
                                        .subject = on->subject,
                                        .text = fetch->why,
                                        .sign = fetch->sign});
-    if (fetch->sign != SIGN_NONE) STATE(on, TLS_NAMED, .text = fetch->why, .sign = fetch->sign);
-    if (on->member->is_up) STATE(on, OLD_CLIENTS_ONLY);
+    if (fetch->sign != SIGN_NONE) ADD_FACT(on, TLS_NAMED, .text = fetch->why, .sign = fetch->sign);
+    if (on->member->is_up) ADD_FACT(on, OLD_CLIENTS_ONLY);
     if (reason != NULL && sign_of(AT_PEER, fetch->why) == SIGN_PEER_ALERT)
-        STATE(on, TLS_REASON, .text = reason->detail);
+        ADD_FACT(on, TLS_REASON, .text = reason->detail);
 }
 
 /* Reports a request that keeps failing. One failure may be an election, and a missing permission is no fault. */
 static void gather_refusal(const struct gathering *on, const char *what, const struct model_fetch *fetch)
 {
     if (!fetch->good && fetch->failures >= 2 && fetch->trouble == MODEL_OTHER_TROUBLE)
-        STATE(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
+        ADD_FACT(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
 }
 
 /* The connection for metrics is reopened periodically, so it shows whether new clients can connect. */
@@ -129,32 +129,32 @@ static void gather_new_connections(const struct gathering *on)
     int late = __builtin_popcount(member->late_pages);
     bool has_stood_still =
         on->report != NULL && gather_tally(on->report->stalls, on->report->n_stalls, 15, 0.5).count > 0;
-    if (late == 1) STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+    if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
     if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, page);
     } else if (trouble != MODEL_ANSWERS && page->sign == SIGN_OWN_LIMIT) {
-        STATE(on, OWN_LIMIT, .text = page->why);
+        ADD_FACT(on, OWN_LIMIT, .text = page->why);
     } else if (page->failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE)) {
-        STATE(on, NO_NEW_CLIENTS, .text = page->why);
+        ADD_FACT(on, NO_NEW_CLIENTS, .text = page->why);
     } else if (late >= 2 && !has_stood_still && member->experience.read_worst < EXPERIENCE_SLOW &&
                (page->good || trouble == MODEL_UNREACHABLE)) {
-        STATE(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
+        ADD_FACT(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
     } else if (trouble != MODEL_ANSWERS &&
                trouble != MODEL_REFUSED) { /* a refusal may mean that the member exited after its Status */
-        STATE(on, METRICS_UNREAD, .text = page->why,
-              .degree = trouble == MODEL_HANGS && (page->answered == 0 || page->failures > 1));
+        ADD_FACT(on, METRICS_UNREAD, .text = page->why,
+                 .degree = trouble == MODEL_HANGS && (page->answered == 0 || page->failures > 1));
         gather_error(on, page->sign, page->why);
-        if (trouble == MODEL_HANGS) STATE(on, METRICS_HANG);
-        if (trouble == MODEL_HANGS && page->failures > 1) STATE(on, NOT_SERVING);
+        if (trouble == MODEL_HANGS) ADD_FACT(on, METRICS_HANG);
+        if (trouble == MODEL_HANGS && page->failures > 1) ADD_FACT(on, NOT_SERVING);
     }
 }
 
 static void gather_answering(const struct gathering *on)
 {
     const struct model_member *member = on->member;
-    STATE(on, ANSWERS);
-    if (member->is_isolated) STATE(on, ISOLATED);
+    ADD_FACT(on, ANSWERS);
+    if (member->is_isolated) ADD_FACT(on, ISOLATED);
     gather_new_connections(on);
     if (!member->is_learner && !model_member_is_original(member))
         gather_refusal(on, "to give its report", &member->conditions);
@@ -164,10 +164,10 @@ static void gather_answering(const struct gathering *on)
         gather_advertised(on, &member->advertised);
     /* Rates need two pages. Behind a load balancer, pages are those of any member. */
     if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
-        STATE(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 }
 
-static void gather_listed(const struct gathering *on, const struct hearsay *said, const char *words)
+static void gather_listed(const struct gathering *on, const struct peer_view *said, const char *words)
 {
     const struct model_member *member = on->member;
     enum model_trouble trouble = member->trouble;
@@ -178,83 +178,83 @@ static void gather_listed(const struct gathering *on, const struct hearsay *said
     double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
 
     if (is_hidden && member->is_connected) {
-        STATE(on, RUNS);
+        ADD_FACT(on, RUNS);
     } else if (runs && (is_replaced || (!member->from_user && trouble != MODEL_HANGS))) {
         gather_advertised(on, &member->status);
     } else if (runs && trouble != MODEL_OTHER_TROUBLE && !member->metrics.good) {
-        STATE(on, NOT_FOR_US, .text = words);
+        ADD_FACT(on, NOT_FOR_US, .text = words);
         gather_listeners(on, member->endpoint, trouble);
     } else if (is_refused || is_hidden || is_replaced) {
-        STATE(on, DOWN, .text = words, .age = age);
+        ADD_FACT(on, DOWN, .text = words, .age = age);
     } else if (model_has_witness(on->model)) {
-        STATE(on, SILENT, .text = words, .age = age);
+        ADD_FACT(on, SILENT, .text = words, .age = age);
     } else {
-        STATE(on, NO_ANSWER, .text = words, .age = age);
+        ADD_FACT(on, NO_ANSWER, .text = words, .age = age);
     }
 
     /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
     if (trouble == MODEL_HANGS
             ? member->metrics.good && !member->disk_hangs
             : member->is_connected && (member->down_since != 0 || trouble == MODEL_REFUSED))
-        STATE(on, AWAIT_PEERS,
-              .value = trouble == MODEL_HANGS || member->down_since != 0 ? PATIENCE_MOST : PATIENCE_SOME);
+        ADD_FACT(on, AWAIT_PEERS,
+                 .value = trouble == MODEL_HANGS || member->down_since != 0 ? PATIENCE_MOST : PATIENCE_SOME);
 }
 
-static void gather_hearsay(const struct gathering *on, const struct hearsay *said)
+static void gather_peer_view(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
-    if (is_heard(on, said)) STATE(on, RUNS);
+    if (is_heard(on, said)) ADD_FACT(on, RUNS);
     if (HAS(on, RUNS) && member->trouble == MODEL_HANGS && said->receivers != 0)
-        STATE(on, SENDS, .others = said->receivers);
-    if (member->is_connected && member->trouble != MODEL_HANGS) STATE(on, CONNECTED);
-    if (said->is_lost && !said->is_reached) STATE(on, DEAD, .text = said->error);
-    if (said->host_is_silent == MODEL_YES) STATE(on, HOST_SILENT);
+        ADD_FACT(on, SENDS, .others = said->receivers);
+    if (member->is_connected && member->trouble != MODEL_HANGS) ADD_FACT(on, CONNECTED);
+    if (said->is_lost && !said->is_reached) ADD_FACT(on, DEAD, .text = said->error);
+    if (said->host_is_silent == MODEL_YES) ADD_FACT(on, HOST_SILENT);
     if (member->trouble == MODEL_HANGS && said->host_is_silent == MODEL_NO && member->last_report != NULL &&
         !member->metrics.good && !HAS(on, RUNS) &&
         on->model->now - member->reported > MODEL_REPORT_LATE * INT64_C(1000000) + on->model->own_delay)
-        STATE(on, FROZEN, .value = (double)(on->model->now - member->reported) / 1e9);
+        ADD_FACT(on, FROZEN, .value = (double)(on->model->now - member->reported) / 1e9);
 }
 
 static void gather_silence(const struct gathering *on)
 {
     const struct model_member *member = on->member;
-    const struct hearsay said = hearsay_of(on);
+    const struct peer_view said = peer_view_of(on);
     const char *words = words_of(&member->status);
     enum model_trouble trouble = member->trouble;
-    gather_hearsay(on, &said);
-    if (trouble == MODEL_REFUSED) STATE(on, REFUSES);
+    gather_peer_view(on, &said);
+    if (trouble == MODEL_REFUSED) ADD_FACT(on, REFUSES);
     if (trouble == MODEL_UNREACHABLE || (trouble == MODEL_HANGS && said.host_is_silent == MODEL_YES))
-        STATE(on, UNREACHABLE);
+        ADD_FACT(on, UNREACHABLE);
     else if (trouble == MODEL_HANGS)
-        STATE(on, HANGS);
-    if (member->metrics.good) STATE(on, SERVES_METRICS);
+        ADD_FACT(on, HANGS);
+    if (member->metrics.good) ADD_FACT(on, SERVES_METRICS);
     if (member->status.asked) gather_error(on, sign_at(member), words);
 
     if (model_member_waits(member)) {
-        STATE(on, WAITING);
-        STATE(on, AWAIT_PEERS, .value = PATIENCE_SOME);
+        ADD_FACT(on, WAITING);
+        ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_SOME);
     } else if (member->listed && member->endpoint[0] == 0) {
-        STATE(on, UNSTARTED, .text = said.error, .degree = member->is_learner ? -1 : 0);
+        ADD_FACT(on, UNSTARTED, .text = said.error, .degree = member->is_learner ? -1 : 0);
     } else if (!member->status.asked) {
-        STATE(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
+        ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
     } else if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, &member->status);
     } else if (trouble == MODEL_LOGIN_SLOW) {
-        STATE(on, LOGIN_SLOW);
+        ADD_FACT(on, LOGIN_SLOW);
     } else if (failure_is_refusal(trouble)) {
         return; /* gather_logins handles login failures */
     } else if (member->status.sign == SIGN_OWN_LIMIT) {
-        STATE(on, OWN_LIMIT, .text = words);
+        ADD_FACT(on, OWN_LIMIT, .text = words);
     } else if (member->listed) {
         gather_listed(on, &said, words);
     } else if (!model_has_witness(on->model)) {
-        STATE(on, NO_ANSWER, .text = words);
+        ADD_FACT(on, NO_ANSWER, .text = words);
     }
-    if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) STATE(on, FOUNDER);
+    if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) ADD_FACT(on, FOUNDER);
 }
 
 /* Adds the facts of a postmortem. Recordings of earlier releases have lines such as "text: m1 is down" instead. */
-static void take_account(const struct gathering *on, const char *account)
+static void take_postmortem(const struct gathering *on, const char *local)
 {
     static const struct {
         const char *label;
@@ -262,8 +262,8 @@ static void take_account(const struct gathering *on, const char *account)
     } sentences[] = {{"text: ", F_RECORDED_TEXT},
                      {"cause: ", F_RECORDED_CAUSE},
                      {"advice: ", F_RECORDED_ADVICE}};
-    facts_read(on->facts, bytes_from_string(account), on->subject);
-    for (char *rest = TEXT("%s", account); rest != NULL;) {
+    facts_read(on->facts, bytes_from_string(local), on->subject);
+    for (char *rest = TEXT("%s", local); rest != NULL;) {
         const char *line = strsep(&rest, "\n");
         for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++)
             if (strncmp(line, sentences[i].label, strlen(sentences[i].label)) == 0)
@@ -273,26 +273,26 @@ static void take_account(const struct gathering *on, const char *account)
     }
 }
 
-void gather_reach(const struct gathering *on)
+void gather_reachability(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     double known = 1;
     for (size_t i = 0; on->now != NULL && i < on->now->peer_count; i++) known += on->now->peers[i].id != 0;
     if (member->is_up ? member->leader == 0 : on->now != NULL && on->now->has_leader == 0)
-        STATE(on, KNOWS_NO_LEADER, .value = known);
-    if (on->now != NULL && on->now->has_leader > 0) STATE(on, KNOWS_LEADER);
+        ADD_FACT(on, KNOWS_NO_LEADER, .value = known);
+    if (on->now != NULL && on->now->has_leader > 0) ADD_FACT(on, KNOWS_LEADER);
     if (member->is_up) {
         gather_answering(on);
         return;
     }
     if (member->is_unseen) {
-        STATE(on, RUNS);
-        if (member->is_connected || hearsay_of(on).is_reached) STATE(on, CONNECTED);
+        ADD_FACT(on, RUNS);
+        if (member->is_connected || peer_view_of(on).is_reached) ADD_FACT(on, CONNECTED);
         return;
     }
     gather_silence(on);
     /* Skip the postmortem of a removed member: it does not know the member list, and would advise a start. */
-    if (member->listed || !model_has_witness(on->model)) take_account(on, member->local);
+    if (member->listed || !model_has_witness(on->model)) take_postmortem(on, member->local);
 }
 
 /* ---- The cluster ---- */
@@ -303,14 +303,14 @@ static void gather_login(const struct gathering *on, const struct model_fetch *f
     if (!fetch->asked || fetch->good) return;
     const char *text = TEXT("%s: %s", where, fetch->why);
     if (fetch->trouble == MODEL_LOGIN_REFUSED && fetch->sign == SIGN_BAD_TOKEN) {
-        STATE(on, TOKEN_REFUSED, .text = text, .degree = degree);
+        ADD_FACT(on, TOKEN_REFUSED, .text = text, .degree = degree);
         return;
     }
-    if (fetch->trouble == MODEL_LOGIN_REFUSED) STATE(on, LOGIN_WRONG);
-    if (fetch->trouble == MODEL_FORBIDDEN && degree > 0) STATE(on, LOGIN_FORBIDDEN);
+    if (fetch->trouble == MODEL_LOGIN_REFUSED) ADD_FACT(on, LOGIN_WRONG);
+    if (fetch->trouble == MODEL_FORBIDDEN && degree > 0) ADD_FACT(on, LOGIN_FORBIDDEN);
     if (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED ||
         (fetch->trouble == MODEL_FORBIDDEN && degree > 0))
-        STATE(on, LOGIN_NEEDED, .text = text, .degree = degree);
+        ADD_FACT(on, LOGIN_NEEDED, .text = text, .degree = degree);
 }
 
 /* Releases before 3.6 tell their status without a login, but nothing else. */
@@ -320,15 +320,15 @@ static void gather_logins(const struct gathering *on)
     uint64_t slow = facts_having(on->facts, F_LOGIN_SLOW),
              leaderless = facts_having(on->facts, F_KNOWS_NO_LEADER);
     if (model->members_up > 0) gather_login(on, &model->key_read, "reading keys", 0);
-    if (!model->key_read.good && model->key_read.trouble == MODEL_FORBIDDEN) STATE(on, LACKS_ROOT);
+    if (!model->key_read.good && model->key_read.trouble == MODEL_FORBIDDEN) ADD_FACT(on, LACKS_ROOT);
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
-        if (!member->clients.good && member->clients.trouble == MODEL_FORBIDDEN) STATE(on, LACKS_ROOT);
+        if (!member->clients.good && member->clients.trouble == MODEL_FORBIDDEN) ADD_FACT(on, LACKS_ROOT);
         if (!member->is_foreign)
             gather_login(on, member->is_up ? &member->read : &member->status, LABEL(member), !member->is_up);
     }
     if (model->members_up == 0 && leaderless != 0 && (slow & ~leaderless) == 0)
-        STATE(on, LOGIN_BLOCKED, .others = UINT64_MAX);
+        ADD_FACT(on, LOGIN_BLOCKED, .others = UINT64_MAX);
 }
 
 /* A removed member calls the others once more, which refuse it and log its address. */
@@ -371,27 +371,27 @@ static void gather_strays(const struct gathering *on)
 
         const struct gathering *owner = possible_owner(each);
         if (owner != NULL) {
-            STATE(owner, MAYBE_ADDRESS, .text = member->endpoint);
-            if (owner->member->local[0] == 0) take_account(owner, member->local);
+            ADD_FACT(owner, MAYBE_ADDRESS, .text = member->endpoint);
+            if (owner->member->local[0] == 0) take_postmortem(owner, member->local);
             continue;
         }
 
-        strays |= facts_bit(STATE(each, STRAY, .text = words_of(&member->status))->subject);
-        if (was_removed(each)) STATE(each, WAS_REMOVED);
+        strays |= facts_bit(ADD_FACT(each, STRAY, .text = words_of(&member->status))->subject);
+        if (was_removed(each)) ADD_FACT(each, WAS_REMOVED);
         if (!member->has_id && member->metrics.good)
-            STATE(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* the endpoint may be a metrics port */
+            ADD_FACT(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* the endpoint may be a metrics port */
         EACH_MEMBER (other, on)
             if (other != each && other->member->peer_url[0] != 0 &&
                 model_same_endpoint(other->member->peer_url, member->endpoint))
-                STATE(each, PEER_PORT, .text = other->member->client_url);
+                ADD_FACT(each, PEER_PORT, .text = other->member->client_url);
     }
 
     EACH_MEMBER (each, on) {
         bool is_forced = gather_setting(each, "force-new-cluster") != NULL;
-        if (is_forced) STATE(each, FORCED);
+        if (is_forced) ADD_FACT(each, FORCED);
         if (strays != 0 && (is_forced || (voters == facts_bit(each->subject) && each->member->listed &&
                                           __builtin_popcountll(strays) > 1)))
-            STATE(each, ALONE, .others = strays);
+            ADD_FACT(each, ALONE, .others = strays);
     }
 }
 
@@ -412,14 +412,14 @@ void gather_access(const struct gathering *on)
     uint64_t pageless = 0;
     bool has_page = false;
 
-    if (model->own_delay > 0) STATE(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
+    if (model->own_delay > 0) ADD_FACT(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
     gather_logins(on);
     gather_strays(on);
 
     if (model->members_up > 0 && list->answered == 0 && !list->asked)
-        STATE(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
+        ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
     if (model->members_up > 0 && list->answered == 0 && list->asked && list->trouble == MODEL_OTHER_TROUBLE)
-        STATE(on, LIST_REFUSED, .text = list->why, .others = UINT64_MAX);
+        ADD_FACT(on, LIST_REFUSED, .text = list->why, .others = UINT64_MAX);
     else if (model->voters_up > 0)
         gather_refusal(on, "the member list", list);
     if (model->voters_up > 0 && !HAS(on, LIST_REFUSED))
@@ -428,7 +428,7 @@ void gather_access(const struct gathering *on)
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         if (member->is_up && member->is_learner && (member->leader == 0 || reaches_nobody(each->now)))
-            STATE(on, LONE_LEARNER, .text = member->endpoint);
+            ADD_FACT(on, LONE_LEARNER, .text = member->endpoint);
         has_page |= member->metrics.answered != 0;
         if (member->status.answered != 0 && member->metrics.failures > 0 &&
             member->metrics.trouble == MODEL_HANGS && !HAS(each, WAITING))
@@ -436,5 +436,5 @@ void gather_access(const struct gathering *on)
     }
 
     /* A status fits into one packet, and metrics do not. If only metrics hang, at all members, suspect our side. */
-    if (!has_page && __builtin_popcountll(pageless) > 1) STATE(on, NO_LARGE_ANSWER, .others = pageless);
+    if (!has_page && __builtin_popcountll(pageless) > 1) ADD_FACT(on, NO_LARGE_ANSWER, .others = pageless);
 }

@@ -1,6 +1,6 @@
 /* Gathers facts on who the members are: roles, foreign members and duplicates, versions, clocks and certificates. */
 #include "base/duration.h"
-#include "tools/triage/collect/host_account.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -16,15 +16,15 @@ static void gather_certificates(const struct gathering *on)
 {
     double left = on->now->certificate_ends - (double)on->model->wall / 1e9, days = on->now->file_days;
     if (days < CERTIFICATE_SOON_DAYS && !(left < (days + 2) * DAY_SECONDS))
-        STATE(on, CERTIFICATE_ENDS,
-              .text = days < 0 ? TEXT("has expired: %s", on->now->expiring_file)
-                               : TEXT("expires within %.0f day%s: %s", days + 1, days > 0 ? "s" : "",
-                                      on->now->expiring_file));
+        ADD_FACT(on, CERTIFICATE_ENDS,
+                 .text = days < 0 ? TEXT("has expired: %s", on->now->expiring_file)
+                                  : TEXT("expires within %.0f day%s: %s", days + 1, days > 0 ? "s" : "",
+                                         on->now->expiring_file));
     else if (left <= CERTIFICATE_SOON_DAYS * DAY_SECONDS)
-        STATE(on, CERTIFICATE_ENDS, .degree = left < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS,
-              .text = left < 0                 ? TEXT("expired %s ago", gather_age(on, -left))
-                      : left < 2 * DAY_SECONDS ? TEXT("expires in %s", gather_age(on, left))
-                                               : TEXT("expires in %.0f days", floor(left / DAY_SECONDS)));
+        ADD_FACT(on, CERTIFICATE_ENDS, .degree = left < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS,
+                 .text = left < 0                 ? TEXT("expired %s ago", gather_age(on, -left))
+                         : left < 2 * DAY_SECONDS ? TEXT("expires in %s", gather_age(on, left))
+                                                  : TEXT("expires in %.0f days", floor(left / DAY_SECONDS)));
 }
 
 void gather_identity(const struct gathering *on)
@@ -32,47 +32,47 @@ void gather_identity(const struct gathering *on)
     const struct model *model = on->model;
     const struct model_member *member = on->member;
 
-    STATE(on, NAME, .text = member->is_foreign ? member->endpoint : TEXT("%s", LABEL(member)));
-    STATE(on, ENDPOINT, .text = member->endpoint);
-    if (member->from_user) STATE(on, GIVEN);
+    ADD_FACT(on, NAME, .text = member->is_foreign ? member->endpoint : TEXT("%s", LABEL(member)));
+    ADD_FACT(on, ENDPOINT, .text = member->endpoint);
+    if (member->from_user) ADD_FACT(on, GIVEN);
     if (member->is_foreign || member->metrics_endpoint[0] != 0 || (member->from_user && member->is_isolated))
-        STATE(on, MISLEADS);
+        ADD_FACT(on, MISLEADS);
     if (member->is_foreign) return;
 
-    if (member->has_id) STATE(on, ID, .text = TEXT("%" PRIx64, member->id));
-    if (member->peer_url[0] != 0) STATE(on, PEER_URL, .text = member->peer_url);
-    if (member->listed) STATE(on, LISTED);
-    if (model_member_is_voter(model, member)) STATE(on, VOTER);
-    if (member->is_learner) STATE(on, LEARNER);
-    if (model->leader != 0 && member->id == model->leader) STATE(on, LEADER);
-    if (model_member_is_original(member)) STATE(on, ORIGINAL);
-    if (RATE(on, leader_changes) > 0) STATE(on, ELECTED);
+    if (member->has_id) ADD_FACT(on, ID, .text = TEXT("%" PRIx64, member->id));
+    if (member->peer_url[0] != 0) ADD_FACT(on, PEER_URL, .text = member->peer_url);
+    if (member->listed) ADD_FACT(on, LISTED);
+    if (model_member_is_voter(model, member)) ADD_FACT(on, VOTER);
+    if (member->is_learner) ADD_FACT(on, LEARNER);
+    if (model->leader != 0 && member->id == model->leader) ADD_FACT(on, LEADER);
+    if (model_member_is_original(member)) ADD_FACT(on, ORIGINAL);
+    if (RATE(on, leader_changes) > 0) ADD_FACT(on, ELECTED);
 
     if (!member->is_up) return;
     if (on->now != NULL) gather_certificates(on);
     if (member->listed && member->intruder != 0 && model->now - member->intruded_at <= MINUTE)
-        STATE(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
+        ADD_FACT(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
     /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */
     if (member->is_learner && member->lag < LEARNER_CLOSE && member->leader != 0 &&
         !gather_is_declared(model->intent.standby, member->name))
-        STATE(on, LEARNER_READY, .value = member->lag);
+        ADD_FACT(on, LEARNER_READY, .value = member->lag);
 }
 
 /* Returns the listed member at whose address a foreign one answers, or NULL. A member that has never served is
  * matched by its peer URL. */
-static const struct gathering *displaced_by(const struct gathering *stranger)
+static const struct gathering *displaced_by(const struct gathering *foreign)
 {
-    EACH_MEMBER (each, stranger) {
+    EACH_MEMBER (each, foreign) {
         const struct model_member *member = each->member;
-        if (!member->listed || member->is_up || each == stranger) continue;
-        if (member->client_url[0] != 0 ? model_same_endpoint(member->client_url, stranger->member->endpoint)
-                                       : listening_same_host(member->peer_url, stranger->member->endpoint))
+        if (!member->listed || member->is_up || each == foreign) continue;
+        if (member->client_url[0] != 0 ? model_same_endpoint(member->client_url, foreign->member->endpoint)
+                                       : listening_same_host(member->peer_url, foreign->member->endpoint))
             return each;
     }
     return NULL;
 }
 
-static void gather_strangers(const struct gathering *on)
+static void gather_foreign_members(const struct gathering *on)
 {
     const struct model *model = on->model;
     EACH_MEMBER (each, on) {
@@ -80,36 +80,36 @@ static void gather_strangers(const struct gathering *on)
         bool is_leaderless =
             member->is_up ? member->leader == 0 : member->has_id && model_member_waits(member);
         if (is_leaderless && !member->listed && model->member_list.good && model->leader != 0)
-            STATE(each, OUTCAST);
+            ADD_FACT(each, OUTCAST);
         if (!member->is_foreign) continue;
 
         const struct gathering *displaced = member->listed ? each : displaced_by(each);
         if (displaced != NULL)
-            STATE(displaced, USURPED, .text = member->endpoint);
+            ADD_FACT(displaced, USURPED, .text = member->endpoint);
         else
-            STATE(each, FOREIGN,
-                  .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
-                               model->cluster_id));
+            ADD_FACT(each, FOREIGN,
+                     .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
+                                  model->cluster_id));
     }
 
     if (model_is_successor(model) && model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_NEWS)
-        STATE(on, SUCCESSOR, .text = TEXT("%s", units_clock(model->renewed).text));
+        ADD_FACT(on, SUCCESSOR, .text = TEXT("%s", units_clock(model->renewed).text));
 
     for (size_t i = 0; i < model->alias_count; i++) {
         const struct model_member *member = model_member_by_id(model, model->aliases[i].id);
         if (!model->aliases[i].is_checked && HAS(on, MEMBERS_KNOWN))
-            STATE(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
+            ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
         if (model->aliases[i].is_twin && member != NULL)
-            STATE(on, TWINS, .text = TEXT("%s and %s", member->endpoint, model->aliases[i].endpoint));
+            ADD_FACT(on, TWINS, .text = TEXT("%s and %s", member->endpoint, model->aliases[i].endpoint));
     }
 
     for (size_t i = 1; i < model->member_count; i++) {
         const struct model_member *a = model->members[i - 1], *b = model->members[i]; /* sorted by name */
         const struct gathering *at = &on->all[a->is_up ? i : i - 1];
         if (!a->listed || !b->listed || a->name[0] == 0 || strcmp(a->name, b->name) != 0) continue;
-        STATE(at, SAME_NAME, .text = TEXT("%s and %s", a->peer_url, b->peer_url));
+        ADD_FACT(at, SAME_NAME, .text = TEXT("%s and %s", a->peer_url, b->peer_url));
         if (a->client_url[0] != 0 && strcmp(a->client_url, b->client_url) == 0 && !(a->is_up && b->is_up))
-            STATE(at, SAME_URL, .text = a->client_url);
+            ADD_FACT(at, SAME_URL, .text = a->client_url);
     }
 }
 
@@ -138,8 +138,8 @@ static void gather_split(const struct gathering *on)
 
     int counts[2] = {__builtin_popcountll(sides[0]), __builtin_popcountll(sides[1])},
         fewer = counts[1] < counts[0];
-    STATE(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[__builtin_ctzll(sides[fewer])] : on, SPLIT,
-          .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
+    ADD_FACT(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[__builtin_ctzll(sides[fewer])] : on, SPLIT,
+             .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
 }
 
 static int minor_of(const char *version)
@@ -161,7 +161,7 @@ static void gather_versions(const struct gathering *on)
         if (!member->is_up) continue;
         if (oldest == NULL || strverscmp(member->version, oldest) < 0) oldest = member->version;
         if (newest == NULL || strverscmp(member->version, newest) > 0) newest = member->version;
-        if (member->downgrade_to[0] != 0) STATE(on, DOWNGRADE, .text = member->downgrade_to);
+        if (member->downgrade_to[0] != 0) ADD_FACT(on, DOWNGRADE, .text = member->downgrade_to);
         if (each->now != NULL && cluster == 0) cluster = each->now->cluster_version;
         has_ours |= each->now != NULL && !each->now->is_written_in_go;
     }
@@ -171,12 +171,12 @@ static void gather_versions(const struct gathering *on)
         if (each->member->is_up && strcmp(each->member->version, oldest) == 0)
             behind |= facts_bit(each->subject);
     if (strcmp(oldest, newest) != 0)
-        STATE(on, VERSIONS_MIXED, .text = TEXT("%s and %s", oldest, newest), .others = behind);
+        ADD_FACT(on, VERSIONS_MIXED, .text = TEXT("%s and %s", oldest, newest), .others = behind);
 
     /* This program keeps the version of a cluster that it has taken over, so that etcd can take it back. */
     bool is_on_purpose = has_ours && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
     if (is_whole && cluster != 0 && cluster < minor_of(oldest) && !is_on_purpose)
-        STATE(on, VERSION_HELD, .text = TEXT("%d.%d", cluster / 1000, cluster % 1000));
+        ADD_FACT(on, VERSION_HELD, .text = TEXT("%d.%d", cluster / 1000, cluster % 1000));
 }
 
 static const char *offset_text(const struct gathering *on, double ahead)
@@ -197,25 +197,25 @@ static void gather_clocks(const struct gathering *on)
         most = fmax(most, each->now->clock_ahead);
     }
     if (known > 1 && most - least < CLOCK_OFF && fmin(fabs(least), fabs(most)) >= CLOCK_OFF) {
-        STATE(on, OWN_CLOCK_OFF, .text = offset_text(on, -most));
+        ADD_FACT(on, OWN_CLOCK_OFF, .text = offset_text(on, -most));
         return;
     }
     EACH_MEMBER (each, on)
         if (each->member->is_up && each->now != NULL && fabs(each->now->clock_ahead) >= CLOCK_OFF)
-            STATE(each, CLOCK_OFF, .text = offset_text(on, each->now->clock_ahead));
+            ADD_FACT(each, CLOCK_OFF, .text = offset_text(on, each->now->clock_ahead));
 }
 
-void gather_shape(const struct gathering *on)
+void gather_membership(const struct gathering *on)
 {
     const struct model *model = on->model;
-    if (model->member_list.answered != 0) STATE(on, MEMBERS_KNOWN);
-    if (model->leader != 0) STATE(on, HAS_LEADER);
+    if (model->member_list.answered != 0) ADD_FACT(on, MEMBERS_KNOWN);
+    if (model->leader != 0) ADD_FACT(on, HAS_LEADER);
     if (model->leader_since_is_known && model->wall - model->leader_since < AFTER_ELECTION)
-        STATE(on, ELECTED);
-    if (model_has_witness(model)) STATE(on, WITNESSED);
-    if (model->revision > 0) STATE(on, REVISION, .text = TEXT("%" PRId64, model->revision));
-    if (model->endpoints_dropped > 0) STATE(on, TOO_MANY_MEMBERS);
-    gather_strangers(on);
+        ADD_FACT(on, ELECTED);
+    if (model_has_witness(model)) ADD_FACT(on, WITNESSED);
+    if (model->revision > 0) ADD_FACT(on, REVISION, .text = TEXT("%" PRId64, model->revision));
+    if (model->endpoints_dropped > 0) ADD_FACT(on, TOO_MANY_MEMBERS);
+    gather_foreign_members(on);
     gather_split(on);
     gather_versions(on);
     gather_clocks(on);
