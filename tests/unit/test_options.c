@@ -776,9 +776,10 @@ static void the_manual_page_is_up_to_date(void **state)
     }
     page[fread(page, 1, sizeof(page) - 1, file)] = '\0';
     fclose(file);
+    buf_append_string(&manual, ".SH OPTIONS\n");
     options_manual(&manual);
-    if (strstr(page, buf_string(&manual)) == NULL)
-        fail_msg("%s does not have the options that test_options --manual prints", path);
+    buf_append_string(&manual, ".SH ENVIRONMENT\n");
+    if (strstr(page, buf_string(&manual)) == NULL) fail_msg("%s is out of date: run `make update-man`", path);
     buf_deinit(&manual);
 }
 
