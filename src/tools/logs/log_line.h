@@ -27,8 +27,7 @@ struct log_line {
     bool lacks_zone; /* neither the line nor its frame names a time zone, so `wall` assumes the local one */
     enum log_level level;
     enum log_author author;
-    const char
-        *message; /* in capnslog, with its package: "wal: sync duration of 2s, expected less than 1s" */
+    const char *message; /* in capnslog, it includes the package: "wal: sync duration of 2s" */
     struct bytes fields; /* a JSON object, which may be cut off; or empty */
     const char *program; /* as the journal or syslog names it: "etcd", "k3s"; or "" */
     bool lacks_year; /* the file names no year, so `wall` assumes the last one that fits the file's time */

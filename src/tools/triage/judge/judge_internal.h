@@ -18,9 +18,8 @@ struct match {
     enum model_severity severity;
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
-    const struct fact
-        *symptoms[MATCH_SYMPTOMS_MAX]; /* the facts that this match explains, last effect first; or NULL */
-    const struct row *runner_up;       /* the next likeliest row with evidence of its own, or NULL */
+    const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* facts that this explains, last effect first */
+    const struct row *runner_up; /* the next likeliest row with evidence of its own, or NULL */
 };
 
 /* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */

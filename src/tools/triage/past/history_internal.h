@@ -14,7 +14,8 @@ enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
 
 /* Loops over a list, which is a struct with `items` and `count`. The list must not grow meanwhile. */
 #define EACH_IN(item, list)                                                                                  \
-    for (__auto_type item = (list).items; (item) != NULL && (item) < (list).items + (list).count; (item)++)
+    for (__typeof__(*(list).items) *(item) = (list).items;                                                   \
+         (item) != NULL && (item) < (list).items + (list).count; (item)++)
 
 /* Sorts a list by time. Its items must begin with a struct span. */
 #define SORT_BY_SPAN(list) history_sort((list).items, (list).count, sizeof(*(list).items))
@@ -71,8 +72,7 @@ struct history {
     } events[EVENT_KINDS]; /* sorted by their beginning once the history is closed */
     int64_t longest[EVENT_KINDS];
     size_t event_count, events_dropped;
-    uint32_t
-        open[HISTORY_OPEN_EVENTS]; /* a hash table of the indexes of events that a similar line may extend */
+    uint32_t open[HISTORY_OPEN_EVENTS]; /* hashed indexes of the events that a line may extend */
     size_t loose_lines;
     bool has_member_lines, lacks_year, is_closed;
 

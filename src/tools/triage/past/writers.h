@@ -25,10 +25,9 @@ struct writer {
     bool is_etcd;         /* some line proves that etcd wrote it; other programs use the same format */
     bool is_left_out;     /* the writer is taken to be another program */
     bool has_information; /* the log includes the info level, at which starts are logged */
-    bool
-        is_mixed; /* its lines alternate with those of other members, so only those with an ID are surely its own */
-    bool is_continuous; /* the member is known to have run from `first` to `last` */
-    bool is_starting;   /* a run has begun, but has not logged its ID yet */
+    bool is_mixed;        /* the file interleaves members, so only lines with an ID can be attributed */
+    bool is_continuous;   /* the member is known to have run from `first` to `last` */
+    bool is_starting;     /* a run has begun, but has not logged its ID yet */
     size_t member;
 };
 

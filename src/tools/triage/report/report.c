@@ -253,6 +253,7 @@ static void say_member(const struct model *model, const struct model_member *mem
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
 {
     const struct iso_time end = iso_time_of_seconds(certificate->ends, 0, ISO_UTC);
+    /* The first ten characters are the date. */
     buf_printf(out, "%-10.10s %-13s %-10s ", certificate->ends == 0 ? "?" : end.text,
                certificate_state_name(certificate->state), certificate_role_name(certificate->role));
     size_t path = out->size;
