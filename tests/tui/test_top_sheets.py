@@ -122,6 +122,12 @@ def test_the_database_is_defragmented_hashed_and_compacted(own, member):
     own.send("y").wait(f"compacted revision {revision}")
 
 
+def test_the_hashes_of_several_members_get_a_verdict(etcdtop, cluster):
+    top = etcdtop(on=cluster.leader().address)
+    top.wait("HEALTHY")
+    top.send("d", "H").wait("All 3 members have the same data at revision 1.")
+
+
 def test_looking_adds_nothing_to_the_log(etcdtop, server):
     def after_rounds(count):
         wanted = server.metric("grpc_server_started_total", grpc_method="Status") + count
