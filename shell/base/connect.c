@@ -103,11 +103,7 @@ static int discover(struct shell *shell, const struct flag_set *flags, struct cl
     struct discovery found;
     struct error *error =
         discovery_lookup(shell->arena, domain, flag_string(flags, "discovery-srv-name"), &found);
-    if (error != NULL) {
-        shell_fail(shell, SHELL_FAILED, "%s", error->text);
-        error_free(error);
-        return SHELL_FAILED;
-    }
+    if (error != NULL) return shell_status_of(shell, SHELL_FAILED, error);
     size_t kept = 0;
     bool insecure_too = flag_bool(flags, "insecure-discovery");
     for (size_t i = 0; i < found.count; i++) {
@@ -368,9 +364,7 @@ int shell_dial(struct shell *shell, const struct client_options *options, struct
     if (refused != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, refused);
     if (error == NULL) return SHELL_OK;
     bool tls_files = options->tls.certificate_file != NULL || options->tls.ca_file != NULL;
-    int status = shell_fail(shell, tls_files ? SHELL_BAD_ARGUMENTS : SHELL_BAD_CONNECTION, "%s", error->text);
-    error_free(error);
-    return status;
+    return shell_status_of(shell, tls_files ? SHELL_BAD_ARGUMENTS : SHELL_BAD_CONNECTION, error);
 }
 
 bool shell_needs_own_client(const struct shell *shell, const struct flag_set *flags)

@@ -120,10 +120,7 @@ static int run_plan(struct shell *shell, const struct load_plan *plan, struct lo
 {
     struct error *error = load_run(plan, &shell->options, is_interrupted, show_progress, shell, result);
     shell_print_error(shell, "\r      \r");
-    if (error == NULL) return SHELL_OK;
-    shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
-    error_free(error);
-    return SHELL_BAD_CONNECTION;
+    return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
 }
 
 static bool tell_errors(struct shell *shell, const struct load_result *result)
@@ -199,10 +196,7 @@ static int read_memory(struct shell *shell, double *bytes)
 {
     struct error *error =
         load_read_metric(&shell->options, "process_resident_memory_bytes", shell->command_timeout, bytes);
-    if (error == NULL) return SHELL_OK;
-    shell_fail(shell, SHELL_FAILED, "%s", error->text);
-    error_free(error);
-    return SHELL_FAILED;
+    return shell_status_of(shell, SHELL_FAILED, error);
 }
 
 static int measure(struct shell *shell, const struct invocation *line, const struct load_plan *plan)

@@ -1,5 +1,6 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
 #include "base/text.h"
+#include "shell/base/endpoints.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
@@ -22,12 +23,8 @@ static int read_id(struct shell *shell, const struct invocation *line, const cha
 
 static int fail_to(struct shell *shell, const char *what, struct client_error *error)
 {
-    struct buf text = {0};
-    client_error_format(&text, error);
-    shell_fail(shell, SHELL_FAILED, "failed to %s lease (%s)", what, buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
-    return SHELL_FAILED;
+    return shell_fail(shell, SHELL_FAILED, "failed to %s lease (%s)", what,
+                      endpoints_error_text(shell, error));
 }
 
 /* Reads seconds. In the shell's own language, "90s" and "1h" are valid, too. */

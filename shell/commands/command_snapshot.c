@@ -7,6 +7,7 @@
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/offline/etcdutl.h"
+#include "shell/transfer/paced.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -83,16 +84,6 @@ static struct error *check_download(struct download *download)
     return NULL;
 }
 
-static struct error *as_error(struct client_error *failure)
-{
-    struct buf text = {0};
-    client_error_format(&text, failure);
-    struct error *error = error_new(ERROR_OTHER, "%s", buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(failure);
-    return error;
-}
-
 /* The stream waits for a connection without a word. A short call to the same member ends with the reason. */
 static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
 {
@@ -142,7 +133,7 @@ static struct error *receive(struct shell *shell, struct download *download,
         if (more)
             error = take_chunk(download, (const Etcdserverpb__SnapshotResponse *)event.response);
         else if (event.error != NULL) {
-            error = as_error(event.error);
+            error = paced_error_as(ERROR_OTHER, event.error);
             event.error = NULL;
         }
         blocking_event_deinit(&event);
@@ -153,9 +144,7 @@ static struct error *receive(struct shell *shell, struct download *download,
 
 static int fail(struct shell *shell, struct error *error)
 {
-    shell_fail(shell, SHELL_INTERRUPTED, "%s", error->text);
-    error_free(error);
-    return SHELL_INTERRUPTED;
+    return shell_status_of(shell, SHELL_INTERRUPTED, error);
 }
 
 static int save(struct shell *shell, const char *path, const struct client_call_options *options,

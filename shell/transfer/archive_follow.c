@@ -11,6 +11,7 @@
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/transfer/metrics_port.h"
+#include "shell/transfer/paced.h"
 
 #include <math.h>
 #include <pthread.h>
@@ -31,15 +32,8 @@ struct follower {
 /* Converts a client error, which may be NULL, and frees it. */
 static struct error *error_of(struct client_error *failure)
 {
-    struct buf text = {0};
-    if (failure == NULL) return NULL;
-    client_error_format(&text, failure);
-    struct error *error =
-        error_new(client_error_is(failure, API_ERROR_COMPACTED) ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE, "%s",
-                  buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(failure);
-    return error;
+    return paced_error_as(client_error_is(failure, API_ERROR_COMPACTED) ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE,
+                          failure);
 }
 
 /* Makes one call. The response is valid until the next call. */

@@ -36,11 +36,15 @@ bool paced_pause(struct paced paced, int64_t nanoseconds)
 
 struct error *paced_error(struct client_error *error)
 {
+    return paced_error_as(paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER, error);
+}
+
+struct error *paced_error_as(enum error_kind kind, struct client_error *error)
+{
     if (error == NULL) return NULL;
     struct buf text = {0};
     client_error_format(&text, error);
-    struct error *result =
-        error_new(paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER, "%s", buf_string(&text));
+    struct error *result = error_new(kind, "%s", buf_string(&text));
     buf_deinit(&text);
     client_error_free(error);
     return result;

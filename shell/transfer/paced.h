@@ -46,5 +46,8 @@ bool paced_is_uncertain(const struct client_error *error);
 bool paced_pause(struct paced paced, int64_t nanoseconds);
 /* Converts and frees the error, which may be NULL. An uncertain one gets the kind ERROR_UNAVAILABLE. */
 struct error *paced_error(struct client_error *error) __attribute__((warn_unused_result));
+/* Like paced_error, but the caller chooses the kind. */
+struct error *paced_error_as(enum error_kind kind, struct client_error *error)
+    __attribute__((warn_unused_result));
 
 #endif
