@@ -3,6 +3,7 @@
 #include "backend/backend_internal.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -669,10 +670,7 @@ struct error *backend_commit_active(struct backend *backend)
     struct backend_batch *batch = backend_seal(backend);
     if (batch == NULL) return NULL;
     struct error *error = backend_commit(backend, batch);
-    struct error *second = backend_committed(backend, batch);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_committed(backend, batch));
 }
 
 uint64_t backend_size(const struct backend *backend)

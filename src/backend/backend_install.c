@@ -6,6 +6,7 @@
  * Readers of the previous file keep it open until they are done.
  */
 #include "backend/backend_internal.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "wal/snap.h"
@@ -58,10 +59,7 @@ static struct error *open_and_check(struct fs *fs, const char *path, bool read_o
     struct bolt *bolt;
     TRY(bolt_open(fs, path, &options, &bolt));
     struct error *error = check_rows(bolt, !read_only, index);
-    struct error *second = bolt_close(bolt);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, bolt_close(bolt));
 }
 
 struct error *backend_check_image(struct fs *fs, const char *path, uint64_t index)

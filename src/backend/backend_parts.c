@@ -9,6 +9,8 @@
  */
 #include "backend/backend_internal.h"
 
+#include "base/error_combine.h"
+
 struct part {
     struct backend *backend;
     enum backend_bucket bucket;
@@ -88,10 +90,7 @@ struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bu
     parallel_run(scan_part, parts, sizeof(parts[0]), count);
 
     for (size_t i = 0; i < count; i++) {
-        if (error != NULL)
-            error_free(parts[i].error);
-        else
-            error = parts[i].error;
+        error = error_first(error, parts[i].error);
         if (error == NULL && i > 0) error = check_seam(&parts[i - 1], &parts[i]);
     }
     return error;

@@ -1,4 +1,5 @@
 /* Images and compact copies of a read transaction, made while the database is written to. */
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "bolt/db.h"
 #include "fs/fs.h"
@@ -282,11 +283,7 @@ struct error *bolt_compact_to(const struct bolt_tx *tx, struct fs *fs, const cha
     TRY(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &output.file.file));
     output.arena = arena_new();
     struct error *error = copy_everything(&output);
-    struct error *close_error = fs_file_close(output.file.file);
-    if (error == NULL)
-        error = close_error;
-    else
-        error_free(close_error);
+    error = error_first(error, fs_file_close(output.file.file));
     arena_free(output.arena);
     buf_deinit(&output.staging);
     if (error == NULL) return NULL;

@@ -1,6 +1,7 @@
 /* Finds the free pages: visits all reachable ones, one level of the tree after the other and each level in
  * file order, so that the disk is read forward. Also computes the checksum of the rows. Several threads share
  * the pages of a large level. */
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/parallel.h"
 #include "bolt/db.h"
@@ -133,10 +134,7 @@ static struct error *scan_level(struct scan *scan, uint64_t pages)
     for (size_t i = 0; i < count; i++) {
         scan->wanted += shares[i].wanted;
         scan->rows += shares[i].rows;
-        if (error == NULL)
-            error = shares[i].error;
-        else
-            error_free(shares[i].error);
+        error = error_first(error, shares[i].error);
     }
     return error;
 }

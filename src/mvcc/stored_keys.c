@@ -2,6 +2,7 @@
 
 #include "backend/backend.h"
 #include "base/arena.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "mvcc/index_load.h"
 #include "mvcc/store_state.h"
@@ -67,10 +68,7 @@ static struct error *join(struct restore parts[BACKEND_PARTS_MAX])
     struct error *error = all->error;
     for (size_t i = 1; i < BACKEND_PARTS_MAX; i++) {
         struct restore *part = &parts[i];
-        if (error != NULL)
-            error_free(part->error);
-        else
-            error = part->error;
+        error = error_first(error, part->error);
         if (error == NULL && part->rows.count > 0 && mvcc_revision_compare(all->last, part->first) >= 0)
             error = error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld occurs twice",
                               (long long)part->first.main, (long long)part->first.sub);
@@ -111,11 +109,7 @@ struct error *mvcc_stored_keys_read(struct backend *backend, struct mvcc_stored_
     void *contexts[BACKEND_PARTS_MAX];
     for (size_t i = 0; i < BACKEND_PARTS_MAX; i++) contexts[i] = &parts[i];
     struct error *error = backend_scan_parts(backend, BUCKET_KEY, visit_restored, contexts);
-    struct error *second = join(parts);
-    if (error == NULL)
-        error = second;
-    else
-        error_free(second);
+    error = error_first(error, join(parts));
     if (error == NULL) *keys = build(&parts[0], backend_consistent_index(backend));
     index_rows_deinit(&parts[0].rows);
     return error;

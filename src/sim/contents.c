@@ -1,6 +1,7 @@
 #include "sim/contents.h"
 
 #include "backend/backend.h"
+#include "base/error_combine.h"
 #include "mvcc/revision.h"
 #include "mvcc/store.h"
 #include "sim/answer.h"
@@ -79,8 +80,5 @@ struct error *sim_contents_read(struct fs *fs, const char *path, uint64_t *index
     struct error *error = backend_scan(backend, BUCKET_KEY, BYTES_EMPTY, BYTES_EMPTY, take_row, &contents);
     if (error == NULL && contents.is_wrong) error = error_new(ERROR_CORRUPT, "a row is invalid");
     if (error == NULL) write_keys(&contents, out);
-    struct error *second = backend_close(backend);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, backend_close(backend));
 }

@@ -1,6 +1,7 @@
 #include "sim/sim_member.h"
 
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "bolt/bolt.h"
 #include "member/image.h"
 #include "member/log.h"
@@ -351,10 +352,7 @@ static struct error *end_commit(struct sim_member *member)
     if (error == NULL)
         error = snap_save(&member->log.snap, member->log.snap_directory, &member->snapshot_file);
     raft_snapshot_deinit(&member->snapshot_file);
-    struct error *second = node_backend_committed(member->node, batch);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, node_backend_committed(member->node, batch));
 }
 
 static struct error *end_fetch(struct sim_member *member)
@@ -402,10 +400,7 @@ static struct error *write_file(struct fs *fs, const char *path, struct bytes co
     struct fs_file *file = NULL;
     TRY(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
     struct error *error = fs_file_pwrite(file, content.data, content.size, 0);
-    struct error *second = fs_file_close(file);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, fs_file_close(file));
 }
 
 struct error *sim_member_receive(struct sim_member *member, const struct raft_message *message,

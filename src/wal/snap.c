@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/crc32c.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "raft/codec.h"
@@ -94,12 +95,7 @@ static struct error *write_file(const struct snap_options *options, const char *
     struct fs_file *file = NULL;
     TRY(fs_open(options->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE | FS_UMASK_MODE, &file));
     struct error *error = write_and_sync(options, file, content);
-    struct error *close_error = fs_file_close(file);
-    if (error == NULL) {
-        error = close_error;
-        close_error = NULL;
-    }
-    error_free(close_error);
+    error = error_first(error, fs_file_close(file));
     if (error != NULL) error_free(fs_remove(options->fs, path));
     return error;
 }
@@ -312,10 +308,7 @@ static struct error *sync_file(struct fs *fs, const char *path)
     struct fs_file *file = NULL;
     TRY(fs_open(fs, path, FS_WRITE, &file));
     struct error *error = fs_file_sync(file);
-    struct error *second = fs_file_close(file);
-    if (error == NULL) return second;
-    error_free(second);
-    return error;
+    return error_first(error, fs_file_close(file));
 }
 
 struct error *snap_receive_database(const struct snap_options *options, const char *directory,

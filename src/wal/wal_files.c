@@ -2,6 +2,7 @@
 #include "wal/wal_files.h"
 
 #include "base/array.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "raft/codec.h"
@@ -30,11 +31,7 @@ struct error *wal_segments_drop_front(struct wal_segments *segments, size_t coun
     for (size_t i = 0; i < count; i++) {
         struct wal_segment *segment = &segments->items[i];
         if (segment->file != NULL) {
-            struct error *close_error = fs_file_close(segment->file);
-            if (error == NULL)
-                error = close_error;
-            else
-                error_free(close_error);
+            error = error_first(error, fs_file_close(segment->file));
         }
         free(segment->path);
     }
