@@ -642,7 +642,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (runs) controller_return_to_goal(controller, before);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_update_lesson(controller, true);
-    /* The first moment of success counts, however time got past it. */
+    /* If time has jumped past the task's goal, return to the first moment at which it held. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (command->kind == LAB_TIME && !runs) controller_return_to_goal(controller, before);
     if (command->kind == LAB_TIME) controller_keep_on_lesson(controller, state, before);
@@ -667,7 +667,7 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
         controller->clock + (int64_t)((double)nanoseconds * controller->speed * (is_slow ? SLOW_MOTION : 1));
     enum controller_lesson state = controller_lesson(controller);
 
-    /* The state that a task asks for may last only for a moment. */
+    /* Stop playing as soon as the task's goal holds, because it may hold only for a moment. */
     const char *check = state == CONTROLLER_WAITS_FOR_TASK ? controller_page_open(controller)->check : "";
     char *line = mem_printf("time %lld %s", (long long)clock,
                             controller->play_until == NULL ? check : controller->play_until);

@@ -80,7 +80,7 @@ static void handle_paste(struct controller *controller, const char *text)
                       line.data[i] < ' ' ? BYTES_LITERAL(" ") : bytes_of(line.data + i, 1));
 }
 
-/* A key that closes a list may choose from it. */
+/* Closes the overlay. If it is a list and the key selects an item, runs that item's command. */
 static void choose_from_list(struct controller *controller, uint32_t key)
 {
     enum overlay overlay = controller->overlay;

@@ -58,7 +58,7 @@ int controller_candidate(const struct controller *controller)
     return LAB_NOBODY;
 }
 
-/* A text that names the leader relies on there being one. */
+/* Returns "leader" or "candidate" if the text has that placeholder but no such member exists; otherwise NULL. */
 static const char *unmet_by_names(const struct lab_frame *frame, const struct lab_phrase *phrase)
 {
     const char *text = lesson_say(phrase);
@@ -613,7 +613,7 @@ static void set_up_if_off_track(struct controller *controller, bool skips_scene)
     if (skips_scene && controller->play_until != NULL) skip_scene(controller);
 
     if (controller_lesson(controller) == CONTROLLER_OFF_TRACK)
-        controller->has_acted = true; /* a second try would end in the same way */
+        controller->has_acted = true; /* prevents a second, equally futile replay */
     else
         controller_tell(controller, SAY_PAGE_SET_UP);
 }
@@ -886,7 +886,7 @@ struct error *controller_turn_to(struct controller *controller, uint64_t page)
     return replay_solutions(controller, (size_t)page - 1, true);
 }
 
-/* Called at the end of a lesson. */
+/* Opens the installed lesson that follows the finished one, if there is one. */
 static struct error *open_next_lesson(struct controller *controller)
 {
     if (!controller->lesson->has_next) return NULL;

@@ -185,7 +185,7 @@ const struct lesson *grade_lesson_called(const struct grade_lessons *lessons, co
     return NULL;
 }
 
-/* A student's copy of the homework may have had another name. */
+/* Finds the teacher's homework for a run by name, or by checksum if the student's copy had another name. */
 static const struct lesson *lesson_of_run(const struct grade_lessons *own, const struct run *run)
 {
     if (own->chosen != NULL) return own->chosen;

@@ -90,7 +90,7 @@ static struct error *check_command(const char *line)
     return command->kind == LAB_SCREEN ? lab_error(ERROR_INVALID, SAY_NOT_FOR_LESSONS, command->name) : NULL;
 }
 
-/* The text only needs to be valid; the result does not matter yet. */
+/* Checks only the syntax of a condition, by evaluating it on an empty cluster. */
 static struct error *check_condition(const char *text)
 {
     bool holds;

@@ -1,4 +1,4 @@
-/* Who can win an election, and which entries are safe. */
+/* Computes who can win an election, and which entries are safe. */
 #include "tui/lab/frame/analysis.h"
 
 #include "base/memory.h"

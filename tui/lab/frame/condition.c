@@ -90,7 +90,7 @@ bool condition_is_member_name(const char *name)
 /* The arguments of a condition. */
 struct query {
     const struct lab_frame *frame;
-    int member, other;                     /* LAB_NOBODY: not given */
+    int member, other;                     /* the members that the condition names, or LAB_NOBODY */
     bool any_follower, any_other_follower; /* "follower" was given instead of an optional member */
     const char *text;
 };
@@ -293,7 +293,7 @@ static bool is_committed(const struct query *query)
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             const struct lab_entry *entry = &frame->member[i].entries[k];
-            /* A member of the paper forgets its commit index in a crash. */
+            /* In the Raft paper, a server forgets its commit index in a crash. */
             bool is_known = frame->behaviour == LAB_PAPER ? entry->is_committed
                                                           : frame->first_entry + k <= frame->member[i].commit;
             if (entry->term == 0 || !is_known) continue;

@@ -4,7 +4,7 @@
 
 #include "tui/lab/frame/frame.h"
 
-/* `ids` are the raft ids of S1, S2, ... */
+/* Describes a log entry. `ids` are the raft ids of S1, S2, ... */
 struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *ids, size_t count);
 struct lab_key lab_key_of(struct bytes key, struct bytes value);
 /* Returns the checksums of the key and the value in "KEY=VALUE". */

@@ -20,7 +20,7 @@ enum {
     LAB_FLAWS_MAX = 12,
     LAB_BATCH_MAX = 16,    /* entries in one message of the paper's behaviour */
     LAB_CALLS_MAX = 50,    /* recent client requests; the help of the conditions quotes this number */
-    LAB_COMMANDS_MAX = 40, /* kinds of actions */
+    LAB_COMMANDS_MAX = 40, /* different commands that a tally can count */
     LAB_TEXT = 32,         /* length of a key, a value or an entry */
     LAB_ANSWER = 256,      /* length of a note, with room for any action and its answer */
 };
@@ -51,7 +51,7 @@ enum lab_flaw_kind {
 struct lab_flaw {
     enum lab_flaw_kind kind;
     int member, other;
-    uint64_t index, term; /* index 0: it is not about an entry of the member */
+    uint64_t index, term; /* index 0: the flaw is not about a particular entry */
 };
 
 /* Whether the logs show etcd's bookkeeping entries. */
@@ -133,7 +133,7 @@ struct lab_member {
     bool is_timing_out; /* the member has not yet acted on the command `timeout` */
     enum raft_role role;
     uint64_t term;
-    int vote, leader;                      /* a member, or LAB_NOBODY */
+    int vote, leader;                      /* votedFor and the known leader, or LAB_NOBODY */
     int transfer_to;                       /* the member that it transfers leadership to */
     int64_t waits, has_waited;             /* length and elapsed part of the election or heartbeat timer */
     enum raft_vote votes[LAB_MEMBERS_MAX]; /* the answers that a candidate has received */
@@ -151,7 +151,7 @@ struct lab_member {
         uint64_t first, term;
     } earlier[LAB_EARLIER_MAX]; /* where the terms before `entries` begin, newest first; term 0: not known */
     struct lab_key keys[LAB_KEYS_MAX]; /* the first keys of the member's key space */
-    size_t key_count;                  /* number of all keys */
+    size_t key_count;                  /* the number of all keys, which may exceed LAB_KEYS_MAX */
 };
 
 struct lab_message {
@@ -234,7 +234,7 @@ struct lab_frame {
     uint64_t committed;                    /* highest committed index of any member */
     struct lab_entry older[LAB_OLDER_MAX]; /* committed entries before first_entry, or in a snapshot */
     size_t older_count;
-    struct lab_message messages[LAB_MESSAGES_MAX]; /* sorted by arrival */
+    struct lab_message messages[LAB_MESSAGES_MAX]; /* the messages in flight, sorted by arrival */
     size_t message_count;                          /* number of all messages in flight */
     struct lab_note notes[LAB_NOTES_MAX];          /* recent events, newest first */
     size_t note_count;

@@ -20,11 +20,11 @@ void lab_message_name(const struct lab_message *message, const char *arrow, stru
 /* Explains what happens when the message arrives, and why. */
 void lab_explain(const struct lab_message *message, struct buf *out);
 
-/* One line about an event. */
+/* Writes one line about an event. */
 void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out);
 /* What a client has asked for, with the command in the current language. */
 void lab_call_request(const struct lab_call *call, struct buf *out);
-/* The state of a client's call in a word or two. */
+/* Writes the state of a client's call in a word or two. */
 void lab_call_answer(const struct lab_call *call, struct buf *out);
 /* Summarises who leads, who is down, and which links are cut. */
 void lab_situation(const struct lab_frame *frame, struct buf *out);

@@ -42,7 +42,7 @@ struct lab_outcome {
     bool is_joint;          /* the receiver is in a joint configuration */
     bool has_learners;      /* the receiver's configuration has learners */
     unsigned rules_missed;  /* a bit for each rule that is off and would have decided otherwise */
-    unsigned fired;         /* a bit for each enum lab_step */
+    unsigned fired;         /* a bit for each enum lab_step that the receiver applied */
     uint64_t term;          /* the receiver's term before the message */
     int other;              /* the member that the receiver has voted for, or follows */
     uint64_t index;         /* the entry that the verdict is about */

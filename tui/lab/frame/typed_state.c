@@ -144,7 +144,7 @@ static bool is_at_entry(const char *at)
     return is_at_gap(at) || isdigit((unsigned char)at[*at == 't' || *at == 'T']);
 }
 
-/* "1123" alone is four entries. */
+/* Whether a log follows that has one digit for each entry, such as "1123". */
 static bool is_at_digits(const struct reader *reader)
 {
     const char *end = reader->at + strspn(reader->at, "123456789"), *next = end;
@@ -165,7 +165,7 @@ static struct error *take_entry(struct reader *reader, struct lab_entry *entry)
     if (*reader->at == '-' && isdigit((unsigned char)reader->at[1])) reader->at++;
     if (*reader->at != ':' && *reader->at != '(') return NULL;
 
-    /* "2:1" might be index and term, or term and command. */
+    /* Refuse "2:1" as ambiguous: it might be index and term, or term and command. */
     reader->at++;
     if (isdigit((unsigned char)*reader->at) || *reader->at == ' ')
         return lab_error(ERROR_INVALID, SAY_ENTRY_IS_TERM);

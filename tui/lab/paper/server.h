@@ -74,7 +74,7 @@ struct paper_server {
     uint64_t next_index[LAB_MEMBERS_MAX], match_index[LAB_MEMBERS_MAX];
     enum raft_role role;
     int leader;                /* the known leader, or LAB_NOBODY */
-    unsigned granted, refused; /* the answers to a candidate */
+    unsigned granted, refused; /* a bit for each server that has answered this candidate */
     int64_t timer_began, timer_ends;
 
     struct lab_outcome outcome; /* what the server did at its last timeout, message or proposal */

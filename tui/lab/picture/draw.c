@@ -108,7 +108,7 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
     lab_find_modes(picture->frame, &modes);
     for (size_t i = 0; i < modes.count; i++) {
         if (i > 0 && modes.items[i].rule != NULL && modes.items[i - 1].rule != NULL) {
-            out->size--; /* the rules share one list */
+            out->size--; /* join the rules that are off into one list */
             buf_printf(out, ", %s ", modes.items[i].rule);
         } else {
             buf_append_string(out, modes.items[i].text);

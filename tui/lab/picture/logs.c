@@ -131,7 +131,7 @@ static void draw_column(const struct lab_picture *picture, uint64_t index, bool 
     }
 }
 
-/* A log that ends before the first cell must not look empty. */
+/* Says where a log ends if all its entries are off the screen, so that it does not look empty. */
 static void draw_short_log(const struct lab_member *member, struct canvas *canvas, int x, int y, int width)
 {
     struct buf text = {0};

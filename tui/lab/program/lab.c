@@ -115,7 +115,7 @@ static struct error *begin(struct session *session, struct controller *controlle
 {
     struct bookmark bookmark = {.page = 0};
     struct error *warning = NULL, *error = begin_run(session, options, &bookmark, &warning);
-    if (!lab_options_have_screen(options)) bookmark.page = 0; /* an export begins at the beginning */
+    if (!lab_options_have_screen(options)) bookmark.page = 0; /* an export starts at the first page */
     if (session_frame(session)->log != LAB_LOG_FULL) error_free(controller_do(controller, "picture plain"));
     if (error == NULL && options->lesson[0] == 0) error = controller_do(controller, "time 0");
     if (error == NULL && options->file[0] != 0)
@@ -310,7 +310,7 @@ static struct error *export(struct session *session, struct controller *controll
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK &&
         controller_page(controller) < controller_lesson_open(controller)->page_count)
         print_error(lab_error(ERROR_OTHER, SAY_EXPORT_ENDS, LAB_NUMBER(controller_page(controller))));
-    /* Whoever asks for slide.pdf would not look for slide.pdf.svg. */
+    /* Tell a user who asked for slide.pdf that the files are called slide.pdf.svg and so on. */
     const char *ending = strrchr(options->export, '.');
     if (paths[EXPORT_SCREENCAST] != NULL && paths[EXPORT_TRANSCRIPT] != NULL && ending != NULL &&
         isalpha((unsigned char)ending[1]) && strchr(ending, '/') == NULL)
@@ -326,7 +326,7 @@ static struct error *run_mode(struct session *session, struct controller *contro
     struct error *fault =
         lesson != NULL && (options->check || !lesson->is_installed) ? try_lesson(options) : NULL;
     if (lab_options_have_screen(options)) {
-        /* The pages before the fault can still be taught. */
+        /* A faulty page is only a warning here, because the pages before it can still be taught. */
         if (fault != NULL) controller_warn(controller, fault->text);
         error_free(fault);
         return run(options, session, controller, status);

@@ -70,7 +70,7 @@ static enum lab_language language_of_locale(void)
     return language;
 }
 
-/* Gives its default to an --attach that no folder follows. */
+/* Adds the default folder to an --attach that has no value. */
 static void complete_attach(struct words *words)
 {
     for (size_t i = 0; i < words->count; i++) {

@@ -17,7 +17,7 @@ enum lab_mode {
     LAB_MODE_GRADE = 1 << 5,
 };
 
-/* A string that was not given is "". */
+/* The parsed command line. A string option that was not given is "". */
 struct lab_options {
     enum lab_mode mode;
     const char *export, *attach;

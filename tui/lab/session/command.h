@@ -27,12 +27,12 @@ enum { LAB_BINDING_KEYS = 2 };
 
 struct lab_command {
     const char *name;
-    const char *arguments; /* for the help page and for grammar.h */
+    const char *arguments; /* the usage, which the help shows and grammar.h checks */
     enum lab_command_kind kind;
     uint32_t keys[LAB_BINDING_KEYS];
     const char *shown;   /* the keys as text; NULL: none */
     const char *typed;   /* the command line that the keys enter */
-    enum lab_text label; /* for the bottom line; SAY_NOTHING: not listed */
+    enum lab_text label; /* the key's label in the bottom line; SAY_NOTHING: not listed */
     enum lab_text help;
     struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
     bool needs_paper;

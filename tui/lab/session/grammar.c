@@ -272,7 +272,7 @@ static struct error *check_setting(const struct lab_frame *frame)
     return NULL;
 }
 
-/* A member that is being added is not in the frame yet. */
+/* Counts the members that a condition may name, including those that are still being added. */
 static size_t count_members(const struct lab_frame *frame)
 {
     if (frame == NULL) return LAB_MEMBERS_MAX;

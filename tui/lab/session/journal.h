@@ -30,7 +30,7 @@ enum {
 /* One timeline: the options and actions from which a run can be replayed. */
 struct journal {
     struct stage_options options; /* the callback and `outcomes` are not set here */
-    uint64_t end;                 /* the last event that was seen */
+    uint64_t end;                 /* the furthest event that this timeline has reached */
     size_t count;
     struct journal_action {
         uint64_t event;
@@ -104,7 +104,7 @@ const char *history_second_in(const char *text);
 
 /* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases pass over it. */
 struct bookmark {
-    unsigned page;     /* from 1; 0: there is no bookmark */
+    unsigned page;     /* counted from 1; 0: there is no bookmark */
     unsigned part;     /* how far the student has got within the page */
     unsigned checksum; /* the lesson's checksum, to detect that it was edited */
     char lesson[JOURNAL_LINE_MAX];

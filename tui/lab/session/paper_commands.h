@@ -10,7 +10,7 @@
 struct player;
 
 struct paper_figure {
-    const char *logs; /* as the command `logs` takes them */
+    const char *logs; /* the initial state, as the argument of the command `logs` */
     enum lab_text caption;
     bool has_letters; /* the paper calls its followers (a), (b), ... */
 };

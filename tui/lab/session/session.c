@@ -413,7 +413,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
     }
 
     guard_set_budget(0);
-    /* A run that was saved may be unfinished. */
+    /* Only scripts are warned of unused settings, because a saved run may be unfinished. */
     if (error == NULL && *first_warning == NULL && first == NULL)
         *first_warning = grammar_check_settings(session_journal(session));
     return error;

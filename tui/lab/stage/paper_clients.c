@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define REQUEST_TIMEOUT (7 * SECOND) /* as long as etcd lets a request wait */
+#define REQUEST_TIMEOUT (7 * SECOND) /* etcd's request timeout */
 
 /* ---- answers ---- */
 

@@ -18,7 +18,7 @@ static struct paper_message message_of(const struct sim_packet *packet)
     return message;
 }
 
-/* A full network loses messages. */
+/* Sends a server's message, or drops it if too many are in flight. */
 static void on_send(void *context, const struct paper_message *message)
 {
     struct stage *stage = context;
@@ -139,7 +139,7 @@ static void follow_config(struct stage *stage)
 struct event {
     int64_t at;
     enum { EVENT_TICK, EVENT_ARRIVAL, EVENT_INBOX, EVENT_TIMER, EVENT_CALL } kind;
-    size_t subject; /* a member or a call */
+    size_t subject; /* the number of the member or call that the event is for */
 };
 
 static void keep_earlier(struct event *next, struct event other)

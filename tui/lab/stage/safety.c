@@ -105,7 +105,7 @@ static uint64_t copy_log(struct safety *safety, int number, const struct stage_m
            source->term_at(source->stage, (size_t)number, kept + 1) == log->items[kept].term)
         kept++;
     log->count = kept;
-    /* A snapshot stands for committed entries. */
+    /* Entries that a snapshot has replaced are taken from the list of committed entries. */
     while (log->count + 1 < state->first)
         append(log, log->count < safety->committed.count ? safety->committed.items[log->count]
                                                          : (struct entry){0});

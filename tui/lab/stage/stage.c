@@ -11,7 +11,7 @@
 
 #define WAIT_MAX       (60000 * MILLISECOND)
 #define HIGHLIGHT_TIME (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
-#define IDLE_TIME      (10 * SECOND)     /* longer than a client waits */
+#define IDLE_TIME      (10 * SECOND)     /* exceeds a client's request timeout */
 
 /* ---- creating a stage ---- */
 

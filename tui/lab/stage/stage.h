@@ -44,7 +44,7 @@ struct stage_options {
     uint64_t seed;
     size_t members;
     bool pre_vote, check_quorum; /* etcd's default is true for both */
-    uint64_t snapshot_count;     /* 0: etcd's default */
+    uint64_t snapshot_count;     /* entries between snapshots; 0: etcd's default */
     bool one_by_one;             /* each message contains only one entry */
     bool holds_timers;           /* elections begin only by stage_time_out */
     /* Set for saved runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not pass

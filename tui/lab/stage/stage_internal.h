@@ -52,7 +52,7 @@ struct stage {
     struct hooks hooks;
     struct joint_history joints;
     struct safety *safety;     /* the checker; NULL for an external run */
-    unsigned noted_violations; /* a bit for each property */
+    unsigned noted_violations; /* a bit for each property whose violation has a note */
     struct lab_tally tally;
     struct stage_call *calls;
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */

@@ -26,7 +26,7 @@ static const struct item member_items[] = {
     {SAY_KEY_CUT, "c", "cut {it}", NULL, BOTH},
     {SAY_MENU_RECONNECT, "", "heal {it}", NULL, BOTH},
     {SAY_KEY_PUT, "p", "put {it}", "up {it}", BOTH},
-    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* the puts that the task names */
+    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* stands for the puts that the open task mentions */
     {SAY_MENU_OTHER_PUT, "", "put x= {it} ", "up {it}", BOTH},
     {SAY_MENU_INCREMENT, "", "incr x {it}", "up {it}", PAPER},
     {SAY_MENU_RETRY, "", "retry {it}", "up {it}", PAPER},

@@ -4,7 +4,7 @@
 
 #include "tui/lab/controller.h"
 
-/* Appends the members of a JSON object. */
+/* Adds the recording's data to an open JSON object. */
 struct error *recording_write(struct session *session, struct controller *controller, struct buf *out)
     __attribute__((warn_unused_result));
 

@@ -39,7 +39,7 @@ static void end_part(struct writer *writer)
         writer->share(writer->context, buf_string(&writer->part), writer->out);
     else
         buf_append_bytes(json_key(writer->out, NULL), buf_bytes(&writer->part));
-    writer->part.size = 1; /* its opening brace */
+    writer->part.size = 1; /* keep the opening brace for the next part */
 }
 
 static const char *look_of(const struct lab_member *member)
