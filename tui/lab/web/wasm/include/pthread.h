@@ -24,6 +24,7 @@ static inline int pthread_pretend(const void *object, ...)
 #define pthread_mutexattr_init    pthread_pretend
 #define pthread_mutexattr_settype pthread_pretend
 #define pthread_mutexattr_destroy pthread_pretend
+#define pthread_setname_np(...)   ((void)0)
 #define pthread_create(...)       (pthread_pretend(__VA_ARGS__) + EAGAIN)
 #define pthread_join(thread, to)  pthread_pretend(&(thread), to)
 
