@@ -1,4 +1,4 @@
-/* hook_points: the internal steps of the node that the laboratory replaces at link time (tui/lab/stage/hooks.c), and
+/* hook_points: the internal steps of the node that the laboratory replaces at link time (doc/ARCHITECTURE.md), and
  * the few accessors that its replacements need. The server uses only node.h.
  *
  * The linker's --wrap redirects only calls between files, so each step must stay in another file than its callers.
