@@ -107,7 +107,7 @@ struct error *past_read_origin(const struct member *member, int64_t *origin)
 }
 
 /* A log without an entry from a leader, and a term that another member has begun. A restored snapshot does not count,
- * because only the witnesses can tell whether it fits the cluster. */
+ * because only the other members can tell whether it fits the cluster. */
 static bool has_only_heard_others(const struct member *member)
 {
     const struct raft_memory_storage *log = member->recovery.log;
