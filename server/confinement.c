@@ -1,5 +1,6 @@
 #include "server/confinement.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/path_call.h"
 #include "fs/fs.h"
@@ -21,8 +22,6 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 enum { MADE_MAX = 16 };
 
@@ -171,9 +170,9 @@ static void read_system(struct file_rules *rules)
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE",
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY"};
 
-    for (size_t i = 0; i < COUNT(fixed); i++) file_rules_read(rules, fixed[i]);
-    for (size_t i = 0; i < COUNT(linked); i++) file_rules_read_linked(rules, linked[i]);
-    for (size_t i = 0; i < COUNT(variables); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) file_rules_read(rules, fixed[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(linked); i++) file_rules_read_linked(rules, linked[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(variables); i++) {
         const char *value = getenv(variables[i]);
         char *list = mem_strdup(value == NULL ? "" : value), *rest = list;
         for (const char *path; (path = strsep(&rest, ":")) != NULL;) {
@@ -191,13 +190,13 @@ static void read_certificates(struct file_rules *rules, const struct options *op
     const struct options_tls *const sides[] = {&options->client_tls, &options->peer_tls};
     const char *const discovery[] = {options->discovery_cert, options->discovery_key,
                                      options->discovery_cacert};
-    for (size_t i = 0; i < COUNT(sides); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(sides); i++) {
         const char *const files[] = {sides[i]->cert_file,        sides[i]->key_file,
                                      sides[i]->client_cert_file, sides[i]->client_key_file,
                                      sides[i]->trusted_ca_file,  sides[i]->crl_file};
-        for (size_t k = 0; k < COUNT(files); k++) file_rules_read_renewed(rules, files[k]);
+        for (size_t k = 0; k < ARRAY_COUNT(files); k++) file_rules_read_renewed(rules, files[k]);
     }
-    for (size_t i = 0; i < COUNT(discovery); i++) file_rules_read_renewed(rules, discovery[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(discovery); i++) file_rules_read_renewed(rules, discovery[i]);
 }
 
 /* ---- what is written ---- */
@@ -248,7 +247,7 @@ static void write_data(struct file_rules *rules, const struct server *server)
     }
 
     const char *const folders[] = {own_data.root, own_data.member, own_data.snap, own_data.wal};
-    for (size_t i = 0; i < COUNT(folders); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
         file_rules_write_linked(rules, folders[i]);
         file_rules_expect_writing(rules, folders[i]);
     }

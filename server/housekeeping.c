@@ -18,8 +18,7 @@ struct error *housekeeping_check_files(const struct server *server)
     bool has_database = true, has_log = true;
     struct error *error = fs_exists(fs_real(), directory->database, &has_database);
     if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);
-    bool is_known = error == NULL;
-    error_free(error);
+    bool is_known = call_succeeds(error);
     if (!is_known || (has_database && has_log)) return NULL;
     return error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member was running",
                      has_database ? "the log in " : "", has_database ? directory->wal : directory->database);

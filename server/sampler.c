@@ -1,6 +1,7 @@
 #include "server/sampler.h"
 
 #include "api/message.h"
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "cluster/cluster.h"
@@ -58,13 +59,6 @@ struct sampler {
     uint32_t gauges_due;
 };
 
-static int64_t processor_time(clockid_t clock)
-{
-    struct timespec time = {0};
-    clock_gettime(clock, &time);
-    return time.tv_sec * SECOND + time.tv_nsec;
-}
-
 /* ---- Lists ---- */
 
 static Etcdserverpb__MemberListResponse *list_members(const struct cluster *cluster, struct arena *arena)
@@ -83,7 +77,7 @@ static void answer(struct engine *engine, struct node *node, struct engine_task 
 {
     struct sampler *sampler = CONTAINER(task, struct sampler, question.task);
     struct question *question = &sampler->question;
-    int64_t begun = processor_time(CLOCK_THREAD_CPUTIME_ID);
+    int64_t begun = clock_read(CLOCK_THREAD_CPUTIME_ID);
     (void)engine;
 
     question->lists = NEW(cetcdpb__flight_lists, question->arena);
@@ -91,7 +85,7 @@ static void answer(struct engine *engine, struct node *node, struct engine_task 
     question->lists->clients =
         accounting_heaviest(sampler->server->accounting, CLIENTS_KEPT, question->arena);
     sample_trim_clients(question->lists->clients, CLIENTS_KEPT, CLIENT_DETAILS);
-    question->cost = processor_time(CLOCK_THREAD_CPUTIME_ID) - begun;
+    question->cost = clock_read(CLOCK_THREAD_CPUTIME_ID) - begun;
     atomic_store(&question->is_answered, true);
 }
 
@@ -160,7 +154,7 @@ static Etcdserverpb__StatusResponse *read_status(const struct server *server, st
     Etcdserverpb__StatusResponse *status = NEW(etcdserverpb__status_response, arena);
     status->header = NEW(etcdserverpb__response_header, arena);
     status->header->revision = metric_gauge_read(&node->revision);
-    status->version = arena_string(arena, bytes_from_string(server->version));
+    status->version = arena_strdup(arena, server->version);
     status->leader = (uint64_t)metric_gauge_read(&node->leader);
     status->raftterm = (uint64_t)metric_gauge_read(&node->term);
     status->raftappliedindex = (uint64_t)metric_gauge_read(&node->proposals_applied);
@@ -205,7 +199,7 @@ static void add_numbers(const struct sampler *sampler, Cetcdpb__FlightSample *sa
     numbers[SAMPLE_DEFRAGMENTING] = sources->backend->defragmenting;
     numbers[SAMPLE_DEFRAGMENTED] = (int64_t)sources->backend->defragment.sum / MILLISECOND;
     numbers[SAMPLE_RESIDENT] = resident_memory(sampler);
-    numbers[SAMPLE_CPU] = processor_time(CLOCK_PROCESS_CPUTIME_ID) / (100 * MICROSECOND);
+    numbers[SAMPLE_CPU] = clock_read(CLOCK_PROCESS_CPUTIME_ID) / (100 * MICROSECOND);
     numbers[SAMPLE_CLOCK_AHEAD] = sampler->clock_ahead / MILLISECOND;
     numbers[SAMPLE_LEASES] = node->leases;
     numbers[SAMPLE_CLUSTER_VERSION] = node->cluster_version;

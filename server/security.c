@@ -1,5 +1,6 @@
 #include "server/security.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "cluster/url.h"
 #include "tls/self_signed.h"
@@ -22,17 +23,12 @@ bool security_is_asked(const char *url)
     return strncmp(url, "https:", 6) == 0 || strncmp(url, "unixs:", 6) == 0;
 }
 
-static bool is_given(const char *text)
-{
-    return *text != '\0';
-}
-
 /* Returns the first URL in the list that uses TLS, or NULL. New string. */
 static char *first_secure(const char *list)
 {
     struct cluster_urls urls = {0};
     char *found = NULL;
-    struct error *error = is_given(list) ? cluster_urls_parse(list, &urls) : NULL;
+    struct error *error = string_is_set(list) ? cluster_urls_parse(list, &urls) : NULL;
     error_free(error); /* the list was validated before */
     for (size_t i = 0; i < urls.count && found == NULL; i++)
         if (security_is_asked(urls.items[i])) found = mem_strdup(urls.items[i]);
@@ -52,7 +48,7 @@ static bool any_secure(const char *list)
 static void add_hosts(struct cluster_urls *hosts, const char *list)
 {
     struct cluster_urls urls = {0};
-    struct error *error = is_given(list) ? cluster_urls_parse(list, &urls) : NULL;
+    struct error *error = string_is_set(list) ? cluster_urls_parse(list, &urls) : NULL;
     error_free(error);
     for (size_t i = 0; i < urls.count; i++) {
         struct cluster_url parts;
@@ -81,7 +77,7 @@ static struct error *make_certificate(struct side *side)
 
 static bool is_empty(const struct side *side)
 {
-    return !is_given(side->cert_file) && !is_given(side->key_file);
+    return !string_is_set(side->cert_file) && !string_is_set(side->key_file);
 }
 
 static struct error *find_certificate(struct side *side)
@@ -124,7 +120,7 @@ static void log_side(const struct side *side)
                tls->client_cert_auth ? "true" : "false", tls->crl_file);
     struct cluster_urls suites = {0};
     const char *list = side->options->cipher_suites;
-    while (is_given(list)) {
+    while (string_is_set(list)) {
         size_t size = strcspn(list, ",");
         cluster_urls_append(&suites, bytes_of(list, size));
         list += size + (list[size] == ',');
@@ -141,7 +137,7 @@ static void warn_of_plain(const struct side *side)
 {
     bool for_clients = *side->kind == 'c';
     struct cluster_urls urls = {0};
-    struct error *error = is_given(side->urls) ? cluster_urls_parse(side->urls, &urls) : NULL;
+    struct error *error = string_is_set(side->urls) ? cluster_urls_parse(side->urls, &urls) : NULL;
     error_free(error);
     const char *key = for_clients ? "client-url" : "peer-url";
     for (size_t i = 0; i < urls.count; i++) {
@@ -173,7 +169,7 @@ static void warn_of_plain(const struct side *side)
 
 static void quote(struct buf *out, const char *list)
 {
-    while (is_given(list)) {
+    while (string_is_set(list)) {
         size_t size = strcspn(list, ",");
         buf_printf(out, "%s\"%.*s\"", out->size == 0 ? "" : " ", (int)size, list);
         list += size + (list[size] == ',');
@@ -183,13 +179,13 @@ static void quote(struct buf *out, const char *list)
 static struct error *check_side(const struct side *side)
 {
     const struct options_tls *tls = side->tls;
-    if (is_given(tls->client_cert_file) != is_given(tls->client_key_file))
+    if (string_is_set(tls->client_cert_file) != string_is_set(tls->client_key_file))
         return error_new(
             ERROR_INVALID,
             "ClientKeyFile and ClientCertFile must both be present or both absent: key: %s, cert: "
             "%s]",
             tls->client_key_file, tls->client_cert_file);
-    if (!is_given(tls->allowed_cn) || !is_given(tls->allowed_hostname)) return NULL;
+    if (!string_is_set(tls->allowed_cn) || !string_is_set(tls->allowed_hostname)) return NULL;
     struct buf names = {0}, hostnames = {0};
     quote(&names, tls->allowed_cn);
     quote(&hostnames, tls->allowed_hostname);
@@ -228,7 +224,7 @@ static struct error *make_server(const struct side *side, enum tls_alpn alpn, bo
 {
     struct tls_config config = config_of(side, TLS_SERVER);
     config.crl_file = side->tls->crl_file;
-    config.require_certificate = side->tls->client_cert_auth || is_given(side->tls->trusted_ca_file);
+    config.require_certificate = side->tls->client_cert_auth || string_is_set(side->tls->trusted_ca_file);
     config.check_address = check_address && !side->tls->skip_san_verification;
     config.alpn = alpn;
     return tls_new(&config, tls);
@@ -264,14 +260,14 @@ static struct error *client_side(struct security *security, struct side *side)
 static struct error *peer_dial(struct security *security, const struct side *side)
 {
     struct tls_config config = config_of(side, TLS_CLIENT);
-    if (is_given(side->tls->client_cert_file) && is_given(side->tls->client_key_file)) {
+    if (string_is_set(side->tls->client_cert_file) && string_is_set(side->tls->client_key_file)) {
         config.certificate_file = side->tls->client_cert_file;
         config.key_file = side->tls->client_key_file;
     }
     config.skip_verify = is_generated(side);
     /* If the system's authorities are trusted, at least require the domain whose SRV records listed the
      * members. */
-    if (!is_given(side->tls->trusted_ca_file)) config.server_name = side->options->discovery_srv;
+    if (!string_is_set(side->tls->trusted_ca_file)) config.server_name = side->options->discovery_srv;
     return tls_new(&config, &security->dial);
 }
 
@@ -306,7 +302,7 @@ struct error *security_init(struct security *security, const struct options *opt
     if (error != NULL) return error;
     struct buf urls = {0};
     buf_append_string(&urls, options->listen_client_urls);
-    if (is_given(options->listen_client_http_urls))
+    if (string_is_set(options->listen_client_http_urls))
         buf_printf(&urls, ",%s", options->listen_client_http_urls);
     struct side client = {.options = options,
                           .logger = logger,

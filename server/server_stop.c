@@ -1,6 +1,7 @@
 /* Shuts down a member: transfers the leadership, drains connections, commits the last writes and closes
  * everything. */
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "server/http/gateway_websocket.h"
 #include "server/server_internal.h"
 
@@ -210,10 +211,7 @@ struct error *server_stop(struct server *server)
     engine_free(server->engine);
     sampler_free(server->sampler);
     struct error *second = member_close(&server->member);
-    if (error == NULL)
-        error = second;
-    else
-        error_free(second);
+    error = error_first(error, second);
     startup_log_end(server->options, server->logger, "closed etcd server");
     return error;
 }

@@ -117,9 +117,7 @@ static const char *word_of(const struct flag_value *value, struct arena *arena)
         buf_printf(&text, "%s%s", k > 0 ? "," : "", value->list[k]);
     if (value->flag->type != FLAG_STRINGS) flag_value_text(&text, value);
 
-    const char *word = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return word;
+    return arena_take_text(arena, &text);
 }
 
 /* Turns the global options that differ from their defaults back into words. */
@@ -220,8 +218,7 @@ static void keep_program(struct options *options)
         buf_printf(&line, " --%s=", files[i][0]);
         shell_word_append(&line, files[i][1]);
     }
-    const char *name = arena_string(options->arena, buf_bytes(&line));
-    buf_deinit(&line);
+    const char *name = arena_take_text(options->arena, &line);
     const char *option = options->found.option;
     options->program = (struct report_program){.name = option == NULL ? "etcdctl" : name, .option = option};
 }

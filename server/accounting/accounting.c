@@ -1,5 +1,6 @@
 /* The node thread's half of the accounting. It enters finished requests, applied entries and the notes of the I/O
  * loops into the ledger, the slow log and the audit log. */
+#include "base/number.h"
 #include "server/accounting/accounting_internal.h"
 
 #include "accounting/summary.h"
@@ -189,11 +190,6 @@ static void expect_entry(struct accounting *accounting, uint64_t proposal, enum 
     *place = (struct pending_author){.proposal = proposal, .method = method, .caller = caller_ref(caller)};
 }
 
-static int64_t clamp(int64_t value, int64_t least, int64_t most)
-{
-    return value < least ? least : value > most ? most : value;
-}
-
 static const char *consensus_step_name(const struct node_outcome *outcome)
 {
     const Etcdserverpb__RangeRequest *range = outcome->request->message;
@@ -205,11 +201,11 @@ static const char *consensus_step_name(const struct node_outcome *outcome)
 static void log_slow(struct accounting *accounting, const struct node_outcome *outcome, int64_t arrived,
                      struct slow_request *slow)
 {
-    int64_t ended = outcome->ended, submitted = clamp(outcome->request->submitted_at, arrived, ended);
-    int64_t began = outcome->began == 0 ? ended : clamp(outcome->began, submitted, ended);
+    int64_t ended = outcome->ended, submitted = clamp_int64(outcome->request->submitted_at, arrived, ended);
+    int64_t began = outcome->began == 0 ? ended : clamp_int64(outcome->began, submitted, ended);
     slow->ended = ended;
     slow->took = ended - arrived;
-    slow->node_time = clamp(outcome->worked, 0, ended - began);
+    slow->node_time = clamp_int64(outcome->worked, 0, ended - began);
 
     bool has_hashed = slow->method == API_METHOD_USER_ADD || slow->method == API_METHOD_USER_CHANGE_PASSWORD;
     slow->steps[0] = (struct slow_step){has_hashed ? BESIDE_THE_NODE : "queue", submitted - arrived};

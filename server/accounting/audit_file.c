@@ -66,14 +66,6 @@ static void widen(struct audit_span *span, struct audit_span other)
     if (other.to > span->to) span->to = other.to;
 }
 
-static uint64_t count_lines(struct bytes text)
-{
-    uint64_t count = 0;
-    for (const uint8_t *end; (end = bytes_find_byte(text, '\n')) != NULL; count++)
-        text = bytes_of(end + 1, text.size - (size_t)(end + 1 - text.data));
-    return count;
-}
-
 /* Records whether the last write failed. A lasting failure is logged once a minute, with errno. */
 static void set_failing(struct audit_file *file, bool is_failing)
 {
@@ -131,13 +123,13 @@ static void write_lines(struct audit_file *file, struct bytes lines, struct audi
             memrchr(lines.data, '\n', lines.size < file->piece_max ? lines.size : file->piece_max);
         if (end == NULL) end = bytes_find_byte(lines, '\n');
         size_t size = write_text(file, bytes_of(lines.data, (size_t)(end + 1 - lines.data)));
-        metric_add(&file->written, count_lines(bytes_of(lines.data, size)));
-        lines = bytes_of(lines.data + size, lines.size - size);
+        metric_add(&file->written, bytes_count(bytes_of(lines.data, size), '\n'));
+        lines = bytes_skip(lines, size);
     }
 
     if (lines.size > 0) widen(&file->unreported_span, span);
-    file->unreported += count_lines(lines);
-    metric_add(&file->dropped, count_lines(lines));
+    file->unreported += bytes_count(lines, '\n');
+    metric_add(&file->dropped, bytes_count(lines, '\n'));
 }
 
 /* ---- from one run to the next ---- */

@@ -412,8 +412,8 @@ static void list_conditions(Cetcdpb__Report *report, int64_t now, struct arena *
     for (const struct condition *row = state.conditions; row < state.conditions + CONDITIONS_MAX; row++) {
         if (row->file == NULL || now - last_time(&row->occurrences) > RETENTION) continue;
         Cetcdpb__Condition *entry = (Cetcdpb__Condition *)message_new(&cetcdpb__condition__descriptor, arena);
-        entry->message = arena_string(arena, bytes_from_string(row->message));
-        entry->detail = arena_string(arena, bytes_from_string(row->detail));
+        entry->message = arena_strdup(arena, row->message);
+        entry->detail = arena_strdup(arena, row->detail);
         entry->resource = row->warning->resource;
         entry->kind = row->warning->kind;
         entry->is_effect = row->warning->is_effect;
@@ -453,7 +453,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     report->links = links->links;
     report->n_links = links->n_links;
     report->uptime = (uint64_t)((now - state.opened) / MILLISECOND);
-    report->last_words = arena_string(arena, bytes_from_string(state.last_words));
+    report->last_words = arena_strdup(arena, state.last_words);
     report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
     report->slow_calls = list_occurrences(&state.slow_calls, now, arena, &report->n_slow_calls);
     client_links_report(&state.client_links, now, report, arena);
@@ -488,7 +488,7 @@ bool conditions_heard_of_trouble(uint64_t member_id)
 const char *conditions_listeners(struct arena *arena)
 {
     pthread_mutex_lock(&state.mutex);
-    const char *list = arena_string(arena, bytes_from_string(state.listeners == NULL ? "" : state.listeners));
+    const char *list = arena_strdup(arena, state.listeners == NULL ? "" : state.listeners);
     pthread_mutex_unlock(&state.mutex);
     return list;
 }

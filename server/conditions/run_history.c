@@ -76,7 +76,7 @@ void run_history_report(const struct run_history *runs, Cetcdpb__Report *report,
         Cetcdpb__Run *run = (Cetcdpb__Run *)message_new(&cetcdpb__run__descriptor, arena);
         run->started = runs->rows[i].started;
         run->end = runs->rows[i].end;
-        run->error = arena_string(arena, bytes_from_string(runs->rows[i].error));
+        run->error = arena_strdup(arena, runs->rows[i].error);
         report->runs[report->n_runs++] = run;
     }
 }

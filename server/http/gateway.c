@@ -104,7 +104,7 @@ static bool take_header(struct http_exchange *exchange, const struct http_header
     } else if (bytes_equal(header->name, BYTES_LITERAL("accept"))) {
         key = BYTES_LITERAL("grpcgateway-accept");
     } else if (bytes_starts_with(header->name, metadata_prefix)) {
-        key = bytes_of(header->name.data + metadata_prefix.size, header->name.size - metadata_prefix.size);
+        key = bytes_skip(header->name, metadata_prefix.size);
         bool binary = key.size > 4 && memcmp(key.data + key.size - 4, "-bin", 4) == 0;
         if (binary && !decode_binary(exchange, header->name, &value)) return false;
     }
@@ -142,7 +142,7 @@ static const struct api_method *method_of(struct http_exchange *exchange)
     struct bytes path = http_request(exchange)->path;
     const uint8_t *slash = memchr(path.data + 1, '/', path.size - 1);
     size_t prefix = (size_t)(slash - path.data) + 1;
-    return api_method_of_json_path(bytes_of(path.data + prefix, path.size - prefix));
+    return api_method_of_json_path(bytes_skip(path, prefix));
 }
 
 /* A client with a certificate might expect to act as the user whom it names. The gateway ignores

@@ -275,7 +275,7 @@ static struct bytes take_values(struct gateway_call *call, struct bytes bytes)
         enum json_scan result = json_scan(&call->scanner, bytes, &used);
         if (too_large(call, used)) break;
         buf_append(&call->value, bytes.data, used);
-        bytes = bytes_of(bytes.data + used, bytes.size - used);
+        bytes = bytes_skip(bytes, used);
         if (result == JSON_SCAN_VALUE) deliver_of_stream(call);
         if (result == JSON_SCAN_ERROR) stop_reading(call);
     }

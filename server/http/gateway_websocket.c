@@ -180,8 +180,7 @@ static void take_frames(struct gateway_websocket *socket)
     size_t used = 0;
     if (socket->taking) return;
     socket->taking = true;
-    while (may_read(socket) &&
-           read_header(bytes_of(socket->input.data + used, socket->input.size - used), &frame)) {
+    while (may_read(socket) && read_header(bytes_skip(buf_bytes(&socket->input), used), &frame)) {
         unsigned refusal = refuse_frame(socket, &frame);
         if (refusal != 0) {
             finish(socket, refusal);
@@ -249,14 +248,10 @@ static bool header_has(const struct http_exchange *exchange, const char *name, c
 {
     struct bytes value;
     if (!http_request_header(exchange, name, &value)) return false;
-    for (size_t at = 0; at < value.size;) {
-        const uint8_t *comma = memchr(value.data + at, ',', value.size - at);
-        size_t stop = comma == NULL ? value.size : (size_t)(comma - value.data), next = stop + 1;
-        while (at < stop && value.data[at] == ' ') at++;
-        while (stop > at && value.data[stop - 1] == ' ') stop--;
-        if (stop - at == strlen(word) && strncasecmp((const char *)value.data + at, word, stop - at) == 0)
+    while (value.size > 0) {
+        struct bytes item = bytes_trim(bytes_split(&value, ','), " ");
+        if (item.size == strlen(word) && strncasecmp((const char *)item.data, word, item.size) == 0)
             return true;
-        at = next;
     }
     return false;
 }
@@ -273,19 +268,11 @@ static struct bytes token_of(struct http_exchange *exchange, bool *by_protocol)
     struct bytes value;
     *by_protocol =
         http_request_header(exchange, "sec-websocket-protocol", &value) && bytes_starts_with(value, scheme);
-    if (*by_protocol) {
-        value = bytes_of(value.data + scheme.size, value.size - scheme.size);
-        while (value.size > 0 && value.data[0] == ' ') value = bytes_of(value.data + 1, value.size - 1);
-        return value;
-    }
+    if (*by_protocol) return bytes_trim_start(bytes_skip(value, scheme.size), " ");
     if (!http_request_header(exchange, "cookie", &value)) return BYTES_EMPTY;
     while (value.size > 0) {
-        const uint8_t *semicolon = bytes_find_byte(value, ';');
-        size_t size = semicolon == NULL ? value.size : (size_t)(semicolon - value.data);
-        struct bytes one = bytes_of(value.data, size);
-        while (one.size > 0 && one.data[0] == ' ') one = bytes_of(one.data + 1, one.size - 1);
-        if (bytes_starts_with(one, cookie)) return bytes_of(one.data + cookie.size, one.size - cookie.size);
-        value = size == value.size ? BYTES_EMPTY : bytes_of(value.data + size + 1, value.size - size - 1);
+        struct bytes one = bytes_trim_start(bytes_split(&value, ';'), " ");
+        if (bytes_starts_with(one, cookie)) return bytes_skip(one, cookie.size);
     }
     return BYTES_EMPTY;
 }

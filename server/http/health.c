@@ -236,7 +236,7 @@ static const char *named_check(const struct http_exchange *exchange, enum health
     size_t prefix = strlen(kind == HEALTH_LIVEZ ? "/livez" : "/readyz") + 1;
     *known = true;
     if (path.size < prefix) return NULL;
-    struct bytes name = bytes_of(path.data + prefix, path.size - prefix);
+    struct bytes name = bytes_skip(path, prefix);
     for (size_t i = 0; i < HEALTH_CHECKS; i++)
         if (checks_of[kind][i] && bytes_equal(name, bytes_from_string(health_check_names[i])))
             return health_check_names[i];

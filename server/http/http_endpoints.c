@@ -60,8 +60,7 @@ static struct bytes without_port(struct bytes host)
     if (host.size == 0) return host; /* HTTP/1.0 requests have no Host header */
     const uint8_t *bracket = host.data[0] == '[' ? bytes_find_byte(host, ']') : NULL;
     if (bracket != NULL) return bytes_of(host.data + 1, (size_t)(bracket - host.data) - 1);
-    const uint8_t *colon = bytes_find_byte(host, ':');
-    return colon == NULL ? host : bytes_of(host.data, (size_t)(colon - host.data));
+    return bytes_before(host, ':');
 }
 
 /* Prevents DNS rebinding, where a web page makes its own host name resolve to this server's address. TLS is

@@ -153,7 +153,7 @@ static void serve(struct http_exchange *exchange)
     static const struct bytes prefix = BYTES_LITERAL("/debug/pprof/");
     struct http_endpoints *endpoints = http_request(exchange)->context;
     struct bytes path = http_request(exchange)->path;
-    struct bytes name = bytes_of(path.data + prefix.size, path.size - prefix.size);
+    struct bytes name = bytes_skip(path, prefix.size);
     struct buf body = {0};
     if (!endpoints->enable_pprof) {
         http_error(exchange, 404, "404 page not found");

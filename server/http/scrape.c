@@ -8,11 +8,8 @@
 /* Removes the text up to the separator from *text and returns it without surrounding blanks. */
 static struct bytes take(struct bytes *text, char separator)
 {
-    const uint8_t *end = bytes_find_byte(*text, separator);
-    struct bytes part = bytes_of(text->data, end == NULL ? text->size : (size_t)(end - text->data));
-    size_t taken = part.size + (end != NULL);
-    *text = bytes_of(text->data + taken, text->size - taken);
-    while (part.size > 0 && part.data[0] <= ' ') part = bytes_of(part.data + 1, part.size - 1);
+    struct bytes part = bytes_split(text, separator);
+    while (part.size > 0 && part.data[0] <= ' ') part = bytes_skip(part, 1);
     while (part.size > 0 && part.data[part.size - 1] <= ' ') part.size--;
     return part;
 }

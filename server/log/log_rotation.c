@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
@@ -99,12 +100,11 @@ struct error *log_rotation_parse(const char *json, struct log_rotation_options *
 
 static void split_path(struct log_rotation *rotation, const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    const char *name = slash == NULL ? path : slash + 1;
+    const char *name = path_base_name(path);
     const char *dot = strrchr(name, '.');
     if (dot == NULL) dot = name + strlen(name);
     rotation->path = mem_strdup(path);
-    rotation->directory = slash == NULL ? mem_strdup(".") : mem_printf("%.*s", (int)(name - path), path);
+    rotation->directory = name == path ? mem_strdup(".") : mem_printf("%.*s", (int)(name - path), path);
     rotation->prefix = mem_printf("%.*s-", (int)(dot - name), name);
     rotation->suffix = mem_strdup(dot);
 }

@@ -1,6 +1,7 @@
 #include "server/log/logging.h"
 
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/memory.h"
@@ -408,14 +409,6 @@ static struct error *open_output(const char *name, const struct logging_options 
     return NULL;
 }
 
-static bool names_output(const char *list, const char *name)
-{
-    size_t size = strlen(name);
-    for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',')
-        if (strcspn(list, ",") == size && memcmp(list, name, size) == 0) return true;
-    return false;
-}
-
 static void close_outputs(struct outputs *outputs)
 {
     for (size_t i = 0; i < outputs->count; i++)
@@ -436,7 +429,7 @@ static struct error *check_rotation(const char *list, const struct logging_optio
         snprintf(name, sizeof(name), "%.*s", size < sizeof(name) ? (int)size : 0, list);
         files += !is_stream(name);
     }
-    if (files != 1 || names_output(options->outputs, "systemd/journal"))
+    if (files != 1 || comma_list_has(options->outputs, "systemd/journal"))
         return error_new(ERROR_INVALID, "--log-outputs requires a single file path when "
                                         "--log-rotate-config-json is defined");
     return log_rotation_parse(options->rotation, rotation);
@@ -447,12 +440,12 @@ static struct error *open_outputs(const struct logging_options *options, struct 
     const char *list = options->outputs;
     bool several = strchr(list, ',') != NULL;
     struct log_rotation_options rotation = {0};
-    if (several && names_output(list, "default"))
+    if (several && comma_list_has(list, "default"))
         return error_new(ERROR_INVALID, "multi logoutput for \"default\" is not supported yet");
-    if (several && names_output(list, "systemd/journal"))
+    if (several && comma_list_has(list, "systemd/journal"))
         return error_new(ERROR_INVALID, "the journal cannot be combined with other --log-outputs (%s)", list);
     TRY(check_rotation(list, options, &rotation));
-    if (names_output(list, "/dev/null")) return NULL;
+    if (comma_list_has(list, "/dev/null")) return NULL;
     char *copy = mem_strdup(list), *rest = copy, *name;
     struct error *error = NULL;
     while (error == NULL && (name = strsep(&rest, ",")) != NULL)

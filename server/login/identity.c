@@ -9,7 +9,7 @@ static struct bytes without_scheme(struct bytes token)
 {
     const struct bytes scheme = BYTES_LITERAL("Bearer ");
     if (!bytes_starts_with(token, scheme)) return token;
-    return bytes_of(token.data + scheme.size, token.size - scheme.size);
+    return bytes_skip(token, scheme.size);
 }
 
 void identity_of_token(const struct token_provider *provider, struct bytes shown, struct arena *arena,

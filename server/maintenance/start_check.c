@@ -172,9 +172,8 @@ static void write_note(struct start_check *check)
 {
     char *text = mem_printf("1 %" PRId64 " %" PRIu32 " %" PRId64 " %d\n", check->former.revision,
                             check->former.digest, check->former.last_backup, check->state == FORMER_LOST);
-    struct error *error = replacement_write(check->note_path, REPLACEMENT_PRIVATE, bytes_from_string(text));
-    check->has_note = error == NULL;
-    error_free(error);
+    check->has_note =
+        call_succeeds(replacement_write(check->note_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
     free(text);
 }
 

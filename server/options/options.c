@@ -42,9 +42,7 @@ static bool check_urls(const char *value, struct buf *reason)
     struct error *error = cluster_urls_parse(value, &urls);
     if (error != NULL) buf_append_string(reason, error->text);
     cluster_urls_deinit(&urls);
-    bool ok = error == NULL;
-    error_free(error);
-    return ok;
+    return call_succeeds(error);
 }
 
 /* Ignores case; set_fields converts the value to the table's spelling. */
@@ -402,7 +400,7 @@ static struct error *take_earlier_names(struct option_parser *parser)
 
 static const char *lower_case(struct arena *memory, const char *text)
 {
-    char *lower = arena_string(memory, bytes_from_string(text));
+    char *lower = arena_strdup(memory, text);
     for (char *at = lower; *at != '\0'; at++) *at = (char)tolower((unsigned char)*at);
     return lower;
 }
@@ -419,8 +417,7 @@ static const char *canonical_urls(struct arena *memory, const char *text)
         if (!cluster_urls_contain(&once, urls.items[i]))
             cluster_urls_append(&once, bytes_from_string(urls.items[i]));
     cluster_urls_join(&joined, &once);
-    const char *canonical = arena_string(memory, buf_bytes(&joined));
-    buf_deinit(&joined);
+    const char *canonical = arena_take_text(memory, &joined);
     cluster_urls_deinit(&urls);
     cluster_urls_deinit(&once);
     return canonical;

@@ -52,18 +52,12 @@ const char *options_gate_stage(enum options_gate gate)
     return gates_table[gate].stage == GATE_ALPHA ? "ALPHA" : "BETA";
 }
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.size > 0 && text.data[0] == ' ') text = bytes_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && text.data[text.size - 1] == ' ') text.size--;
-    return text;
-}
-
 static bool read_one(struct bytes item, bool gates[OPTIONS_GATE_COUNT], bool set[OPTIONS_GATE_COUNT],
                      struct buf *reason)
 {
     const uint8_t *equals = bytes_find_byte(item, '=');
-    struct bytes name = trim(bytes_of(item.data, equals == NULL ? item.size : (size_t)(equals - item.data)));
+    struct bytes name =
+        bytes_trim(bytes_of(item.data, equals == NULL ? item.size : (size_t)(equals - item.data)), " ");
     if (equals == NULL) {
         buf_printf(reason, "missing bool value for %.*s", (int)name.size, (const char *)name.data);
         return false;
@@ -73,7 +67,7 @@ static bool read_one(struct bytes item, bool gates[OPTIONS_GATE_COUNT], bool set
         buf_printf(reason, "unrecognized feature gate: %.*s", (int)name.size, (const char *)name.data);
         return false;
     }
-    struct bytes value = trim(bytes_of(equals + 1, item.size - (size_t)(equals + 1 - item.data)));
+    struct bytes value = bytes_trim(bytes_of(equals + 1, item.size - (size_t)(equals + 1 - item.data)), " ");
     struct buf text = {0}, details = {0};
     buf_append_bytes(&text, value);
     bool ok = text_parse_bool(buf_string(&text), &gates[gate], &details);
@@ -91,7 +85,7 @@ bool options_gates_read(const char *text, bool gates[OPTIONS_GATE_COUNT], bool s
 {
     while (*text != '\0') {
         size_t size = strcspn(text, ",");
-        struct bytes item = trim(bytes_of(text, size));
+        struct bytes item = bytes_trim(bytes_of(text, size), " ");
         if (item.size > 0 && !read_one(item, gates, set, reason)) return false;
         text += size + (text[size] == ',');
     }

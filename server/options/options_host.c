@@ -53,9 +53,8 @@ void options_advertise_default_host(struct options_parsed *parsed)
     if (peer != NULL) options->initial_advertise_peer_urls = peer;
     if (client != NULL) options->advertise_client_urls = client;
     if (peer == NULL && client == NULL) return;
-    options_note(parsed,
-                 (struct options_note){.level = LOG_INFO,
-                                       .message = "detected default host for advertise",
-                                       .keys = {"host"},
-                                       .values = {arena_string(parsed->memory, bytes_from_string(host))}});
+    options_note(parsed, (struct options_note){.level = LOG_INFO,
+                                               .message = "detected default host for advertise",
+                                               .keys = {"host"},
+                                               .values = {arena_strdup(parsed->memory, host)}});
 }

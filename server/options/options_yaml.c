@@ -71,8 +71,7 @@ static struct error *join_list(struct file *file, const char *key, const struct 
         else
             buf_printf(&joined, "%s%s", i == 0 ? "" : ",", item->text);
     }
-    *text = arena_string(file->memory, buf_bytes(&joined));
-    buf_deinit(&joined);
+    *text = arena_take_text(file->memory, &joined);
     return error;
 }
 

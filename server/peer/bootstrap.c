@@ -1,6 +1,7 @@
 #include "server/peer/bootstrap.h"
 
 #include "base/duration.h"
+#include "base/text.h"
 #include "cluster/json_reader.h"
 #include "net/address.h"
 #include "net/lookup.h"
@@ -173,7 +174,7 @@ static bool take_member_list(void *context, const struct answer *answer)
     const char *failure = answer->failure;
     if (failure == NULL) error = cluster_members_parse(buf_bytes(&answer->body), &items, &count);
     if (error != NULL) failure = error->text;
-    if (failure == NULL && !peer_parse_id(bytes_from_string(answer->cluster_id), &cluster_id))
+    if (failure == NULL && !text_parse_hex(bytes_from_string(answer->cluster_id), &cluster_id))
         failure = "the response has no cluster ID";
     if (failure == NULL && count == 0) failure = "it does not know any members yet";
     if (failure != NULL) {

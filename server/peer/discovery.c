@@ -76,9 +76,7 @@ const char *discovery_registry_cluster(struct discovery_registry *registry, size
     sort(registry);
     for (size_t i = 0; i < registry->count && i < size; i++)
         buf_printf(&text, "%s%s", i == 0 ? "" : ",", registry->members[i].urls);
-    const char *cluster = arena_string(memory, buf_bytes(&text));
-    buf_deinit(&text);
-    return cluster;
+    return arena_take_text(memory, &text);
 }
 
 /* ---- meeting the others at a discovery service ---- */
@@ -206,9 +204,7 @@ static const char *own_urls(const struct options *options, const struct cluster_
     struct buf text = {0};
     for (size_t i = 0; i < urls->count; i++)
         buf_printf(&text, "%s%s=%s", i == 0 ? "" : ",", options->name, urls->items[i]);
-    const char *own = arena_string(memory, buf_bytes(&text));
-    buf_deinit(&text);
-    return own;
+    return arena_take_text(memory, &text);
 }
 
 static struct error *ask_service(const struct options *options, cluster_sha1 *sha1,
@@ -246,7 +242,7 @@ static const char *resolve(struct arena *memory, const char *host, const char *p
     struct sockaddr_storage address = {0};
     memcpy(&address, list->ai_addr, list->ai_addrlen);
     char *printed = address_text(&address, list->ai_addrlen);
-    text = arena_string(memory, bytes_from_string(printed));
+    text = arena_strdup(memory, printed);
     free(printed);
     freeaddrinfo(list);
     return text;

@@ -11,6 +11,7 @@
 #include "server/peer/discovery_service.h"
 
 #include "base/container.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "http/http1.h"
@@ -141,7 +142,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
 {
     struct exchange *exchange = http1_client_request_context(request);
     exchange->is_done = true;
-    exchange->failure = error == NULL ? NULL : arena_string(exchange->memory, bytes_from_string(error->text));
+    exchange->failure = error == NULL ? NULL : arena_strdup(exchange->memory, error->text);
     exchange->body = arena_copy(exchange->memory, http1_client_request_body(request));
 }
 
@@ -247,8 +248,7 @@ static struct error *read_size(struct discovery_service *service, struct arena *
 /* A member's key is the last part of the node's key: a service may hide where it stores the folder. */
 static struct error *add_member(struct discovery_registry *registry, struct arena *memory, const json_t *node)
 {
-    const char *path = arena_string(memory, text_of(node, "key")), *slash = strrchr(path, '/');
-    const char *key = slash == NULL ? path : slash + 1;
+    const char *path = arena_string(memory, text_of(node, "key")), *key = path_base_name(path);
     if (strcmp(key, "_config") == 0) return NULL;
     return discovery_registry_add(registry, memory, bytes_from_string(key), text_of(node, "value"),
                                   json_integer_value(json_object_get(node, "createdIndex")));
@@ -276,9 +276,7 @@ static struct bytes form_of(const char *value, struct arena *memory)
     buf_append_string(&text, "value=");
     for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++)
         buf_printf(&text, isalnum(*at) ? "%c" : "%%%02X", *at);
-    struct bytes form = arena_copy(memory, buf_bytes(&text));
-    buf_deinit(&text);
-    return form;
+    return arena_take_bytes(memory, &text);
 }
 
 static struct error *enroll(struct discovery_service *service, const char *urls)

@@ -118,7 +118,7 @@ static struct error *connect_client(struct service_v3 *v3, const struct options 
 {
     const char *endpoints[ENDPOINTS_MAX];
     size_t count = 0;
-    char *rest = arena_string(memory, bytes_from_string(options->discovery_endpoints));
+    char *rest = arena_strdup(memory, options->discovery_endpoints);
     for (char *one; count < ENDPOINTS_MAX && (one = strsep(&rest, ",")) != NULL;)
         if (*one != '\0') endpoints[count++] = one;
 

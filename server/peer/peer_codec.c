@@ -152,7 +152,7 @@ static enum look look_ahead(const struct peer_codec *codec, struct bytes input, 
         *record = (struct record){.size = 1, .type = RECORD_ALIVE};
         return LOOK_RECORD;
     case RECORD_ENTRIES: {
-        enum look look = measure_entries(bytes_of(input.data + 1, input.size - 1), &size);
+        enum look look = measure_entries(bytes_skip(input, 1), &size);
         *record =
             (struct record){.size = 1 + size, .type = RECORD_ENTRIES, .body = bytes_of(input.data + 1, size)};
         return look;

@@ -101,8 +101,7 @@ static bool copy_fields(const ProtobufCMessageDescriptor *descriptor, struct byt
     struct error *error = message_check(descriptor, message);
     struct wire_reader reader = wire_reader_of(message);
     struct wire_field field;
-    bool valid = error == NULL;
-    error_free(error);
+    bool valid = call_succeeds(error);
     while (valid && wire_next(&reader, &field)) {
         if (field.type == WIRE_VARINT)
             wire_uint_field(out, field.number, field.value);
@@ -159,9 +158,7 @@ static bool take_members(struct bytes body, struct buf *response)
 {
     struct cluster_member *members = NULL;
     size_t count = 0;
-    struct error *error = cluster_members_parse(body, &members, &count);
-    bool valid = error == NULL;
-    error_free(error);
+    bool valid = call_succeeds(cluster_members_parse(body, &members, &count));
     for (size_t i = 0; i < count; i++) {
         cluster_member_encode(response, 2, &members[i]);
         cluster_member_deinit(&members[i]);

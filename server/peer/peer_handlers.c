@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
+#include "base/text.h"
 #include "base/wire.h"
 #include "cluster/json_reader.h"
 #include "raft/codec.h"
@@ -99,7 +100,7 @@ static void remember_sender(struct http_exchange *exchange)
     struct bytes from, list;
     struct cluster_urls urls = {0};
     uint64_t id;
-    if (!http_request_header(exchange, "x-server-from", &from) || !peer_parse_id(from, &id)) return;
+    if (!http_request_header(exchange, "x-server-from", &from) || !text_parse_hex(from, &id)) return;
     const struct peer *known = peers_find(peers_of(exchange), id);
     if ((known != NULL && known->has_streams) || !http_request_header(exchange, "x-peerurls", &list)) return;
     char *text = mem_printf("%.*s", (int)list.size, (const char *)list.data);
@@ -130,22 +131,6 @@ static bool check_headers(struct http_exchange *exchange, const char *method)
     else
         return true;
     return false;
-}
-
-bool peer_parse_id(struct bytes text, uint64_t *id)
-{
-    *id = 0;
-    if (text.size == 0 || text.size > 16) return false;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        unsigned letter = c | 0x20U;
-        unsigned digit = c >= '0' && c <= '9'             ? c - (unsigned)'0'
-                         : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10
-                                                          : 16;
-        if (digit == 16) return false;
-        *id = *id << 4 | digit;
-    }
-    return true;
 }
 
 /* ---- streams ---- */
@@ -180,7 +165,7 @@ static void serve_stream(struct http_exchange *exchange)
     http_request_header(exchange, "x-raft-to", &to);
     if (!split_stream_path(http_request(exchange)->path, &stream, &id_text)) {
         refuse(exchange, 404, "invalid path");
-    } else if (!peer_parse_id(id_text, &id)) {
+    } else if (!text_parse_hex(id_text, &id)) {
         refuse(exchange, 404, "invalid from");
     } else if (peers->cluster != NULL && cluster_is_removed(peers->cluster, id)) {
         refuse(exchange, 410, "removed member");
@@ -234,7 +219,7 @@ static void begin_snapshot(struct http_exchange *exchange)
     uint64_t id = RAFT_NONE;
     if (!check_headers(exchange, "POST")) return;
     remember_sender(exchange);
-    if (http_request_header(exchange, "x-server-from", &from)) (void)peer_parse_id(from, &id);
+    if (http_request_header(exchange, "x-server-from", &from)) (void)text_parse_hex(from, &id);
     struct peer *peer = peers_find(peers_of(exchange), id);
     if (peer == NULL)
         refuse(exchange, 500, "failed to process raft message (its sender is not known)");
@@ -544,7 +529,7 @@ static void serve_promotion(struct http_exchange *exchange)
     struct peers *peers = peers_of(exchange);
     struct bytes path = http_request(exchange)->path;
     size_t prefix = strlen(PEER_PROMOTE_PATH);
-    struct bytes text = bytes_of(path.data + prefix, path.size - prefix);
+    struct bytes text = bytes_skip(path, prefix);
     uint64_t id;
     if (!method_allowed(exchange, "POST")) return;
     http_add_header(exchange, "X-Etcd-Cluster-ID", peers->cluster_id_text);

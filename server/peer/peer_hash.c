@@ -50,11 +50,6 @@ static bool parse_answer(struct bytes body, struct corruption_hash *hash)
     return !reader.failed && value >= 0 && value <= UINT32_MAX;
 }
 
-static bool has(struct bytes body, const char *text)
-{
-    return bytes_find(body, bytes_from_string(text)) != NULL;
-}
-
 /* Returns false if another URL of the member should be tried. */
 static bool take(void *context, uint64_t member_id, int status, struct bytes body)
 {
@@ -66,9 +61,9 @@ static bool take(void *context, uint64_t member_id, int status, struct bytes bod
         answer.reply = CORRUPTION_ANSWERED;
     else if (status == 412)
         answer.reply = CORRUPTION_OTHER_CLUSTER;
-    else if (has(body, "mvcc: required revision has been compacted"))
+    else if (bytes_contains(body, "mvcc: required revision has been compacted"))
         answer.reply = CORRUPTION_HAS_COMPACTED;
-    else if (has(body, "mvcc: required revision is a future revision"))
+    else if (bytes_contains(body, "mvcc: required revision is a future revision"))
         answer.reply = CORRUPTION_IS_BEHIND;
     else if (status != 0)
         return false;

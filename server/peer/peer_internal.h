@@ -405,8 +405,6 @@ void peer_receivings_free(struct peers *peers);
 
 /* ---- peer_handlers.c ---- */
 
-/* Parses 1 to 16 hexadecimal digits. */
-bool peer_parse_id(struct bytes text, uint64_t *id);
 void peer_handlers_router(struct http_router *router, struct peers *peers);
 
 #endif

@@ -323,7 +323,7 @@ static struct bytes take_head(struct peer_receiving *receiving, struct bytes pie
         uint64_t whole = LENGTH_SIZE + length;
         size_t size = whole - head->size < piece.size ? (size_t)(whole - head->size) : piece.size;
         buf_append_bytes(head, bytes_of(piece.data, size));
-        piece = bytes_of(piece.data + size, piece.size - size);
+        piece = bytes_skip(piece, size);
         if (head->size < LENGTH_SIZE) break;
         length = be64_get(head->data);
         if (length > MESSAGE_MAX)

@@ -4,6 +4,7 @@
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
+#include "base/text.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -225,7 +226,7 @@ static int64_t election_timeout_in(const struct http_header *headers, size_t cou
     struct bytes text;
     uint64_t milliseconds = 0;
     bool is_told =
-        find_header(headers, count, PEER_ELECTION_HEADER, &text) && peer_parse_id(text, &milliseconds);
+        find_header(headers, count, PEER_ELECTION_HEADER, &text) && text_parse_hex(text, &milliseconds);
     return is_told && milliseconds <= UINT32_MAX ? (int64_t)milliseconds * MILLISECOND : 0;
 }
 

@@ -65,7 +65,7 @@ int64_t peer_view_origin(const struct http_header *headers, size_t count)
     for (size_t i = 0; i < count; i++) {
         uint64_t origin = 0;
         if (bytes_equal(headers[i].name, BYTES_LITERAL(PEER_ORIGIN_HEADER)) &&
-            peer_parse_id(headers[i].value, &origin) && origin <= INT64_MAX)
+            text_parse_hex(headers[i].value, &origin) && origin <= INT64_MAX)
             return (int64_t)origin;
     }
     return 0;

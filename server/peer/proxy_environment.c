@@ -131,11 +131,8 @@ static char *unescaped(struct bytes text)
 /* `user_info` is "user:password", perhaps with percent-encoded characters. */
 static void set_login(struct tunnel_proxy *proxy, struct bytes user_info)
 {
-    const uint8_t *colon = bytes_find_byte(user_info, ':');
-    size_t user = colon == NULL ? user_info.size : (size_t)(colon - user_info.data);
-    proxy->user = unescaped(bytes_of(user_info.data, user));
-    proxy->password =
-        colon == NULL ? mem_strdup("") : unescaped(bytes_of(colon + 1, user_info.size - user - 1));
+    proxy->user = unescaped(bytes_split(&user_info, ':'));
+    proxy->password = unescaped(user_info);
 }
 
 struct scheme {

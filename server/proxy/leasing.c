@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/process/signals.h"
@@ -47,9 +48,7 @@ struct leasing {
 /* The monotonic clock stands still while the machine sleeps, but the members' clocks do not. */
 static int64_t time_since_boot(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return now.tv_sec * SECOND + now.tv_nsec;
+    return clock_read(CLOCK_BOOTTIME);
 }
 
 struct ownership *leasing_ownership(struct leasing *leasing)
@@ -229,7 +228,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
                     const struct client_call_options *options)
 {
     struct bytes name = message_bytes(row->key), prefix = leasing->prefix;
-    struct bytes key = bytes_of(name.data + prefix.size, name.size - prefix.size);
+    struct bytes key = bytes_skip(name, prefix.size);
     if (row->lease == 0) { /* no owner: delete the key, with the writer's token since the proxy has none */
         ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
         send_deletion(owner_request_new(leasing, key, revision), options, on_asked);
@@ -451,7 +450,7 @@ static void on_row_event(struct leasing *leasing, const Mvccpb__Event *event)
 {
     const Mvccpb__KeyValue *row = event->kv;
     struct bytes name = message_bytes(row->key), rows = buf_bytes(&leasing->rows);
-    struct bytes key = bytes_of(name.data + rows.size, name.size - rows.size);
+    struct bytes key = bytes_skip(name, rows.size);
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
         ownership_end(leasing->ownership, key, row->mod_revision, time_since_boot() + rest_pause);
         on_given_back(leasing, key);

@@ -260,7 +260,7 @@ static struct error *set_metrics_address(struct command *command)
     if (!endpoint_parse(url, &endpoint)) return NULL;
     bool has_scheme = strcmp(endpoint.address, endpoint.text) != 0 || address_unix_path(url) != NULL;
     config->metrics_are_secure = endpoint.tls == ENDPOINT_TLS_ALWAYS;
-    config->metrics_address = arena_string(command->memory, bytes_from_string(endpoint.address));
+    config->metrics_address = arena_strdup(command->memory, endpoint.address);
     endpoint_deinit(&endpoint);
     if (!has_scheme)
         return error_new(ERROR_INVALID,

@@ -122,9 +122,9 @@ static void add_member(Etcdserverpb__MemberListResponse *list, struct arena *are
 {
     Etcdserverpb__Member *member =
         (Etcdserverpb__Member *)message_new(&etcdserverpb__member__descriptor, arena);
-    member->name = arena_string(arena, bytes_from_string(name));
+    member->name = arena_strdup(arena, name);
     member->clienturls = arena_alloc(arena, sizeof(char *));
-    member->clienturls[0] = arena_string(arena, bytes_from_string(address));
+    member->clienturls[0] = arena_strdup(arena, address);
     member->n_clienturls = 1;
     list->members[list->n_members++] = member;
 }

@@ -149,7 +149,7 @@ static void send_fragments(struct watcher *watcher, Etcdserverpb__WatchResponse 
         }
         head->fragment = size < rest.size;
         respond(watcher->session, head, blob_from(bytes_of(rest.data, size)));
-        rest = bytes_of(rest.data + size, rest.size - size);
+        rest = bytes_skip(rest, size);
     }
     blob_unref(events);
 }

@@ -98,7 +98,6 @@ Cetcdpb__FlightEvent *log_events_convert(const struct log_record *record, uint64
     Cetcdpb__FlightEvent *event = (void *)message_new(&cetcdpb__flight_event__descriptor, arena);
     event->level = record->level;
     event->message = arena_printf(arena, "%.*s", TEXT_MAX, record->message);
-    event->fields = arena_string(arena, buf_bytes(&fields));
-    buf_deinit(&fields);
+    event->fields = arena_take_text(arena, &fields);
     return event;
 }

@@ -362,8 +362,7 @@ static void set_key(struct contest *contest)
 {
     struct buf key = {0};
     contest_append_key(&key, bytes_of(contest->prefix.data, contest->prefix.size - 1), contest->lease);
-    contest->key = arena_copy(contest->arena, buf_bytes(&key));
-    buf_deinit(&key);
+    contest->key = arena_take_bytes(contest->arena, &key);
 }
 
 static void granted(struct contest *contest, const void *response)

@@ -210,8 +210,7 @@ static bool take_hash(struct auth_call *auth, char **hashed)
     }
     auth->is_hashed = true;
     text_base64(&text, buf_bytes(&auth->hash));
-    *hashed = arena_string(grpc_call_arena(auth->call), buf_bytes(&text));
-    buf_deinit(&text);
+    *hashed = arena_take_text(grpc_call_arena(auth->call), &text);
     return true;
 }
 
@@ -326,8 +325,7 @@ static void password_compared(struct auth_call *auth)
     }
     if (auth->service->tokens->kind == TOKEN_SIMPLE) password_token_prefix(&prefix);
     etcdserverpb__internal_authenticate_request__init(&auth->confirmed);
-    auth->confirmed.simple_token = arena_string(grpc_call_arena(auth->call), buf_bytes(&prefix));
-    buf_deinit(&prefix);
+    auth->confirmed.simple_token = arena_take_text(grpc_call_arena(auth->call), &prefix);
     ask(auth, NODE_AUTHENTICATE, &auth->confirmed.base, logged_in);
 }
 

@@ -14,18 +14,11 @@ struct reading {
     const struct logger *logger;
 };
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.size > 0 && isspace(text.data[0])) text = bytes_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && isspace(text.data[text.size - 1])) text.size--;
-    return text;
-}
-
 /* Returns the trimmed value of an environment variable, or NULL if it is unset or empty. */
 static char *variable(const struct reading *reading, const char *name)
 {
     const char *set = getenv(name);
-    struct bytes value = trim(bytes_from_string(set == NULL ? "" : set));
+    struct bytes value = bytes_trim(bytes_from_string(set == NULL ? "" : set), WHITE_SPACE);
     return value.size == 0 ? NULL : arena_string(reading->arena, value);
 }
 
@@ -62,8 +55,7 @@ static bool unescape(const struct reading *reading, struct bytes *text)
             return false;
     struct buf decoded = {0};
     grpc_percent_decode(&decoded, *text);
-    *text = arena_copy(reading->arena, buf_bytes(&decoded));
-    buf_deinit(&decoded);
+    *text = arena_take_bytes(reading->arena, &decoded);
     return true;
 }
 
@@ -84,7 +76,7 @@ static bool make_header(const struct reading *reading, struct grpc_metadata *pai
     for (size_t i = 0; i < size; i++) key[i] = (char)tolower((unsigned char)key[i]);
     if (strspn(key, "abcdefghijklmnopqrstuvwxyz0123456789-_.") < size || !unescape(reading, &pair->value))
         return false;
-    *pair = (struct grpc_metadata){bytes_of(key, size), trim(pair->value)};
+    *pair = (struct grpc_metadata){bytes_of(key, size), bytes_trim(pair->value, WHITE_SPACE)};
     if (size > 4 && strcmp(key + size - 4, "-bin") == 0) return true;
     for (size_t i = 0; i < pair->value.size; i++)
         if (pair->value.data[i] < ' ' || pair->value.data[i] > '~') return false;
@@ -108,8 +100,8 @@ static struct otel_pairs read_pairs(const struct reading *reading, const char *n
     struct otel_pairs pairs = {.items = arena_alloc(reading->arena, most * sizeof(*pairs.items))};
     while (list != NULL) {
         char *value = strsep(&list, ",");
-        struct grpc_metadata pair = {.key = trim(bytes_from_string(strsep(&value, "=")))};
-        if (value != NULL) pair.value = trim(bytes_from_string(value));
+        struct grpc_metadata pair = {.key = bytes_trim(bytes_from_string(strsep(&value, "=")), WHITE_SPACE)};
+        if (value != NULL) pair.value = bytes_trim(bytes_from_string(value), WHITE_SPACE);
         if (value != NULL && pair.key.size > 0 && make(reading, &pair))
             set_pair(&pairs, pair.key, pair.value);
         else

@@ -2,7 +2,6 @@
 
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/common_prefix.h"
 
 enum { PAGE = 64 };
 
@@ -21,7 +20,7 @@ void completions_add(struct completions *completions, struct bytes word)
     struct bytes copy = bytes_of(arena_string(completions->arena, word), word.size);
     completions->words[completions->count++] = copy;
     completions->common =
-        completions->count == 1 ? copy : bytes_of(copy.data, common_prefix_size(completions->common, copy));
+        completions->count == 1 ? copy : bytes_of(copy.data, bytes_common_prefix(completions->common, copy));
 }
 
 /* ---- The next word of a command ---- */
@@ -84,15 +83,10 @@ static struct bytes segment_of(const struct completions *completions, struct byt
     return slash == NULL ? key : bytes_of(key.data, (size_t)(slash - key.data) + 1);
 }
 
-static bool ends_in_slash(struct bytes word)
-{
-    return word.size > 0 && word.data[word.size - 1] == '/';
-}
-
 /* Where the search continues: after everything below the segment, or after this one key. */
 static struct bytes key_after(struct completions *completions, struct bytes segment)
 {
-    if (ends_in_slash(segment) && segment.size > completions->typed.size)
+    if (bytes_ends_with(segment, BYTES_LITERAL("/")) && segment.size > completions->typed.size)
         return key_prefix_end(segment, completions->arena);
     /* The next possible key is this one followed by a zero byte. */
     return bytes_of(arena_string(completions->arena, segment), segment.size + 1);
@@ -155,7 +149,7 @@ void completions_take_keys(struct completions *completions, const Etcdserverpb__
         completions->searched = completions->part_end;
         completions->has_all_keys = key_is_open_end(completions->part_end);
     } else {
-        size_t shared = common_prefix_size(completions->common, message_bytes(page->kvs[0]->key));
+        size_t shared = bytes_common_prefix(completions->common, message_bytes(page->kvs[0]->key));
         completions->has_all_keys = shared == completions->common.size;
         completions->common.size = shared;
     }

@@ -6,7 +6,6 @@
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
 
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/values.h"
@@ -89,10 +88,7 @@ static void print_debug(struct shell *shell, const struct flag_set *flags)
 
 static const char *trimmed(const char *text, struct arena *arena)
 {
-    while (isspace((unsigned char)*text)) text++;
-    size_t size = strlen(text);
-    while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
-    return arena_string(arena, bytes_of(text, size));
+    return arena_string(arena, bytes_trim(bytes_from_string(text), WHITE_SPACE));
 }
 
 /* Replaces --endpoints by the result of DNS discovery, if that was requested. */
@@ -205,9 +201,8 @@ static void remember_login(struct shell *shell, const struct flag_set *flags, in
         return;
     struct shell_login *login = arena_alloc(shell->session_arena, sizeof(*login));
     *login = (struct shell_login){arena_printf(shell->session_arena, "%s", flag_string(flags, "context")),
-                                  arena_string(shell->session_arena, bytes_from_string(options->user)),
-                                  arena_string(shell->session_arena, bytes_from_string(options->password)),
-                                  shell->logins};
+                                  arena_strdup(shell->session_arena, options->user),
+                                  arena_strdup(shell->session_arena, options->password), shell->logins};
     shell->logins = login;
 }
 

@@ -1,6 +1,5 @@
 #include "shell/base/context.h"
 
-#include "base/arena_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"

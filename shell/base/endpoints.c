@@ -1,7 +1,5 @@
 #include "shell/base/endpoints.h"
 
-#include "base/arena_text.h"
-
 const char *endpoints_error_text(struct shell *shell, struct client_error *error)
 {
     struct buf text = {0};

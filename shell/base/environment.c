@@ -6,7 +6,7 @@
 
 const char *environment_name(const struct flag *flag, struct arena *arena)
 {
-    char *name = arena_string(arena, bytes_from_string(arena_printf(arena, PREFIX "%s", flag->name)));
+    char *name = arena_strdup(arena, arena_printf(arena, PREFIX "%s", flag->name));
     for (char *at = name; *at != 0; at++) *at = *at == '-' ? '_' : (char)toupper((unsigned char)*at);
     return name;
 }

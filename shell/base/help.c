@@ -1,6 +1,7 @@
 #include "shell/base/help.h"
 
 #include "api/release.h"
+#include "base/cstring.h"
 
 #include <assert.h>
 #include <config.h>
@@ -88,11 +89,6 @@ static void list_command(void *context, const struct command_path *path)
     columns_add(&listing->columns, command_path_text(path, listing->arena), command_of(path)->summary);
 }
 
-static int by_left_cell(const void *a, const void *b)
-{
-    return strcmp(((const char *const *)a)[0], ((const char *const *)b)[0]);
-}
-
 /* The commands below this one, sorted. At the root they have their group's name in front. */
 static void write_commands(struct buf *out, const struct command *command, struct arena *arena)
 {
@@ -104,7 +100,7 @@ static void write_commands(struct buf *out, const struct command *command, struc
         rows[i][0] = columns->left[i];
         rows[i][1] = columns->right[i];
     }
-    qsort(rows, columns->count, sizeof(*rows), by_left_cell);
+    qsort(rows, columns->count, sizeof(*rows), compare_strings);
     for (size_t i = 0; i < columns->count; i++) {
         columns->left[i] = rows[i][0];
         columns->right[i] = rows[i][1];

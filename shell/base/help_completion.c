@@ -2,8 +2,6 @@
  * language of the shell. They work without running etcdctl. */
 #include "shell/base/help.h"
 
-#include "base/arena_text.h"
-
 struct script {
     struct buf *out;
     const struct command *root;

@@ -123,7 +123,7 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
 static enum line_outcome read_json(struct reader *reader, struct buf *word)
 {
     struct json_scanner *scanner = arena_zalloc(reader->arena, sizeof(*scanner));
-    struct bytes rest = bytes_of(reader->text.data + reader->at, reader->text.size - reader->at);
+    struct bytes rest = bytes_skip(reader->text, reader->at);
     size_t used = 0;
     enum json_scan end = json_scan(scanner, rest, &used);
     if (end == JSON_SCAN_MORE) return stays_open(reader, '{', reader->at);
@@ -527,8 +527,7 @@ static enum line_outcome read_program(struct reader *reader)
     if (quote != 0) return stays_open(reader, quote, start);
 
     struct bytes program = bytes_of(reader->text.data + start, reader->at - start);
-    while (program.size > 0 && is_blank(program.data[0]))
-        program = bytes_of(program.data + 1, program.size - 1);
+    while (program.size > 0 && is_blank(program.data[0])) program = bytes_skip(program, 1);
     while (program.size > 0 && is_blank(program.data[program.size - 1])) program.size--;
     if (program.size == 0) return mistake(reader, "a program is missing after |");
     if (program.data[program.size - 1] == '&')
@@ -573,7 +572,7 @@ size_t line_name_size(struct bytes text)
 static bool read_assignment(struct reader *reader)
 {
     struct line_statement *statement = reader->statement;
-    struct bytes rest = bytes_of(reader->text.data + reader->at, reader->text.size - reader->at);
+    struct bytes rest = bytes_skip(reader->text, reader->at);
     struct bytes name = bytes_of(rest.data, line_name_size(rest));
     if (reader->at != statement->at || name.size == 0 || peek(reader, name.size) != '=' ||
         bytes_starts_with(name, BYTES_LITERAL("ETCDCTL_")))

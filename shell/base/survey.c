@@ -1,7 +1,7 @@
 #include "shell/base/survey.h"
 
-#include "base/arena_text.h"
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/thread.h"
 
 #include <inttypes.h>
@@ -56,16 +56,11 @@ static bool has_answered(const struct survey *survey, uint64_t member)
     return false;
 }
 
-static const char *without_scheme(const char *endpoint)
-{
-    const char *scheme = strstr(endpoint, "://");
-    return scheme == NULL ? endpoint : scheme + 3;
-}
-
 static bool has_failed(const struct survey *survey, const char *endpoint)
 {
     for (size_t i = 0; i < survey->failure_count; i++)
-        if (strcmp(without_scheme(survey->failures[i].endpoint), without_scheme(endpoint)) == 0) return true;
+        if (strcmp(url_without_scheme(survey->failures[i].endpoint), url_without_scheme(endpoint)) == 0)
+            return true;
     return false;
 }
 

@@ -120,9 +120,8 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     *line = BYTES_EMPTY;
     for (size_t searched = 0;;) {
         TRY(decode(file));
-        struct bytes rest = file->text.size == 0
-                                ? BYTES_EMPTY
-                                : bytes_of(file->text.data + file->used, file->text.size - file->used);
+        struct bytes rest =
+            file->text.size == 0 ? BYTES_EMPTY : bytes_skip(buf_bytes(&file->text), file->used);
         const uint8_t *end =
             rest.size <= searched ? NULL : memchr(rest.data + searched, '\n', rest.size - searched);
         if (end != NULL || file->ended) {

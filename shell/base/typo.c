@@ -38,7 +38,7 @@ static struct character character_at(struct bytes word, size_t at)
 {
     struct character character = {SIGN_OTHER, 0, 0};
     if (at >= word.size) return character;
-    character.size = text_utf8_decode(bytes_of(word.data + at, word.size - at), &character.code_point);
+    character.size = text_utf8_decode(bytes_skip(word, at), &character.code_point);
     if (character.size == 0) {
         /* Windows-1252 has its typographic signs in single bytes. */
         uint8_t byte = word.data[at];
@@ -63,7 +63,7 @@ static struct bytes without_dashes(struct bytes word)
 {
     for (struct character first = character_at(word, 0); first.sign == SIGN_DASH || first.code_point == '-';
          first = character_at(word, 0))
-        word = bytes_of(word.data + first.size, word.size - first.size);
+        word = bytes_skip(word, first.size);
     return word;
 }
 

@@ -22,8 +22,7 @@ static struct error *load(struct shell *shell, const char *path)
 {
     if (shell->session_arena == NULL) shell->session_arena = arena_new();
     struct shell_keyring *added = arena_alloc(shell->session_arena, sizeof(*added));
-    *added = (struct shell_keyring){arena_string(shell->session_arena, bytes_from_string(path)), NULL,
-                                    shell->keyrings};
+    *added = (struct shell_keyring){arena_strdup(shell->session_arena, path), NULL, shell->keyrings};
     TRY(keyring_load(path, shell->session_arena, &added->keyring));
     shell->keyrings = added;
     return NULL;

@@ -1,7 +1,6 @@
 /* auth, user and role. */
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "shell/base/shell.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"

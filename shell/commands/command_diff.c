@@ -40,11 +40,6 @@ struct comparison {
     uint64_t removed, added, changed;
 };
 
-static struct bytes rest_of(struct bytes key, struct bytes prefix)
-{
-    return bytes_of(key.data + prefix.size, key.size - prefix.size);
-}
-
 /* The differences are the items of one array, which finish() closes. */
 static void write_json(const struct comparison *comparison, const struct record *before,
                        const struct record *after, struct buf *out)
@@ -96,10 +91,11 @@ static struct error *compare(struct comparison *comparison, struct keys *const s
 
     while (before.key.data != NULL || after.key.data != NULL) {
         if (comparison->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
-        int order = before.key.data == NULL  ? 1
-                    : after.key.data == NULL ? -1
-                                             : bytes_compare(rest_of(before.key, comparison->prefixes[0]),
-                                                             rest_of(after.key, comparison->prefixes[1]));
+        int order = before.key.data == NULL ? 1
+                    : after.key.data == NULL
+                        ? -1
+                        : bytes_compare(bytes_skip(before.key, comparison->prefixes[0].size),
+                                        bytes_skip(after.key, comparison->prefixes[1].size));
         if (order < 0) {
             TRY(show(comparison, &before, NULL));
             comparison->removed++;

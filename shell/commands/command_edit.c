@@ -103,11 +103,6 @@ static struct error *write_file(struct edit *edit)
     return failure == 0 ? NULL : error_system(failure, "write %s", edit->path);
 }
 
-static bool ends_line(struct bytes text)
-{
-    return text.size > 0 && text.data[text.size - 1] == '\n';
-}
-
 static struct error *read_file(struct edit *edit, const char *path)
 {
     enum { CHUNK = 64 * 1024 };
@@ -118,9 +113,10 @@ static struct error *read_file(struct edit *edit, const char *path)
     struct error *error = ferror(file) ? error_system(errno, "read %s", path) : NULL;
     fclose(file);
     /* Editors add a final newline that the value may not have had. */
-    if (ends_line(buf_bytes(&text)) && !ends_line(old_value(edit))) text.size--;
-    edit->after.value = arena_copy(edit->shell->arena, buf_bytes(&text));
-    buf_deinit(&text);
+    if (bytes_ends_with(buf_bytes(&text), BYTES_LITERAL("\n")) &&
+        !bytes_ends_with(old_value(edit), BYTES_LITERAL("\n")))
+        text.size--;
+    edit->after.value = arena_take_bytes(edit->shell->arena, &text);
     return error;
 }
 

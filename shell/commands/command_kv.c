@@ -1,7 +1,6 @@
 /* put, get, del and compaction. */
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "base/visible.h"

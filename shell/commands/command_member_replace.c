@@ -8,7 +8,6 @@
  *     a learner without a name has the URLs       ─▶ print how to start it, and wait
  *     a learner has the name                      ─▶ promote it
  */
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "base/text.h"

@@ -1,7 +1,6 @@
 /* make-mirror: copies a prefix to another cluster, then follows its changes. */
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "client/key_pager.h"
 #include "shell/base/at.h"
@@ -56,9 +55,7 @@ static ProtobufCBinaryData mapped_key(struct mirror *mirror, ProtobufCBinaryData
         size_t skipped = before + mirror->prefix.size;
         buf_append(&mapped, key.data + skipped, key.len - skipped);
     }
-    struct bytes copy = arena_copy(mirror->arena, buf_bytes(&mapped));
-    buf_deinit(&mapped);
-    return message_binary(copy);
+    return message_binary(arena_take_bytes(mirror->arena, &mapped));
 }
 
 static void report(struct mirror *mirror)

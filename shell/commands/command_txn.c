@@ -87,7 +87,7 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
                                     "three parts ends with one, even an empty part");
             break;
         }
-        struct bytes text = txn_trim(buf_bytes(&line));
+        struct bytes text = bytes_trim(buf_bytes(&line), WHITE_SPACE);
         if (text.size == 0) break;
         if (text.size > TXN_LINE_MAX || block->count == TXN_ITEMS_MAX)
             status = shell_fail(shell, SHELL_BAD_INPUT, "the transaction is too long");

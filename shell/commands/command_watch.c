@@ -1,7 +1,6 @@
 /* watch: runs one watch from the command line, or any number of watches read from standard input. */
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "base/text.h"
 #include "shell/base/at.h"
 #include "shell/base/environment.h"

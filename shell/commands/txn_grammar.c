@@ -13,24 +13,6 @@ static bool is_blank(uint8_t byte)
     return byte == ' ' || (byte >= '\t' && byte <= '\r');
 }
 
-static struct bytes skip(struct bytes text, size_t size)
-{
-    return bytes_of(text.data + size, text.size - size);
-}
-
-static struct bytes skip_blanks(struct bytes text)
-{
-    while (text.size > 0 && is_blank(text.data[0])) text = skip(text, 1);
-    return text;
-}
-
-struct bytes txn_trim(struct bytes text)
-{
-    text = skip_blanks(text);
-    while (text.size > 0 && is_blank(text.data[text.size - 1])) text.size--;
-    return text;
-}
-
 /* ---- Compares ---- */
 
 /* The parts of a comparison that have been read. */
@@ -43,13 +25,13 @@ struct compare_parts {
 /* Reads a Go literal at the start of *rest and moves *rest past it. */
 static bool read_literal(struct bytes *rest, struct buf *value)
 {
-    *rest = skip_blanks(*rest);
+    *rest = bytes_trim_start(*rest, WHITE_SPACE);
     size_t size = text_go_unquote(*rest, value);
     if (size == 0) {
         buf_clear(value);
         return false;
     }
-    *rest = skip(*rest, size);
+    *rest = bytes_skip(*rest, size);
     return true;
 }
 
@@ -57,16 +39,16 @@ static bool read_literal(struct bytes *rest, struct buf *value)
 static struct bytes read_parts(struct bytes rest, struct compare_parts *parts)
 {
     if (!read_literal(&rest, &parts->key)) return rest;
-    struct bytes end = rest.size > 0 && rest.data[0] == ',' ? skip(rest, 1) : BYTES_EMPTY;
+    struct bytes end = rest.size > 0 && rest.data[0] == ',' ? bytes_skip(rest, 1) : BYTES_EMPTY;
     if (end.size > 0 && read_literal(&end, &parts->range_end)) rest = end;
     if (rest.size == 0 || rest.data[0] != ')') return rest;
-    rest = skip(rest, 1);
-    struct bytes after = skip_blanks(rest);
+    rest = bytes_skip(rest, 1);
+    struct bytes after = bytes_trim_start(rest, WHITE_SPACE);
     if (after.size == rest.size) return rest;
     size_t size = 0;
     while (size < after.size && !is_blank(after.data[size])) size++;
     parts->operator= bytes_of(after.data, size);
-    rest = skip(after, size);
+    rest = bytes_skip(after, size);
     if (rest.size == 0) return rest;
     parts->complete = read_literal(&rest, &parts->value);
     return rest;
@@ -200,12 +182,12 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
                       struct buf *reason)
 {
-    line = txn_trim(line);
+    line = bytes_trim(line, WHITE_SPACE);
     const uint8_t *parenthesis = bytes_find_byte(line, '(');
     if (parenthesis == NULL) return malformed(reason, line, NULL);
     size_t target_size = (size_t)(parenthesis - line.data);
     struct compare_parts parts = {.target = bytes_of(line.data, target_size)};
-    struct bytes rest = read_parts(skip(line, target_size + 1), &parts);
+    struct bytes rest = read_parts(bytes_skip(line, target_size + 1), &parts);
     if (used != NULL) *used = line.size - rest.size;
     int status = build_compare(line, &parts, arena, compare, reason);
     buf_deinit(&parts.key);
@@ -284,7 +266,8 @@ bool txn_split_words(struct bytes line, struct arena *arena, struct words *words
     *words = (struct words){0};
     struct buf value = {0};
     bool good = true;
-    for (line = skip_blanks(line); line.size > 0 && good; line = skip_blanks(line)) {
+    for (line = bytes_trim_start(line, WHITE_SPACE); line.size > 0 && good;
+         line = bytes_trim_start(line, WHITE_SPACE)) {
         uint8_t first = line.data[0];
         size_t size = first == '"' || first == '\'' ? txn_quoted_size(line) : 0;
         buf_clear(&value);
@@ -299,7 +282,7 @@ bool txn_split_words(struct bytes line, struct arena *arena, struct words *words
             while (size < line.size && !is_blank(line.data[size])) size++;
             words_add(words, arena, bytes_of(line.data, size));
         }
-        line = skip(line, size);
+        line = bytes_skip(line, size);
     }
     buf_deinit(&value);
     return good;
@@ -364,7 +347,7 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
 int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
                         struct txn_operation *operation, struct buf *usage, struct buf *reason)
 {
-    line = txn_trim(line);
+    line = bytes_trim(line, WHITE_SPACE);
     *operation = (struct txn_operation){.warns = false};
     struct words words, rest;
     if (!txn_split_words(line, arena, &words)) {

@@ -53,7 +53,4 @@ int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__Re
 /* Whether an operation may have this option of its command. */
 bool txn_takes_option(const char *name);
 
-/* `text` without the blanks around it. */
-struct bytes txn_trim(struct bytes text);
-
 #endif

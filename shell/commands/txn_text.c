@@ -7,11 +7,6 @@
 
 enum { VALUE_SHOWN_MAX = 200 };
 
-static bool has(struct bytes word, char byte)
-{
-    return bytes_find_byte(word, byte) != NULL;
-}
-
 static bool is_bare(struct bytes word)
 {
     for (size_t i = 0; i < word.size; i++) {
@@ -26,15 +21,16 @@ static bool fits_single_quotes(struct bytes word, struct bytes double_quoted)
 {
     size_t escapes = 0;
     for (size_t i = 0; i < word.size; i++) escapes += word.data[i] == '"' || word.data[i] == '\\';
-    return !has(word, '\'') && double_quoted.size == word.size + escapes + 2;
+    return !bytes_contains_byte(word, '\'') && double_quoted.size == word.size + escapes + 2;
 }
 
 static void write_quoted(struct buf *out, struct bytes word, bool is_literal)
 {
     struct buf quoted = {0};
     text_go_quote(&quoted, word);
-    bool has_dollar = has(word, '$') || has(word, '`');
-    if ((has_dollar ? is_literal : has(word, '"')) && fits_single_quotes(word, buf_bytes(&quoted))) {
+    bool has_dollar = bytes_contains_byte(word, '$') || bytes_contains_byte(word, '`');
+    if ((has_dollar ? is_literal : bytes_contains_byte(word, '"')) &&
+        fits_single_quotes(word, buf_bytes(&quoted))) {
         buf_printf(out, "'%.*s'", (int)word.size, (const char *)word.data);
     } else {
         for (size_t i = 0; i < quoted.size; i++) {

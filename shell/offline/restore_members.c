@@ -31,9 +31,7 @@ static const char *list_of(const struct cluster *cluster, bool only_voters, stru
         for (size_t k = 0; k < member->peer_urls.count; k++)
             buf_printf(&list, "%s%s=%s", list.size > 0 ? "," : "", name, member->peer_urls.items[k]);
     }
-    const char *text = arena_string(arena, buf_bytes(&list));
-    buf_deinit(&list);
-    return text;
+    return arena_take_text(arena, &list);
 }
 
 static const uint64_t *ids_of(const struct cluster *cluster, struct arena *arena)

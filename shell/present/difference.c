@@ -21,23 +21,10 @@ struct lines {
     size_t count;
 };
 
-static size_t count_newlines(struct bytes text)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < text.size; i++) count += text.data[i] == '\n';
-    return count;
-}
-
 static struct lines split(struct bytes text)
 {
-    struct lines lines = {mem_zalloc(count_newlines(text) + 1, sizeof(struct bytes)), 0};
-    while (text.size > 0) {
-        const uint8_t *end = bytes_find_byte(text, '\n');
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
-        lines.items[lines.count++] = bytes_of(text.data, size);
-        size_t step = end == NULL ? size : size + 1;
-        text = bytes_of(text.data + step, text.size - step);
-    }
+    struct lines lines = {mem_zalloc(bytes_count(text, '\n') + 1, sizeof(struct bytes)), 0};
+    while (text.size > 0) lines.items[lines.count++] = bytes_split(&text, '\n');
     return lines;
 }
 
@@ -148,7 +135,7 @@ struct difference difference_of(struct bytes before, struct bytes after, size_t 
 
 void difference_lines(struct buf *out, struct bytes before, struct bytes after)
 {
-    if (count_newlines(before) + count_newlines(after) > LINES_MAX && !bytes_equal(before, after)) {
+    if (bytes_count(before, '\n') + bytes_count(after, '\n') > LINES_MAX && !bytes_equal(before, after)) {
         buf_append_string(out, "  (too many lines to compare)\n");
         return;
     }

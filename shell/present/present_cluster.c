@@ -3,7 +3,6 @@
 #include "api/json.h"
 #include "api/release.h"
 #include "base/arena.h"
-#include "base/arena_text.h"
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "shell/present/text_table.h"

@@ -1,7 +1,6 @@
 #include "shell/present/present_lease.h"
 
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/text.h"

@@ -32,9 +32,7 @@ static struct bytes whole_path(const struct report *report, struct bytes path)
     struct buf whole = {0};
     buf_append_bytes(&whole, report->detail->prefix);
     buf_append_bytes(&whole, path);
-    struct bytes copy = arena_copy(report->arena, buf_bytes(&whole));
-    buf_deinit(&whole);
-    return copy;
+    return arena_take_bytes(report->arena, &whole);
 }
 
 static int64_t revision_of(const struct report *report)

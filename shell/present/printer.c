@@ -180,7 +180,7 @@ size_t print_text_width(struct bytes text)
         int columns = size == 0 ? 1 : wcwidth((wchar_t)code_point);
         width += columns < 0 ? 1 : (size_t)columns;
         if (size == 0) size = 1;
-        text = bytes_of(text.data + size, text.size - size);
+        text = bytes_skip(text, size);
     }
     return width;
 }
@@ -193,12 +193,8 @@ struct cell_lines {
 /* The next word of `text`, without the blanks around it. */
 static struct bytes next_word(struct bytes *text)
 {
-    while (text->size > 0 && *text->data == ' ') *text = bytes_of(text->data + 1, text->size - 1);
-    size_t size = 0;
-    while (size < text->size && text->data[size] != ' ') size++;
-    struct bytes word = bytes_of(text->data, size);
-    *text = bytes_of(text->data + size, text->size - size);
-    return word;
+    *text = bytes_trim_start(*text, " ");
+    return bytes_take(text, bytes_before(*text, ' ').size);
 }
 
 /* Breaks the cell into lines of similar width, at most WRAP_WIDTH wide or as wide as its longest word. */

@@ -1,6 +1,5 @@
 #include "shell/present/value_text.h"
 
-#include "base/arena_text.h"
 #include "base/text.h"
 
 void value_format_line(struct bytes value, struct buf *out)

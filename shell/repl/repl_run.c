@@ -231,7 +231,7 @@ long repl_read_input(void *context, void *at, size_t size)
     }
     if (size > repl->given.size) size = repl->given.size;
     if (size > 0) memcpy(at, repl->given.data, size);
-    repl->given = size > 0 ? bytes_of(repl->given.data + size, repl->given.size - size) : BYTES_EMPTY;
+    repl->given = size > 0 ? bytes_skip(repl->given, size) : BYTES_EMPTY;
     return (long)size;
 }
 
@@ -453,7 +453,7 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
     if (session_effect.needs_session) status = repl_follow_route(repl);
     if (status == SHELL_OK) status = run_expanded(run, statement, answers, input, arena);
     if (status == SHELL_OK && session_effect.context != NULL) {
-        repl->next_context = arena_string(repl->arena, bytes_from_string(session_effect.context));
+        repl->next_context = arena_strdup(repl->arena, session_effect.context);
         if (repl->has_terminal && repl->shell->dry_run == NULL) {
             status = repl_follow_context(repl);
             repl->next_context = NULL;

@@ -126,7 +126,7 @@ static bool advance(struct bytes text, size_t columns, size_t *row, size_t *colu
 {
     for (size_t at = 0, size = 0; at < text.size; at += size) {
         uint32_t code = 0;
-        size = text_utf8_decode(bytes_of(text.data + at, text.size - at), &code);
+        size = text_utf8_decode(bytes_skip(text, at), &code);
         int width = size == 0 ? -1 : code == '\n' ? 0 : wcwidth((wchar_t)code);
         if (width < 0 || (width == 0 && code != '\n') || *column + (size_t)width > columns) return false;
         *column += (size_t)width;
@@ -253,7 +253,7 @@ const char *repl_ask(struct repl *repl, const char *prompt, struct buf *line)
         if (!repl_input_has_paste()) break;
         repl_say(repl, "(pasted text is not accepted as an answer: type it)\n");
     }
-    struct bytes answer = txn_trim(bytes_from_string(buf_string(line)));
+    struct bytes answer = bytes_trim(bytes_from_string(buf_string(line)), WHITE_SPACE);
     if (answer.size == 0) return "";
     line->data[(size_t)(answer.data - line->data) + answer.size] = 0;
     return (const char *)answer.data;

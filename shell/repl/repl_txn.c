@@ -220,12 +220,13 @@ static void enter(struct form *form)
         if (repl_input_follows(0) && repl_input_drop())
             notify(form, "pasted text is not accepted as an answer: type it");
         else
-            answer(form, arena_string(arena, txn_trim(bytes_from_string(rl_line_buffer))));
+            answer(form, arena_string(arena, bytes_trim(bytes_from_string(rl_line_buffer), WHITE_SPACE)));
         arena_free(arena);
         return;
     }
     const struct txn_line *line = txn_draft_line(&editor->draft, editor->at);
-    bool is_last = editor->at.part == LINE_ELSE && txn_trim(buf_bytes(&editor->line)).size == 0;
+    bool is_last =
+        editor->at.part == LINE_ELSE && bytes_trim(buf_bytes(&editor->line), WHITE_SPACE).size == 0;
     bool is_wrong = line != NULL && line->mistake.text != NULL;
     txn_editor_enter(editor,
                      is_wrong ? repl_input_text_follows(PASTE_GAP_MILLISECONDS) : repl_input_follows(0));

@@ -76,7 +76,7 @@ void repl_format_value(struct repl *repl, struct buf *out, struct bytes value, s
     size_t columns = 0, at = 0;
     while (at < shown.size && columns < width) {
         uint32_t code_point;
-        size_t size = text_utf8_decode(bytes_of(shown.data + at, shown.size - at), &code_point);
+        size_t size = text_utf8_decode(bytes_skip(shown, at), &code_point);
         at += size == 0 ? 1 : size;
         columns++;
     }
@@ -246,7 +246,7 @@ int repl_watch_start(struct repl *repl, const struct words *words, const char *t
         watch->source = blocking_watch(repl->inbox, &watch->request.options, watch);
     }
     watch->number = watches_of(repl)->next_number++;
-    watch->text = arena_string(watch->arena, bytes_from_string(repl_without_secret(text, watch->arena)));
+    watch->text = arena_strdup(watch->arena, repl_without_secret(text, watch->arena));
     struct buf key = {0};
     repl_format_value(repl, &key, watch->request.options.key, VALUE_WIDTH);
     repl_print(repl, "watch %u on %s%s started\n", watch->number, buf_string(&key),

@@ -27,7 +27,7 @@ static struct bytes since(const struct lexer *lexer, size_t start)
 
 static struct bytes rest_of(const struct lexer *lexer)
 {
-    return bytes_of(lexer->text.data + lexer->at, lexer->text.size - lexer->at);
+    return bytes_skip(lexer->text, lexer->at);
 }
 
 static void take_while(struct lexer *lexer, const char *set, enum colour colour)

@@ -1,6 +1,7 @@
 #include "shell/script/script_internal.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "shell/base/advice.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
@@ -22,7 +23,7 @@ bool script_refuse(struct script_parser *parser, int status, size_t at, const ch
 bool script_next_line(struct script_parser *parser, struct bytes *line)
 {
     struct bytes text = parser->script->text;
-    *line = bytes_of(text.data + parser->at, text.size - parser->at);
+    *line = bytes_skip(text, parser->at);
     if (line->size == 0) return false;
     const uint8_t *end = bytes_find_byte(*line, '\n');
     if (end != NULL) line->size = (size_t)(end - line->data);
@@ -54,8 +55,7 @@ static void drop_program_name(struct line_statement *statement)
         words->count = 0;
         return;
     }
-    const char *path = word_string(words, at), *slash = strrchr(path, '/');
-    if (strcmp(slash != NULL ? slash + 1 : path, "etcdctl") != 0) return;
+    if (strcmp(path_base_name(word_string(words, at)), "etcdctl") != 0) return;
     *words = (struct words){words->items + at + 1, words->count - at - 1};
     statement->marks += at + 1;
 }
@@ -140,7 +140,7 @@ static struct bytes take_line(struct script_parser *parser)
 {
     struct bytes line;
     script_next_line(parser, &line);
-    return txn_trim(line);
+    return bytes_trim(line, WHITE_SPACE);
 }
 
 /* In a file, the lines after a command answer its questions for passwords. If the author forgot them, they are
@@ -225,8 +225,8 @@ static bool add_statements(struct script_parser *parser, struct line *line, size
                                              .begins_line = script->count == first};
         ARRAY_ADD_IN(parser->arena, script->statements, script->count, statement);
     }
-    struct bytes rest = bytes_of(script->text.data + parser->at, script->text.size - parser->at);
-    if (script->count > first) script->is_one_line = first == 0 && txn_trim(rest).size == 0;
+    struct bytes rest = bytes_skip(script->text, parser->at);
+    if (script->count > first) script->is_one_line = first == 0 && bytes_trim(rest, WHITE_SPACE).size == 0;
     for (size_t i = first; i < script->count; i++) {
         if (!complete_statement(parser, &script->statements[i])) return false;
         /* What follows is never run, and need not be commands. */
@@ -321,7 +321,7 @@ enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, st
     script->count = 1;
     struct line_statement *statement = &script->statements[0].line;
     good = good && script_read_blocks(&parser, statement) && script_check_transaction(&parser, statement);
-    struct bytes rest = txn_trim(bytes_of(script->text.data + parser.at, script->text.size - parser.at));
+    struct bytes rest = bytes_trim(bytes_skip(script->text, parser.at), WHITE_SPACE);
     if (good && rest.size > 0)
         good = script_refuse(&parser, SHELL_BAD_INPUT, (size_t)(rest.data - script->text.data),
                              "this comes after the transaction's three parts: is there an extra blank line?");
@@ -436,7 +436,8 @@ bool script_parse_item(struct bytes text, enum line_part_name part, const struct
                                    .arena = arena,
                                    .is_editor = true};
     struct line_part parts[LINE_PARTS] = {0};
-    bool good = begin(&parser, text) && script_read_item(&parser, txn_trim(script->text), part, &parts[part]);
+    bool good = begin(&parser, text) &&
+                script_read_item(&parser, bytes_trim(script->text, WHITE_SPACE), part, &parts[part]);
     if (good && part != LINE_IF) lower_name(&parts[part].items[0].words, arena);
     good = good && script_check_transaction(&parser, &(struct line_statement){.parts = parts});
     const char *refusal = good ? expand_item(&parts[part].items[0], part, &parser.variables, arena) : NULL;

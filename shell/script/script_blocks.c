@@ -36,7 +36,7 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
         struct bytes json = json_at(line);
         if (json.size > 0) {
             line_add_word(item, parser->arena, json, (struct line_mark){at, '\''});
-            line = txn_trim(bytes_of(line.data + json.size, line.size - json.size));
+            line = bytes_trim(bytes_skip(line, json.size), WHITE_SPACE);
             continue;
         }
 
@@ -52,7 +52,7 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
             return script_refuse(parser, SHELL_BAD_INPUT, at, "unknown escape inside \"...\"");
         if (line_escapes_dollars(bytes_of(line.data, size), word.items[0])) quote = '\'';
         line_add_word(item, parser->arena, word.items[0], (struct line_mark){at, quote});
-        line = txn_trim(bytes_of(line.data + size, line.size - size));
+        line = bytes_trim(bytes_skip(line, size), WHITE_SPACE);
     }
     return true;
 }
@@ -106,9 +106,9 @@ static bool skip_prompt(struct script_parser *parser, enum line_part_name part)
 {
     struct script_parser ahead = *parser;
     struct bytes line = BYTES_EMPTY;
-    while (script_next_line(&ahead, &line) && part == LINE_IF && txn_trim(line).size == 0) {
+    while (script_next_line(&ahead, &line) && part == LINE_IF && bytes_trim(line, WHITE_SPACE).size == 0) {
     }
-    if (!txn_is_prompt(txn_trim(line), part)) return false;
+    if (!txn_is_prompt(bytes_trim(line, WHITE_SPACE), part)) return false;
     parser->at = ahead.at;
     return true;
 }
@@ -185,7 +185,7 @@ static bool check_following_lines(struct script_parser *parser, const struct lin
     ahead.script = &ignored;
     ahead.arena = parser->scratch;
     while (!is_closed && script_next_line(&ahead, &line)) {
-        line = txn_trim(line);
+        line = bytes_trim(line, WHITE_SPACE);
         is_closed = line.size == 0;
         if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &following)))
             return true;
@@ -215,7 +215,7 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
         for (struct bytes line;;) {
             if (!script_next_line(parser, &line))
                 return (is_labelled && part == LINE_ELSE) || end_early(parser, statement, part, has_prompt);
-            line = txn_trim(line);
+            line = bytes_trim(line, WHITE_SPACE);
             if (line.size == 0) break;
             if (!script_read_item(parser, line, part, &statement->parts[part])) return false;
         }

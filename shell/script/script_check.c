@@ -51,7 +51,7 @@ static void warn(const struct check *check, size_t index, const char *text)
     if (script->warning_count == WARNINGS_MAX) return;
     ARRAY_ADD_IN(check->parser->arena, script->warnings, script->warning_count,
                  (struct script_message){check->statement->marks[index].at,
-                                         arena_string(check->parser->arena, bytes_from_string(text))});
+                                         arena_strdup(check->parser->arena, text)});
 }
 
 /* Whether the word is unquoted JSON, which the parser marks as single-quoted. */
@@ -504,7 +504,7 @@ static bool is_joined(const struct check *check, size_t index)
     struct bytes text = check->parser->script->text;
     size_t at = check->statement->marks[index].at;
     return check->parser->is_editor && text.data[at] == '\'' &&
-           txn_quoted_size(bytes_of(text.data + at, text.size - at)) != check->words.items[index].size + 2;
+           txn_quoted_size(bytes_skip(text, at)) != check->words.items[index].size + 2;
 }
 
 static bool check_comparison(struct check *check)

@@ -56,7 +56,7 @@ static size_t read_reference(struct bytes text, struct bytes *name)
 {
     if (text.size < 2 || text.data[0] != '$') return 0;
     size_t start = text.data[1] == '{' ? 2 : 1;
-    *name = bytes_of(text.data + start, line_name_size(bytes_of(text.data + start, text.size - start)));
+    *name = bytes_of(text.data + start, line_name_size(bytes_skip(text, start)));
     size_t end = start + name->size;
     if (name->size == 0 || (start == 2 && (end == text.size || text.data[end] != '}'))) return 0;
     return end + start - 1;
@@ -67,7 +67,7 @@ struct expansion variables_expand(const struct variables *variables, struct byte
     struct expansion expansion = {0};
     for (size_t at = 0; at < word.size;) {
         struct bytes name = BYTES_EMPTY;
-        size_t size = read_reference(bytes_of(word.data + at, word.size - at), &name);
+        size_t size = read_reference(bytes_skip(word, at), &name);
         const struct variable *variable = size > 0 ? find(variables, name) : NULL;
         if (variable == NULL) {
             if (size > 0 && expansion.unknown.size == 0) expansion.unknown = name;

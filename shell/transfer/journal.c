@@ -49,7 +49,7 @@ static struct entry *entry_new(struct journal *journal, uint64_t cluster)
     *entry = (struct entry){.arena = arena,
                             .name = arena_string(arena, buf_bytes(&journal->name)),
                             .cluster = cluster,
-                            .context = arena_string(arena, bytes_from_string(context_of(journal->shell)))};
+                            .context = arena_strdup(arena, context_of(journal->shell))};
     return entry;
 }
 

@@ -19,7 +19,7 @@ static bool is_yaml_text(struct bytes text)
         bool control = (code_point >= 0x7f && code_point < 0xa0) || code_point == 0xfeff ||
                        code_point == 0xfffe || code_point == 0xffff;
         if (size == 0 || control) return false;
-        text = bytes_of(text.data + size, text.size - size);
+        text = bytes_skip(text, size);
     }
     return true;
 }
@@ -47,13 +47,10 @@ static void write_yaml_block(struct buf *out, struct bytes text)
          ends_twice = ends && text.size > 1 && text.data[text.size - 2] == '\n';
     buf_printf(out, "|2%s\n", ends_twice ? "+" : ends ? "" : "-");
     while (text.size > 0) {
-        const uint8_t *end = bytes_find_byte(text, '\n');
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
-        if (size > 0) buf_append_string(out, "    ");
-        buf_append(out, text.data, size);
+        struct bytes line = bytes_split(&text, '\n');
+        if (line.size > 0) buf_append_string(out, "    ");
+        buf_append_bytes(out, line);
         buf_append_byte(out, '\n');
-        size_t step = end == NULL ? size : size + 1;
-        text = bytes_of(text.data + step, text.size - step);
     }
 }
 

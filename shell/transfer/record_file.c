@@ -94,7 +94,7 @@ static struct error *syntax_error_at(const struct reader *reader, size_t line, c
 {
     struct reader at = {.text = reader->text, .line = 1};
     advance(&at, line, at.text.size);
-    struct bytes text = bytes_of(at.text.data + at.line_start, at.text.size - at.line_start);
+    struct bytes text = bytes_skip(at.text, at.line_start);
     const uint8_t *end = bytes_find_byte(text, '\n');
     if (end != NULL) text.size = (size_t)(end - text.data);
     struct bytes start = json_skip_blanks(text);
@@ -116,8 +116,7 @@ static bool decode(struct bytes *text, struct arena *arena)
 {
     struct buf decoded = {0};
     bool good = text_parse_base64(*text, &decoded);
-    *text = arena_copy(arena, buf_bytes(&decoded));
-    buf_deinit(&decoded);
+    *text = arena_take_bytes(arena, &decoded);
     return good;
 }
 
@@ -418,7 +417,7 @@ static struct error *read_json(struct reader *reader)
 
         struct bytes value = bytes_of(rest.data, used), token = json_token(&value);
         TRY(read_json_value(reader, &value, token, false));
-        rest = bytes_of(rest.data + used, rest.size - used);
+        rest = bytes_skip(rest, used);
     }
     return NULL;
 }
@@ -445,7 +444,7 @@ static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
     size_t at = reader->line_start;
     for (size_t column = 0; column < mark.column && at < reader->text.size; column++)
         for (at++; at < reader->text.size && (reader->text.data[at] & 0xc0) == 0x80;) at++;
-    return bytes_of(reader->text.data + at, reader->text.size - at);
+    return bytes_skip(reader->text, at);
 }
 
 /* Returns why an unquoted YAML scalar may be truncated or misread; or NULL. */
@@ -454,7 +453,7 @@ static const char *check_plain_scalar(struct reader *reader, const yaml_event_t 
     const char *text = (const char *)event->data.scalar.value;
     struct bytes behind = text_behind(reader, event->end_mark);
     while (behind.size > 0 && (behind.data[0] == ' ' || behind.data[0] == '\t'))
-        behind = bytes_of(behind.data + 1, behind.size - 1);
+        behind = bytes_skip(behind, 1);
     bool has_comment = behind.size > 0 && behind.data[0] == '#';
     if (has_comment && (text[0] == 0 || (behind.size > 1 && !json_is_blank(behind.data[1]))))
         return "YAML treats # and what follows as a comment: quote the value";
@@ -553,7 +552,7 @@ static struct error *check_marks(const struct reader *reader)
     struct reader at = *reader;
     size_t open = 0;
     for (size_t line = 1; at.line == line; advance(&at, ++line, at.text.size)) {
-        struct bytes rest = bytes_of(at.text.data + at.line_start, at.text.size - at.line_start);
+        struct bytes rest = bytes_skip(at.text, at.line_start);
         if (bytes_starts_with(rest, first) && open > 0) break;
         if (bytes_starts_with(rest, first)) open = line;
         if (bytes_starts_with(rest, last)) open = 0;
@@ -584,7 +583,7 @@ static bool is_json(struct bytes text)
 {
     bool is_array = text.data[0] == '[';
     while (text.size > 0 && (text.data[0] == '[' || (is_array && text.data[0] == '{')))
-        text = json_skip_blanks(bytes_of(text.data + 1, text.size - 1));
+        text = json_skip_blanks(bytes_skip(text, 1));
     return text.size == 0 || text.data[0] == (is_array ? '"' : '{');
 }
 

@@ -23,11 +23,6 @@ struct txn_completion {
     const struct record *record;
 };
 
-static struct bytes from(struct bytes text, size_t start)
-{
-    return start == text.size ? BYTES_EMPTY : bytes_of(text.data + start, text.size - start);
-}
-
 static size_t skip(struct bytes text, size_t at, const char *set, bool is_in_set)
 {
     while (at < text.size && (text.data[at] != 0 && strchr(set, text.data[at]) != NULL) == is_in_set) at++;
@@ -43,7 +38,7 @@ static bool is_quote(struct bytes text, size_t at)
 static size_t word_end(struct bytes text, size_t at, const char *ends)
 {
     if (!is_quote(text, at)) return skip(text, at, ends, false);
-    size_t size = txn_quoted_size(from(text, at));
+    size_t size = txn_quoted_size(bytes_skip(text, at));
     return size > 0 ? at + size : SIZE_MAX;
 }
 
@@ -51,13 +46,13 @@ static void want(struct txn_completion *completion, size_t start, const char *co
 {
     completion->start = start;
     completion->wants = WANTS_NAME;
-    completions_init(&completion->found, completion->arena, from(completion->before, start));
+    completions_init(&completion->found, completion->arena, bytes_skip(completion->before, start));
     for (; *names != NULL; names++) completions_add_string(&completion->found, *names);
 }
 
 static void want_key(struct txn_completion *completion, size_t start)
 {
-    struct bytes typed = from(completion->before, start);
+    struct bytes typed = bytes_skip(completion->before, start);
     struct words words = {0};
     if (is_quote(typed, 0)) {
         const char *closed =
@@ -223,7 +218,7 @@ static const char *write_key(const struct txn_completion *completion, struct buf
     bool has_grown = found->common.size > found->typed.size;
     size_t start = out->size;
     if (!has_grown && !is_whole) {
-        buf_append_bytes(out, from(completion->before, completion->start));
+        buf_append_bytes(out, bytes_skip(completion->before, completion->start));
         return NULL;
     }
     (is_quote(completion->before, completion->start) ? txn_text_quoted : txn_text_word)(out, found->common);

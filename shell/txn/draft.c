@@ -72,9 +72,7 @@ static struct bytes packed_request(const struct txn_line *line)
 {
     struct buf packed = {0};
     message_pack(&packed, line->compare != NULL ? &line->compare->base : &line->operation->base);
-    struct bytes copy = arena_copy(line->arena, buf_bytes(&packed));
-    buf_deinit(&packed);
-    return copy;
+    return arena_take_bytes(line->arena, &packed);
 }
 
 static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
@@ -88,7 +86,7 @@ static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line,
             line->mistake.text = "this is not a valid request";
         if (script.warning_count > 0) line->warning = script.warnings[0].text;
         buf_deinit(&exact);
-    } else if (begins_with_keyword(txn_trim(line->text))) {
+    } else if (begins_with_keyword(bytes_trim(line->text, WHITE_SPACE))) {
         line->mistake.text = "here an empty line ends each part; txn if ... end works only in an empty "
                              "editor, and without options";
     } else {
@@ -98,14 +96,15 @@ static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line,
 
 static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
 {
-    if (txn_trim(line->text).size == 0) return;
+    if (bytes_trim(line->text, WHITE_SPACE).size == 0) return;
     if (!text_is_utf8(line->text)) {
         line->mistake.text = "this is not UTF-8: set your terminal to UTF-8, or write bytes as \"\\xfc\"";
         return;
     }
     struct txn_line as_etcd = *line;
     parse_as_shell(draft, line, part);
-    if (!draft->accepts_etcd || line->was_refused || !make_request(&as_etcd, part, txn_trim(line->text)))
+    if (!draft->accepts_etcd || line->was_refused ||
+        !make_request(&as_etcd, part, bytes_trim(line->text, WHITE_SPACE)))
         return;
     if (line->mistake.text != NULL)
         as_etcd.warning = line->mistake.text;
@@ -222,7 +221,7 @@ bool txn_draft_is_empty(const struct txn_draft *draft)
 {
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         for (size_t i = 0; i < draft->counts[part]; i++)
-            if (txn_trim(draft->lines[part][i].text).size > 0) return false;
+            if (bytes_trim(draft->lines[part][i].text, WHITE_SPACE).size > 0) return false;
     return true;
 }
 

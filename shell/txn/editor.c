@@ -2,7 +2,6 @@
 
 #include "api/errors.h"
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "client/access.h"
 #include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
@@ -18,7 +17,7 @@ static struct txn_line *line_here(const struct txn_editor *editor)
 
 static bool is_blank(const struct txn_editor *editor)
 {
-    return txn_trim(buf_bytes(&editor->line)).size == 0;
+    return bytes_trim(buf_bytes(&editor->line), WHITE_SPACE).size == 0;
 }
 
 static void drop_completion(struct txn_editor *editor)
@@ -59,7 +58,7 @@ static void replace_variables(struct txn_editor *editor, const struct txn_line *
 void txn_editor_go(struct txn_editor *editor, struct txn_place place)
 {
     const struct txn_line *line = line_here(editor);
-    if (line != NULL && txn_trim(line->text).size == 0) {
+    if (line != NULL && bytes_trim(line->text, WHITE_SPACE).size == 0) {
         txn_draft_remove(&editor->draft, editor->at);
         place.line -= place.part == editor->at.part && place.line > editor->at.line;
     } else if (line != NULL) {
@@ -115,7 +114,7 @@ static const char *read_entry(struct bytes text, struct arena *arena, struct ent
     static const struct bytes unfinished = BYTES_LITERAL("txn --edit\n");
     *entry = (struct entry){0};
     if (bytes_starts_with(text, unfinished)) {
-        entry->lines = bytes_of(text.data + unfinished.size, text.size - unfinished.size);
+        entry->lines = bytes_skip(text, unfinished.size);
         return NULL;
     }
     struct line *line = arena_alloc(arena, sizeof(*line));
@@ -163,7 +162,7 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
     }
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         for (size_t i = 0; i < draft->counts[part]; i++) {
-            if (txn_trim(draft->lines[part][i].text).size == 0) continue;
+            if (bytes_trim(draft->lines[part][i].text, WHITE_SPACE).size == 0) continue;
             buf_append_bytes(out, draft->lines[part][i].text);
             buf_append_byte(out, '\n');
         }
@@ -275,7 +274,7 @@ static bool take_copied_line(struct txn_editor *editor)
 {
     const struct txn_line *line = line_here(editor);
     if (line == NULL || line->mistake.text == NULL) return false;
-    struct bytes text = txn_trim(line->text);
+    struct bytes text = bytes_trim(line->text, WHITE_SPACE);
     const size_t *counts = editor->draft.counts;
     bool is_alone = counts[LINE_IF] + counts[LINE_THEN] + counts[LINE_ELSE] == 1;
     bool is_whole = is_alone && is_transaction(text);
@@ -305,7 +304,7 @@ static void split_joined_lines(struct txn_editor *editor)
 {
     struct bytes line = buf_bytes(&editor->line), refused = buf_bytes(&editor->refused);
     if (!editor->is_refused || line.size <= refused.size || !bytes_starts_with(line, refused)) return;
-    struct bytes next = bytes_of(line.data + refused.size, line.size - refused.size);
+    struct bytes next = bytes_skip(line, refused.size);
     if (!txn_draft_would_accept(&editor->draft, editor->at.part, next) ||
         !txn_draft_insert(&editor->draft, below(editor), next))
         return;
@@ -401,7 +400,7 @@ static void paste_lines(struct txn_editor *editor, struct bytes text)
     size_t cursor = line.size;
     buf_append_bytes(&line, buf_bytes(&after));
     txn_editor_type(editor, buf_bytes(&line), cursor);
-    if (!has_room && txn_trim(text).size > 0)
+    if (!has_room && bytes_trim(text, WHITE_SPACE).size > 0)
         buf_printf(&editor->notice, "not pasted from line %zu onward: the transaction ends before it",
                    number);
     buf_deinit(&line);
@@ -463,7 +462,7 @@ static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *
     *keys = (struct txn_keys){.state = response != NULL ? TXN_KEYS_KNOWN : TXN_KEYS_UNREADABLE,
                               .arena = arena_new()};
     if (response == NULL) {
-        keys->failure = arena_string(keys->arena, bytes_from_string(failure));
+        keys->failure = arena_strdup(keys->arena, failure);
         return;
     }
     keys->count = response->count;

@@ -59,7 +59,7 @@ static struct pen new_row(struct txn_layout *layout, struct txn_row row, size_t 
 static size_t show_character(const struct coloured *text, size_t at, struct buf *shown)
 {
     uint32_t code = 0;
-    size_t size = text_utf8_decode(bytes_of(text->text.data + at, text->text.size - at), &code);
+    size_t size = text_utf8_decode(bytes_skip(buf_bytes(&text->text), at), &code);
     buf_clear(shown);
     if (size == 1 && (code == '\t' || code == '\n'))
         buf_append_string(shown, code == '\t' ? "\\t" : "\\n");

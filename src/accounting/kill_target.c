@@ -1,5 +1,6 @@
 #include "accounting/kill_target.h"
 
+#include "base/cstring.h"
 #include "base/text.h"
 
 #include <arpa/inet.h>
@@ -32,8 +33,7 @@ static struct bytes network_address(const char *host, const char *port, struct a
 
 static void parse_network(struct target *target, const char *text, struct arena *arena)
 {
-    const char *scheme_end = strstr(text, "://");
-    char *host = arena_printf(arena, "%s", scheme_end != NULL ? scheme_end + 3 : text);
+    char *host = arena_strdup(arena, url_without_scheme(text));
     char *slash = strchr(host, '/'), *bracket = strchr(host, ']'), *colon = strchr(host, ':');
     const char *port = "";
 

@@ -157,7 +157,7 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     struct load load = meter_load(&client->meter, ledger->now);
     bool in_detail = *listing->request->id != '\0';
 
-    message->id = arena_string(arena, bytes_from_string(client->id));
+    message->id = arena_strdup(arena, client->id);
     message->caller = name_of(client, arena);
     message->load = load_to_message(&load, arena);
     message->connection_count = client->connection_count;

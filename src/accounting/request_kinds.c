@@ -3,7 +3,6 @@
 #include "accounting/caller.h"
 #include "api/keys.h"
 #include "api/message.h"
-#include "base/common_prefix.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 
@@ -20,7 +19,7 @@ static size_t shared_size(struct bytes key, struct bytes end)
 {
     if (end.size == 0) return key.size;
     if (key_is_open_end(end)) return 0;
-    size_t size = common_prefix_size(key, end);
+    size_t size = bytes_common_prefix(key, end);
     bool ends_prefix = size < key.size && end.size == size + 1 && key.data[size] + 1 == end.data[size];
     return size + ends_prefix;
 }
@@ -69,7 +68,7 @@ struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct byt
 struct kind kind_of_both(const struct kind *first, const struct kind *second)
 {
     struct bytes a = first->prefix, b = second->prefix;
-    size_t shared = common_prefix_size(a, b);
+    size_t shared = bytes_common_prefix(a, b);
     struct kind both = kind_of_keys(first->method, bytes_of(a.data, shared), BYTES_EMPTY);
     both.has_single_keys = first->has_single_keys && second->has_single_keys;
     both.has_exact_key = first->has_exact_key && second->has_exact_key && bytes_equal(a, b);
@@ -213,7 +212,7 @@ Cetcdpb__RequestKind **kinds_to_messages(const struct kinds *kinds, size_t limit
         const struct kind_row *row = ranked[i].item;
         struct load load = meter_load(&row->meter, now);
         messages[i] = (void *)message_new(&cetcdpb__request_kind__descriptor, arena);
-        messages[i]->method = arena_string(arena, bytes_from_string(api_method(row->kind.method)->name));
+        messages[i]->method = arena_strdup(arena, api_method(row->kind.method)->name);
         messages[i]->prefix = caller_printable(row->kind.prefix, arena);
         messages[i]->has_keys = row->kind.has_keys;
         messages[i]->single_keys = row->kind.has_single_keys;

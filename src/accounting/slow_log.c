@@ -90,17 +90,12 @@ void slow_log_add(struct slow_log *log, const struct slow_request *request)
     period->least = rank_of(&least_entry(period)->request);
 }
 
-static char *copy(const char *text, struct arena *arena)
-{
-    return arena_string(arena, bytes_from_string(text));
-}
-
 static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, struct arena *arena)
 {
     Cetcdpb__SlowRequest *message = (void *)message_new(&cetcdpb__slow_request__descriptor, arena);
     message->nanoseconds = (uint64_t)request->took;
     message->node_nanoseconds = (uint64_t)request->node_time;
-    message->method = copy(api_method(request->method)->name, arena);
+    message->method = arena_strdup(arena, api_method(request->method)->name);
     message->key = caller_printable(request->key, arena);
     message->range_end = caller_printable(request->range_end, arena);
     message->caller = caller_to_message(request->caller, arena);
@@ -108,13 +103,13 @@ static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, stru
     caller_id(request->caller, message->client_id);
     message->bytes_in = request->bytes_in;
     message->bytes_out = request->bytes_out;
-    if (request->error != NULL) message->error = copy(request->error, arena);
+    if (request->error != NULL) message->error = arena_strdup(arena, request->error);
 
     message->steps = arena_alloc(arena, SLOW_STEPS_MAX * sizeof(void *));
     for (size_t i = 0; i < SLOW_STEPS_MAX; i++) {
         if (request->steps[i].took <= 0) continue;
         Cetcdpb__SlowStep *step = (void *)message_new(&cetcdpb__slow_step__descriptor, arena);
-        step->name = copy(request->steps[i].name, arena);
+        step->name = arena_strdup(arena, request->steps[i].name);
         step->nanoseconds = (uint64_t)request->steps[i].took;
         message->steps[message->n_steps++] = step;
     }

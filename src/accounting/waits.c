@@ -4,6 +4,7 @@
 #include "base/duration.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 /* ---- samples ---- */
 
@@ -83,11 +84,6 @@ static void add(struct wait_sample *sample, int number, double value)
     sample->seen |= UINT32_C(1) << number;
 }
 
-static bool contains(struct bytes text, const char *part)
-{
-    return bytes_find(text, bytes_from_string(part)) != NULL;
-}
-
 void wait_sample_take(struct wait_sample *sample, struct bytes line, double value)
 {
     const double largest = 1e18;
@@ -96,12 +92,12 @@ void wait_sample_take(struct wait_sample *sample, struct bytes line, double valu
     while (name.size < line.size && line.data[name.size] != '{' && line.data[name.size] > ' ') name.size++;
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         if (bytes_equal(name, bytes_from_string(sources[i].name)) &&
-            (sources[i].label == NULL || contains(line, sources[i].label)))
+            (sources[i].label == NULL || bytes_contains(line, sources[i].label)))
             add(sample, sources[i].number, sources[i].sign * value);
     if (!bytes_equal(name, BYTES_LITERAL(WAIT_METRIC))) return;
-    struct bytes labels = bytes_of(line.data + name.size, line.size - name.size);
+    struct bytes labels = bytes_skip(line, name.size);
     for (enum wait wait = 0; wait < WAIT_OTHER; wait++)
-        if (contains(labels, wait_name(wait))) add(sample, (int)wait, value);
+        if (bytes_contains(labels, wait_name(wait))) add(sample, (int)wait, value);
 }
 
 struct wait_sample wait_sample_of(const struct waits *totals, double started)
@@ -121,11 +117,6 @@ struct interval {
     double seconds;
 };
 
-static double least(double a, double b)
-{
-    return a < b ? a : b;
-}
-
 static double positive(double value)
 {
     return value > 0 ? value : 0;
@@ -144,7 +135,7 @@ static double mean(const struct interval *interval, int time, int count)
 /* Returns the lower of a gauge's two readings, to ignore a call that only one scrape happened to catch. */
 static double lasting(const struct interval *interval, int gauge)
 {
-    return positive(least(interval->before[gauge], interval->after[gauge]));
+    return positive(MIN(interval->before[gauge], interval->after[gauge]));
 }
 
 /* Returns the calls in flight, less one read that may be the tool's own. */
@@ -214,7 +205,7 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
 
     /* Two scrapes measure the calls in flight poorly, so only a large surplus counts. Our members show a surplus while
      * one log entry takes seconds to apply, because they update their wait counters between entries. */
-    double open = least(under_way(before->numbers), under_way(after->numbers));
+    double open = MIN(under_way(before->numbers), under_way(after->numbers));
     if (open > 2 * waits_service(&waits))
         waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : obstacle(&interval)] +=
             open - waits_service(&waits);

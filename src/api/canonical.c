@@ -25,7 +25,7 @@ static struct error *truncated(void)
 
 static void advance(struct input *input, size_t size)
 {
-    input->rest = bytes_of(input->rest.data + size, input->rest.size - size);
+    input->rest = bytes_skip(input->rest, size);
 }
 
 static struct error *read_long_varint(struct input *input, uint64_t *value)

@@ -49,7 +49,7 @@ static inline bool json_is_blank(uint8_t byte)
 /* The text without the blanks at its start. */
 static inline struct bytes json_skip_blanks(struct bytes text)
 {
-    while (text.size > 0 && json_is_blank(text.data[0])) text = bytes_of(text.data + 1, text.size - 1);
+    while (text.size > 0 && json_is_blank(text.data[0])) text = bytes_skip(text, 1);
     return text;
 }
 

@@ -41,9 +41,7 @@ static struct bytes rewrite(const ProtobufCMessageDescriptor *descriptor, struct
 {
     struct buf out = {0};
     canonical_write(&out, descriptor, bytes, zero);
-    struct bytes copy = arena_copy(arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return copy;
+    return arena_take_bytes(arena, &out);
 }
 
 static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- sums ---- */
 
@@ -115,22 +116,17 @@ struct usage_tally {
     uint8_t path[USAGE_PATH_MAX]; /* the path of the innermost open directory */
 };
 
-static size_t at_most(size_t number, size_t limit)
-{
-    return number < limit ? number : limit;
-}
-
 struct usage_tally *usage_tally_new(const Cetcdpb__UsageRequest *request)
 {
     struct usage_tally *tally = mem_zalloc(1, sizeof(*tally));
     tally->prefix_size = request->prefix.len;
-    tally->depth_max = request->depth == 0 ? USAGE_DEPTH_MAX : at_most(request->depth, USAGE_DEPTH_MAX);
+    tally->depth_max = request->depth == 0 ? USAGE_DEPTH_MAX : MIN(request->depth, USAGE_DEPTH_MAX);
     tally->separator = request->separator == 0 ? '/' : (uint8_t)request->separator;
     tally->own_keys = request->own_keys;
-    tally->directories.limit = at_most(request->directories, USAGE_ROWS_MAX);
+    tally->directories.limit = MIN(request->directories, USAGE_ROWS_MAX);
     /* A directory is completed after its subdirectories, and must win a tie against them. */
     tally->directories.prefers_later = true;
-    tally->keys.limit = at_most(request->keys, USAGE_ROWS_MAX);
+    tally->keys.limit = MIN(request->keys, USAGE_ROWS_MAX);
     return tally;
 }
 
@@ -157,7 +153,7 @@ static void close_directory(struct usage_tally *tally)
 /* A name is not empty, so a separator at its start belongs to it: "/a/b" is in "/a/". */
 static void open_directories(struct usage_tally *tally, struct bytes path)
 {
-    size_t size = at_most(path.size, USAGE_PATH_MAX);
+    size_t size = MIN(path.size, USAGE_PATH_MAX);
     while (tally->depth < tally->depth_max) {
         size_t start = tally->open[tally->depth].path_size;
         const uint8_t *end =
@@ -172,7 +168,7 @@ static void open_directories(struct usage_tally *tally, struct bytes path)
 
 void usage_tally_add(struct usage_tally *tally, struct bytes key, const struct usage *usage)
 {
-    struct bytes path = bytes_of(key.data + tally->prefix_size, key.size - tally->prefix_size);
+    struct bytes path = bytes_skip(key, tally->prefix_size);
     while (!bytes_starts_with(path, innermost(tally))) close_directory(tally);
     open_directories(tally, path);
     usage_add(&tally->open[tally->depth].usage, usage);

@@ -1,5 +1,7 @@
 #include "api/version.h"
 
+#include "base/number.h"
+
 /* Reads a decimal number of at most nine digits, without leading zeros. */
 static bool take_number(struct bytes *rest, uint32_t *number)
 {
@@ -69,21 +71,16 @@ bool version_parse_target(struct bytes text, struct version *version)
     return true;
 }
 
-static int compare(uint32_t a, uint32_t b)
-{
-    return (a > b) - (a < b);
-}
-
 int version_compare_minor(struct version a, struct version b)
 {
-    int order = compare(a.major, b.major);
-    return order != 0 ? order : compare(a.minor, b.minor);
+    int order = compare_int64(a.major, b.major);
+    return order != 0 ? order : compare_int64(a.minor, b.minor);
 }
 
 int version_compare(struct version a, struct version b)
 {
     int order = version_compare_minor(a, b);
-    if (order == 0) order = compare(a.patch, b.patch);
+    if (order == 0) order = compare_int64(a.patch, b.patch);
     if (order == 0) order = (int)b.prerelease - (int)a.prerelease;
     return order;
 }

@@ -6,7 +6,7 @@
 #ifndef BASE_ARENA_H
 #define BASE_ARENA_H
 
-#include "base/bytes.h"
+#include "base/buf.h"
 
 struct arena;
 
@@ -30,5 +30,26 @@ char *arena_printf(struct arena *arena, const char *format, ...)
 void arena_adopt(struct arena *arena, struct arena *child);
 /* Bytes allocated from the system, for limits and statistics. */
 size_t arena_footprint(const struct arena *arena);
+
+static inline char *arena_strdup(struct arena *arena, const char *string)
+{
+    return arena_string(arena, bytes_from_string(string));
+}
+
+/* Copies the content of a buffer into the arena, and frees the buffer. */
+static inline struct bytes arena_take_bytes(struct arena *arena, struct buf *buf)
+{
+    struct bytes copy = arena_copy(arena, buf_bytes(buf));
+    buf_deinit(buf);
+    return copy;
+}
+
+/* Like arena_take_bytes, but the copy is a zero-terminated string. */
+static inline char *arena_take_text(struct arena *arena, struct buf *text)
+{
+    char *copy = arena_string(arena, buf_bytes(text));
+    buf_deinit(text);
+    return copy;
+}
 
 #endif

@@ -9,6 +9,9 @@
 #include "base/arena.h"
 #include "base/memory.h"
 
+/* The number of items in an array of fixed size. */
+#define ARRAY_COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
 /* Appends an item to an array on the heap; free() releases it. The capacity is the next power of two, so it needs no
  * variable. The count may be lowered, but only this macro may allocate the array. */
 #define ARRAY_ADD(items, count, ...) ARRAY_ADD_IN(NULL, items, count, __VA_ARGS__)

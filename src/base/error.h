@@ -9,6 +9,7 @@
 #define BASE_ERROR_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 /* The kinds that callers distinguish. Most errors are ERROR_OTHER. */
 enum error_kind {
@@ -51,6 +52,14 @@ struct error *error_wrap(struct error *inner, const char *format, ...)
     __attribute__((format(printf, 2, 3), returns_nonnull, warn_unused_result));
 /* Accepts NULL. */
 void error_free(struct error *error);
+
+/* Frees the error, and returns true if there was none. It is for callers that need no reason for a failure. */
+static inline bool call_succeeds(struct error *error)
+{
+    if (error == NULL) return true;
+    error_free(error);
+    return false;
+}
 
 static inline bool error_is(const struct error *error, enum error_kind kind)
 {

@@ -200,7 +200,7 @@ bool flag_set_assign(struct flag_set *set, struct flag_value *value, const char 
         good = text_parse_bool(text, &next.boolean, reason);
         break;
     case FLAG_STRING:
-        next.string = arena_string(set->arena, bytes_from_string(text));
+        next.string = arena_strdup(set->arena, text);
         break;
     case FLAG_STRINGS:
         good = assign_list(set, &next, text, reason);

@@ -1,5 +1,7 @@
 #include "base/secret.h"
 
+#include "base/cstring.h"
+
 #include <ctype.h>
 
 enum { NAME_MAX_SIZE = 128 };
@@ -12,12 +14,6 @@ static bool is_of_name(uint8_t byte)
 }
 
 /* ---- names ---- */
-
-static bool has_any(const char *words, const char *const *parts)
-{
-    while (*parts != NULL && strstr(words, *parts) == NULL) parts++;
-    return *parts != NULL;
-}
 
 static enum kind kind_of(struct bytes name)
 {
@@ -39,9 +35,10 @@ static enum kind kind_of(struct bytes name)
     memcpy(words + size + 1, "-$", sizeof("-$"));
 
     bool is_variable = size > 0 && isupper(name.data[0]) && memchr(name.data, '_', size) != NULL;
-    if (has_any(words, excepted)) return KIND_PLAIN;
-    if (has_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL)) return KIND_SECRET;
-    return has_any(words, logins) && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
+    if (string_contains_any(words, excepted)) return KIND_PLAIN;
+    if (string_contains_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL))
+        return KIND_SECRET;
+    return string_contains_any(words, logins) && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
 }
 
 /* ---- values ---- */
@@ -60,8 +57,7 @@ static uint8_t peek(const struct scan *scan)
 
 static bool take(struct scan *scan, const char *sign)
 {
-    bool is_there = bytes_starts_with(bytes_of(scan->text.data + scan->at, scan->text.size - scan->at),
-                                      bytes_from_string(sign));
+    bool is_there = bytes_starts_with(bytes_skip(scan->text, scan->at), bytes_from_string(sign));
     if (is_there) scan->at += strlen(sign);
     return is_there;
 }
@@ -131,8 +127,7 @@ static void run(struct scan *scan)
             take_value(scan, kind_of(bytes_of(scan->text.data + start, end - start)));
         }
     }
-    if (scan->copied < scan->text.size)
-        buf_append_bytes(scan->out, bytes_of(scan->text.data + scan->copied, scan->text.size - scan->copied));
+    if (scan->copied < scan->text.size) buf_append_bytes(scan->out, bytes_skip(scan->text, scan->copied));
 }
 
 void secret_mask_text(struct buf *out, struct bytes text)
@@ -158,7 +153,5 @@ const char *secret_mask_word(struct arena *arena, const char *before, const char
     if (before[size] == 0) take_value(&scan, kind_of(bytes_of(before, size)));
     if (scan.copied == 0) scan.at = 0;
     run(&scan);
-    const char *result = arena_string(arena, buf_bytes(&masked));
-    buf_deinit(&masked);
-    return result;
+    return arena_take_text(arena, &masked);
 }

@@ -7,7 +7,7 @@
 
 static bool has_any_control(struct bytes text)
 {
-    for (size_t size; text.size > 0; text = bytes_of(text.data + size, text.size - size)) {
+    for (size_t size; text.size > 0; text = bytes_skip(text, size)) {
         uint32_t code_point = 0;
         size = text_utf8_decode(text, &code_point);
         if (size == 0 || visible_is_control(code_point)) return true;

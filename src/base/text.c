@@ -21,11 +21,6 @@ static const struct {
 
 enum { LETTER_ESCAPES = sizeof(letter_escapes) / sizeof(letter_escapes[0]) };
 
-static struct bytes bytes_from(struct bytes bytes, size_t start)
-{
-    return start == bytes.size ? BYTES_EMPTY : bytes_of(bytes.data + start, bytes.size - start);
-}
-
 /* --- UTF-8 --- */
 
 static bool is_surrogate(uint32_t code_point)
@@ -68,7 +63,7 @@ bool text_is_utf8(struct bytes text)
 {
     uint32_t code_point;
     for (size_t at = 0, length; at < text.size; at += length) {
-        length = text_utf8_decode(bytes_from(text, at), &code_point);
+        length = text_utf8_decode(bytes_skip(text, at), &code_point);
         if (length == 0) return false;
     }
     return true;
@@ -133,7 +128,7 @@ void text_go_quote(struct buf *out, struct bytes bytes)
     buf_append_byte(out, '"');
     for (size_t at = 0; at < bytes.size;) {
         uint32_t code_point;
-        size_t length = text_utf8_decode(bytes_from(bytes, at), &code_point);
+        size_t length = text_utf8_decode(bytes_skip(bytes, at), &code_point);
         if (length == 0) {
             append_hex_escape(out, bytes.data[at++]);
             continue;
@@ -195,7 +190,7 @@ void text_json_quote(struct buf *out, struct bytes bytes, bool go_html)
     buf_append_byte(out, '"');
     for (size_t at = 0; at < bytes.size;) {
         uint32_t code_point = REPLACEMENT_CHARACTER;
-        size_t length = text_utf8_decode(bytes_from(bytes, at), &code_point);
+        size_t length = text_utf8_decode(bytes_skip(bytes, at), &code_point);
         if (length > 0 && !json_needs_escape(code_point, go_html)) {
             at += length;
             continue;
@@ -274,7 +269,7 @@ static size_t unquote_interpreted(struct bytes text, struct buf *out)
             continue;
         }
         uint32_t code_point = REPLACEMENT_CHARACTER; /* what Go uses for invalid UTF-8 */
-        size_t length = text_utf8_decode(bytes_from(text, at), &code_point);
+        size_t length = text_utf8_decode(bytes_skip(text, at), &code_point);
         text_utf8_encode(out, code_point);
         at += length > 0 ? length : 1;
     }
@@ -521,6 +516,24 @@ void text_hex(struct buf *out, struct bytes bytes)
         *at++ = (uint8_t)hex_digits[bytes.data[i] & 15];
     }
     out->size += bytes.size * 2;
+}
+
+int text_hex_digit(uint8_t byte)
+{
+    unsigned value = digit_value(byte);
+    return value < 16 ? (int)value : -1;
+}
+
+bool text_parse_hex(struct bytes text, uint64_t *value)
+{
+    *value = 0;
+    if (text.size == 0 || text.size > 16) return false;
+    for (size_t i = 0; i < text.size; i++) {
+        int digit = text_hex_digit(text.data[i]);
+        if (digit < 0) return false;
+        *value = *value << 4 | (uint64_t)digit;
+    }
+    return true;
 }
 
 void text_base64(struct buf *out, struct bytes bytes)

@@ -30,6 +30,10 @@ void text_humanize_bytes(struct buf *out, uint64_t size);
 
 /* In lower case. */
 void text_hex(struct buf *out, struct bytes bytes);
+/* The value of a hexadecimal digit in either case; -1 for any other byte. */
+int text_hex_digit(uint8_t byte);
+/* Parses 1 to 16 hexadecimal digits, such as a member ID. Returns false for any other text. */
+bool text_parse_hex(struct bytes text, uint64_t *value);
 /* Appends standard base64 with padding. */
 void text_base64(struct buf *out, struct bytes bytes);
 /* Decodes standard or URL-safe base64; padding is optional. Returns false if it is malformed. */

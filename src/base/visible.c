@@ -28,8 +28,7 @@ static void append(struct buf *out, struct bytes text, enum manner manner)
     size_t copied = 0;
     for (size_t at = 0, size; at < text.size; at += size) {
         uint32_t code_point = text.data[at];
-        size =
-            code_point < 0x80 ? 1 : text_utf8_decode(bytes_of(text.data + at, text.size - at), &code_point);
+        size = code_point < 0x80 ? 1 : text_utf8_decode(bytes_skip(text, at), &code_point);
         bool lays_out = manner != AS_LINE && (code_point == '\n' || code_point == '\t');
         if (size > 0 && (lays_out || !visible_is_control(code_point))) continue;
         buf_append(out, text.data + copied, at - copied);

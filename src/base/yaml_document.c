@@ -116,7 +116,7 @@ static const char *float_text(struct arena *arena, const char *text)
     if (digits > exponent + 1) return text;
     for (; digits < exponent + 1; digits++) *out++ = '0';
     *out = '\0';
-    return arena_string(arena, bytes_from_string(whole));
+    return arena_strdup(arena, whole);
 }
 
 static const char *number_text(struct arena *arena, const char *text)
@@ -124,7 +124,7 @@ static const char *number_text(struct arena *arena, const char *text)
     int64_t integer;
     uint64_t large;
     if (strchr("+-.0123456789", *text) == NULL) return NULL;
-    char *digits = arena_string(arena, bytes_from_string(text)), *out = digits;
+    char *digits = arena_strdup(arena, text), *out = digits;
     for (const char *at = text; *at != '\0'; at++)
         if (*at != '_') *out++ = *at;
     *out = '\0';
@@ -309,10 +309,9 @@ static struct error *open_anchor(struct reader *reader, struct document_value *v
     if (reader->anchors == NULL)
         reader->anchors = arena_alloc(reader->arena, ANCHORS_MAX * sizeof(*reader->anchors));
     *number = reader->anchor_count++;
-    reader->anchors[*number] =
-        (struct anchor){.name = arena_string(reader->arena, bytes_from_string((const char *)name)),
-                        .value = value,
-                        .is_open = true};
+    reader->anchors[*number] = (struct anchor){.name = arena_strdup(reader->arena, (const char *)name),
+                                               .value = value,
+                                               .is_open = true};
     return NULL;
 }
 

@@ -41,7 +41,7 @@ void access_reset(struct access *access, enum access_kind kind, const char *user
     access->is_known = true;
     access->is_limited = kind != ACCESS_UNDETERMINED && kind != ACCESS_ALL;
     access->kind = kind;
-    if (user != NULL) access->user = arena_string(access->arena, bytes_from_string(user));
+    if (user != NULL) access->user = arena_strdup(access->arena, user);
 }
 
 /* etcd also joins permissions that touch, even those of different roles. */
@@ -208,7 +208,5 @@ const char *access_text(const struct access *access, struct arena *arena)
 {
     struct buf text = {0};
     access_describe(access, &text);
-    const char *kept = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return kept;
+    return arena_take_text(arena, &text);
 }

@@ -4,6 +4,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "rpc.pb-c.h"
 
@@ -125,14 +126,10 @@ struct connection *client_connection_to(struct client *client, const char *text,
 
 /* ---- the client ---- */
 
-static bool is_set(const char *string)
-{
-    return string != NULL && string[0] != 0;
-}
-
 static bool has_tls_files(const struct client_tls_options *tls)
 {
-    return is_set(tls->certificate_file) || is_set(tls->key_file) || is_set(tls->ca_file);
+    return string_is_set(tls->certificate_file) || string_is_set(tls->key_file) ||
+           string_is_set(tls->ca_file);
 }
 
 /* As in etcd's client, the scheme of the first endpoint decides for all of them. */
@@ -166,7 +163,7 @@ static int64_t or_default(int64_t value, int64_t otherwise)
 
 static char *copy_of(const char *string)
 {
-    return is_set(string) ? mem_strdup(string) : NULL;
+    return string_is_set(string) ? mem_strdup(string) : NULL;
 }
 
 static void set_options(struct client *client, const struct client_options *options)
@@ -174,7 +171,8 @@ static void set_options(struct client *client, const struct client_options *opti
     client->logger = options->logger == NULL ? &log_discard : options->logger;
     rng_init(&client->rng, options->seed == 0 ? (uint64_t)clock_monotonic() : options->seed);
     client->token = copy_of(options->token);
-    client->may_log_in = client->token == NULL && is_set(options->user) && is_set(options->password);
+    client->may_log_in =
+        client->token == NULL && string_is_set(options->user) && string_is_set(options->password);
     client->user = copy_of(options->user);
     client->password = copy_of(options->password);
     client->server_name = copy_of(options->tls.server_name);

@@ -94,10 +94,7 @@ struct error *cluster_change_parse(const struct raft_conf_change *conf_change, s
 
 bool cluster_change_has_good_urls(const struct cluster_change *change)
 {
-    struct error *error = check_urls(change);
-    bool good = error == NULL;
-    error_free(error);
-    return good;
+    return call_succeeds(check_urls(change));
 }
 
 void cluster_change_write(const struct cluster_change *change, struct buf *out,

@@ -3,6 +3,8 @@
 #include "backend/backend.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/search.h"
+#include "base/text.h"
 #include "base/wire.h"
 #include "cluster/cluster_internal.h"
 
@@ -21,22 +23,6 @@
 void cluster_hex_id(char text[CLUSTER_HEX_ID_SIZE], uint64_t id)
 {
     snprintf(text, CLUSTER_HEX_ID_SIZE, "%" PRIx64, id);
-}
-
-bool cluster_parse_hex_id(struct bytes text, uint64_t *id)
-{
-    if (text.size == 0 || text.size >= CLUSTER_HEX_ID_SIZE) return false;
-    *id = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i], letter = (uint8_t)(c | 0x20);
-        if (c >= '0' && c <= '9')
-            *id = *id << 4 | (uint64_t)(c - '0');
-        else if (letter >= 'a' && letter <= 'f')
-            *id = *id << 4 | (uint64_t)(letter - 'a' + 10);
-        else
-            return false;
-    }
-    return true;
 }
 
 /* ---- members ---- */
@@ -72,18 +58,15 @@ void cluster_member_encode(struct buf *out, uint32_t field, const struct cluster
     wire_message_end(out, mark);
 }
 
+static bool is_before(const void *item, const void *id)
+{
+    return ((const struct cluster_member *)item)->id < *(const uint64_t *)id;
+}
+
 /* The position of the first member whose id is >= `id`. */
 static size_t position_of(const struct cluster *cluster, uint64_t id)
 {
-    size_t low = 0, high = cluster->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (cluster->members[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return search_lower_bound(&id, cluster->members, cluster->count, sizeof(*cluster->members), is_before);
 }
 
 struct cluster_member *cluster_find(const struct cluster *cluster, uint64_t id)
@@ -172,7 +155,7 @@ static bool load_member(void *context, struct bytes key, struct bytes value)
     struct cluster_member member = {0};
     uint64_t id;
     loading->error = cluster_member_parse(value, &member);
-    if (loading->error == NULL && (!cluster_parse_hex_id(key, &id) || id != member.id))
+    if (loading->error == NULL && (!text_parse_hex(key, &id) || id != member.id))
         loading->error = error_new(ERROR_INVALID, "it belongs to member %" PRIx64, member.id);
     struct cluster_member *added =
         loading->error == NULL ? cluster_find_or_add(loading->cluster, member.id) : NULL;
@@ -190,7 +173,7 @@ static bool load_removed(void *context, struct bytes key, struct bytes value)
     struct loading *loading = context;
     uint64_t id;
     (void)value;
-    if (cluster_parse_hex_id(key, &id))
+    if (text_parse_hex(key, &id))
         raft_ids_insert(&loading->cluster->removed, id);
     else
         loading->error = error_new(ERROR_INVALID, "row %.*s of members_removed is not an id", (int)key.size,

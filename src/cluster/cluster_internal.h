@@ -30,8 +30,6 @@ struct cluster {
 
 /* Formats an id in lower-case hexadecimal without leading zeros. */
 void cluster_hex_id(char text[CLUSTER_HEX_ID_SIZE], uint64_t id);
-/* Returns false unless `text` has 1 to 16 hexadecimal digits. */
-bool cluster_parse_hex_id(struct bytes text, uint64_t *id);
 
 struct cluster_member *cluster_find(const struct cluster *cluster, uint64_t id);
 /* The member with this id, which is added if necessary. Returns NULL if there are too many. */

@@ -86,10 +86,7 @@ const struct cluster_initial_member *cluster_initial_find(const struct cluster_i
 /* Adds a "name=url" pair. A name alone has an empty address, which is refused later. */
 static struct error *add_pair(struct cluster_initial *initial, struct bytes pair)
 {
-    const uint8_t *equals = bytes_find_byte(pair, '=');
-    size_t name_size = equals == NULL ? pair.size : (size_t)(equals - pair.data);
-    struct bytes name = bytes_of(pair.data, name_size);
-    struct bytes url = equals == NULL ? BYTES_EMPTY : bytes_of(equals + 1, pair.size - name_size - 1);
+    struct bytes url = pair, name = bytes_split(&url, '=');
     struct cluster_initial_member *member = find_name(initial, name);
     if (member == NULL) {
         if (initial->count == CLUSTER_MEMBERS_MAX)

@@ -10,6 +10,7 @@
  * In a .snap file, each node is an object with "Path" and either "Children" (a directory) or "Value".
  */
 #include "base/json_writer.h"
+#include "base/text.h"
 #include "base/wire.h"
 #include "cluster/cluster_internal.h"
 
@@ -22,20 +23,15 @@
 #define ATTRIBUTES BYTES_LITERAL("/attributes")
 #define RAFT       BYTES_LITERAL("/raftAttributes")
 
-static struct bytes cut(struct bytes text, size_t from)
-{
-    return bytes_of(text.data + from, text.size - from);
-}
-
 /* Parses <prefix><hex id><rest>. Returns false if `path` does not have this form. */
 static bool split_path(struct bytes path, struct bytes prefix, uint64_t *id, struct bytes *rest)
 {
     if (!bytes_starts_with(path, prefix)) return false;
-    path = cut(path, prefix.size);
+    path = bytes_skip(path, prefix.size);
     size_t size = 0;
     while (size < path.size && path.data[size] != '/') size++;
-    *rest = cut(path, size);
-    return cluster_parse_hex_id(bytes_of(path.data, size), id);
+    *rest = bytes_skip(path, size);
+    return text_parse_hex(bytes_of(path.data, size), id);
 }
 
 /* ---- v2 Requests ---- */

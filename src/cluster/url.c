@@ -1,6 +1,7 @@
 #include "cluster/url.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/url_host.h"
@@ -34,14 +35,9 @@ void cluster_urls_copy(struct cluster_urls *to, const struct cluster_urls *from)
     *to = copy;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void cluster_urls_sort(struct cluster_urls *urls)
 {
-    if (urls->count > 1) qsort(urls->items, urls->count, sizeof(urls->items[0]), compare_texts);
+    if (urls->count > 1) qsort(urls->items, urls->count, sizeof(urls->items[0]), compare_strings);
 }
 
 bool cluster_urls_equal(const struct cluster_urls *a, const struct cluster_urls *b)
@@ -89,17 +85,6 @@ static struct error *refuse_part(struct bytes text, const char *what, struct byt
     return error;
 }
 
-static size_t find(struct bytes text, char c)
-{
-    const uint8_t *found = bytes_find_byte(text, c);
-    return found == NULL ? text.size : (size_t)(found - text.data);
-}
-
-static struct bytes cut(struct bytes text, size_t from)
-{
-    return bytes_of(text.data + from, text.size - from);
-}
-
 static bool is_letter(uint8_t c)
 {
     return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
@@ -116,14 +101,14 @@ static struct error *split_scheme(struct bytes text, struct bytes *scheme, struc
         if (c == ':') {
             if (i == 0) return refuse_parse(text, "missing protocol scheme");
             *scheme = bytes_of(text.data, i);
-            *rest = cut(text, i + 1);
+            *rest = bytes_skip(text, i + 1);
             return NULL;
         }
         bool may_follow = (c >= '0' && c <= '9') || c == '+' || c == '-' || c == '.';
         if (!may_follow || i == 0) break;
     }
-    struct bytes segment = bytes_of(text.data, find(text, '/'));
-    if (find(segment, ':') < segment.size)
+    struct bytes segment = bytes_of(text.data, bytes_before(text, '/').size);
+    if (bytes_before(segment, ':').size < segment.size)
         return refuse_parse(text, "first path segment in URL cannot contain colon");
     return NULL;
 }
@@ -152,14 +137,14 @@ static struct error *split_port(struct bytes text, struct bytes host_port, struc
 {
     size_t colon;
     if (host_port.size > 0 && host_port.data[0] == '[') {
-        size_t bracket = find(host_port, ']');
+        size_t bracket = bytes_before(host_port, ']').size;
         if (bracket == host_port.size) return refuse_parse(text, "missing ']' in host");
         url->host = bytes_of(host_port.data + 1, bracket - 1);
         colon = bracket + 1;
         if (colon < host_port.size && host_port.data[colon] != ':')
-            return refuse_part(text, "invalid port ", cut(host_port, colon), " after host");
+            return refuse_part(text, "invalid port ", bytes_skip(host_port, colon), " after host");
     } else {
-        colon = find(host_port, ':');
+        colon = bytes_before(host_port, ':').size;
         url->host = bytes_of(host_port.data, colon);
         /* For Go, the port begins after the last colon. */
         for (size_t i = colon; i + 1 < host_port.size; i++)
@@ -171,17 +156,17 @@ static struct error *split_port(struct bytes text, struct bytes host_port, struc
     }
     *has_port = colon < host_port.size;
     if (!*has_port) return NULL;
-    url->port = cut(host_port, colon + 1);
+    url->port = bytes_skip(host_port, colon + 1);
     for (size_t i = 0; i < url->port.size; i++)
         if (url->port.data[i] < '0' || url->port.data[i] > '9')
-            return refuse_part(text, "invalid port ", cut(host_port, colon), " after host");
+            return refuse_part(text, "invalid port ", bytes_skip(host_port, colon), " after host");
     return NULL;
 }
 
 static struct bytes trim(struct bytes text)
 {
     while (text.size > 0 && strchr(" \t\n\v\f\r", text.data[0]) != NULL && text.data[0] != 0)
-        text = cut(text, 1);
+        text = bytes_skip(text, 1);
     while (text.size > 0 && text.data[text.size - 1] != 0 &&
            strchr(" \t\n\v\f\r", text.data[text.size - 1]) != NULL)
         text.size--;
@@ -225,16 +210,16 @@ struct error *cluster_url_parse(struct bytes given, struct cluster_url *url)
     TRY(split_scheme(text, &url->scheme, &rest));
 
     bool has_port = false;
-    size_t end = find(rest, '#');
-    if (find(rest, '?') < end) end = find(rest, '?');
+    size_t end = bytes_before(rest, '#').size;
+    if (bytes_before(rest, '?').size < end) end = bytes_before(rest, '?').size;
     rest.size = end;
     url->socket = rest;
     if (bytes_starts_with(rest, BYTES_LITERAL("//"))) {
-        rest = cut(rest, 2);
-        struct bytes authority = bytes_of(rest.data, find(rest, '/'));
-        rest = cut(rest, authority.size);
-        size_t at = find(authority, '@');
-        if (at < authority.size) authority = cut(authority, at + 1);
+        rest = bytes_skip(rest, 2);
+        struct bytes authority = bytes_of(rest.data, bytes_before(rest, '/').size);
+        rest = bytes_skip(rest, authority.size);
+        size_t at = bytes_before(authority, '@').size;
+        if (at < authority.size) authority = bytes_skip(authority, at + 1);
         url->socket = bytes_of(authority.data, authority.size + rest.size);
         TRY(split_port(text, authority, url, &has_port));
         TRY(check_escapes(text, authority));
@@ -251,7 +236,7 @@ struct error *cluster_url_parse(struct bytes given, struct cluster_url *url)
 static char *socket_address(struct bytes name)
 {
     /* Templates put an absolute path behind "unix:///". In an address, two slashes would belong to "unix:". */
-    while (bytes_starts_with(name, BYTES_LITERAL("//"))) name = cut(name, 1);
+    while (bytes_starts_with(name, BYTES_LITERAL("//"))) name = bytes_skip(name, 1);
     return mem_printf("unix:%.*s", (int)name.size, (const char *)name.data);
 }
 
@@ -259,7 +244,7 @@ char *cluster_url_address(const struct cluster_url *url)
 {
     struct bytes host = url->host, port = url->port;
     if (cluster_url_is_socket(url)) return socket_address(url->socket);
-    if (find(host, ':') == host.size)
+    if (bytes_before(host, ':').size == host.size)
         return mem_printf("%.*s:%.*s", (int)host.size, host.data, (int)port.size, port.data);
     char *name = url_host_unescape(host), *address = mem_printf("[%s]:%.*s", name, (int)port.size, port.data);
     free(name);
@@ -302,10 +287,10 @@ struct error *cluster_urls_parse(const char *list, struct cluster_urls *urls)
     struct cluster_urls texts = {0};
     struct bytes rest = bytes_from_string(list);
     for (;;) {
-        size_t comma = find(rest, ',');
+        size_t comma = bytes_before(rest, ',').size;
         cluster_urls_append(&texts, bytes_of(rest.data, comma));
         if (comma == rest.size) break;
-        rest = cut(rest, comma + 1);
+        rest = bytes_skip(rest, comma + 1);
     }
     struct error *error = cluster_urls_check((const char *const *)texts.items, texts.count, urls);
     cluster_urls_deinit(&texts);
@@ -335,7 +320,7 @@ static bool is_ipv4(struct bytes host)
  * zone may follow. */
 static bool is_ipv6(struct bytes host)
 {
-    host.size = find(host, '%');
+    host.size = bytes_before(host, '%').size;
     unsigned groups = 0;
     bool left_out = false;
     size_t i = 0;
@@ -349,7 +334,7 @@ static bool is_ipv6(struct bytes host)
             if (i < host.size && host.data[i] == ':') return false;
             continue;
         }
-        if (is_ipv4(cut(host, i))) {
+        if (is_ipv4(bytes_skip(host, i))) {
             groups += 2;
             break;
         }

@@ -12,11 +12,6 @@
 
 enum { FORMAT = 1, OPENING_SIZE = 16, FRAME_SIZE = 7 };
 
-static struct bytes after(struct bytes data, size_t size)
-{
-    return bytes_of(data.data + size, data.size - size);
-}
-
 static void make_frame(uint8_t frame[FRAME_SIZE], struct bytes payload)
 {
     uint32_t sum = crc32c(0, payload.data, payload.size);
@@ -43,7 +38,7 @@ void chunk_append(struct buf *out, const struct chunk_record *record, int64_t pr
     wire_varint(out, delta_zigzag((uint64_t)(record->wall / MICROSECOND - previous / MICROSECOND)));
     wire_varint(out, record->number);
     buf_append_bytes(out, record->body);
-    make_frame(out->data + frame, after(buf_bytes(out), frame + FRAME_SIZE));
+    make_frame(out->data + frame, bytes_skip(buf_bytes(out), frame + FRAME_SIZE));
 }
 
 bool chunk_begins(struct bytes data)
@@ -53,7 +48,7 @@ bool chunk_begins(struct bytes data)
 
 struct chunk_reader chunk_reader_of(struct bytes data)
 {
-    return (struct chunk_reader){.rest = after(data, OPENING_SIZE)};
+    return (struct chunk_reader){.rest = bytes_skip(data, OPENING_SIZE)};
 }
 
 static size_t payload_size(struct bytes record)
@@ -83,7 +78,7 @@ bool chunk_read(struct chunk_reader *reader, struct chunk_record *record)
     uint64_t wall = (uint64_t)reader->wall + delta_unzigzag(passed) * MICROSECOND;
     if (wall > WALL_LIMIT) return false;
 
-    *reader = (struct chunk_reader){after(reader->rest, FRAME_SIZE + size), (int64_t)wall};
+    *reader = (struct chunk_reader){bytes_skip(reader->rest, FRAME_SIZE + size), (int64_t)wall};
     *record = (struct chunk_record){kind < CHUNK_UNKNOWN ? (enum chunk_kind)kind : CHUNK_UNKNOWN,
                                     reader->wall, (uint32_t)number, payload.rest};
     return true;
@@ -118,7 +113,7 @@ static bool take_chunk(struct bytes data, struct chunk *chunk)
 static bool is_torn(struct bytes tail)
 {
     while (tail.size > 0 && tail.data[tail.size - 1] == 0) tail.size--;
-    if (chunk_begins(tail)) tail = after(tail, OPENING_SIZE);
+    if (chunk_begins(tail)) tail = bytes_skip(tail, OPENING_SIZE);
     if (tail.size < FRAME_SIZE || bytes_starts_with(MAGIC, bytes_of(tail.data, tail.size - 1))) return true;
     return has_valid_size(tail) && !is_whole(tail);
 }
@@ -126,7 +121,7 @@ static bool is_torn(struct bytes tail)
 /* Returns the error for `size` bytes that the scan skips; NULL if they are only a torn write at the end. */
 static struct error *explain_gap(const struct chunk_scan *scan, size_t size)
 {
-    struct bytes rest = after(scan->file, scan->offset);
+    struct bytes rest = bytes_skip(scan->file, scan->offset);
     if (chunk_begins(rest) && rest.data[MAGIC.size] > FORMAT)
         return error_new(ERROR_INVALID,
                          "%s has format %d of the flight recorder; read it with a later release", scan->name,
@@ -139,13 +134,13 @@ static struct error *explain_gap(const struct chunk_scan *scan, size_t size)
 bool chunk_next(struct chunk_scan *scan, struct chunk *chunk)
 {
     while (scan->offset < scan->file.size) {
-        struct bytes rest = after(scan->file, scan->offset);
+        struct bytes rest = bytes_skip(scan->file, scan->offset);
         if (take_chunk(rest, chunk)) {
             scan->intact = scan->offset += chunk->data.size;
             return true;
         }
 
-        const uint8_t *next = bytes_find(after(rest, 1), MAGIC);
+        const uint8_t *next = bytes_find(bytes_skip(rest, 1), MAGIC);
         size_t size = next == NULL ? rest.size : (size_t)(next - rest.data);
         if (scan->error == NULL) scan->error = explain_gap(scan, size);
         scan->offset += size;

@@ -182,7 +182,7 @@ static bool apply_list(ProtobufCMessage *message, const ProtobufCFieldDescriptor
         }
         if (value > reader.rest.size || !apply_bytes(field, place, bytes_of(reader.rest.data, value), arena))
             return false;
-        reader.rest = bytes_of(reader.rest.data + value, reader.rest.size - value);
+        reader.rest = bytes_skip(reader.rest, value);
     }
     return true;
 }

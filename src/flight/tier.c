@@ -132,10 +132,8 @@ struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context
 static bool is_removed(const struct tier *tier, size_t index)
 {
     bool exists = true;
-    struct error *error = fs_exists(tier->fs, path_of(tier, tier->files[index].number).text, &exists);
-    bool is_known = error == NULL;
-    error_free(error);
-    return is_known && !exists;
+    return call_succeeds(fs_exists(tier->fs, path_of(tier, tier->files[index].number).text, &exists)) &&
+           !exists;
 }
 
 bool tier_has_lost_files(const struct tier *tier)

@@ -1,6 +1,7 @@
 #include "fs/fs.h"
 
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -34,14 +35,9 @@ void fs_names_free(char **names, size_t count)
     free(names);
 }
 
-static int order_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void fs_names_sort(char **names, size_t count)
 {
-    if (count > 1) qsort(names, count, sizeof(*names), order_names);
+    if (count > 1) qsort(names, count, sizeof(*names), compare_strings);
 }
 
 struct error *fs_rename(struct fs *fs, const char *from, const char *to)

@@ -1,5 +1,6 @@
 #include "fs/replacement.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
@@ -25,16 +26,10 @@ enum {
 
 /* ---- temporary files ---- */
 
-static const char *name_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash == NULL ? path : slash + 1;
-}
-
 /* Returns the length of the path with its last name truncated to STEM_MAX. */
 static int stem_size(const char *path)
 {
-    const char *name = name_of(path);
+    const char *name = path_base_name(path);
     return (int)((size_t)(name - path) + strnlen(name, STEM_MAX));
 }
 
@@ -76,12 +71,13 @@ static int create_part(struct replacement *file, mode_t mode)
         free(file->part);
         file->part = mem_printf("%.*s" PART_FORMAT, stem_size(place->path), place->path, number);
         int descriptor =
-            openat(place->folder, name_of(file->part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+            openat(place->folder, path_base_name(file->part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
         if (descriptor < 0 && errno == EEXIST) continue;
         if (descriptor < 0) return -1;
         /* Until the file is locked, another writer may remove it as a leftover. */
         bool is_taken = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-        if (!is_taken && fstatat(place->folder, name_of(file->part), &status, AT_SYMLINK_NOFOLLOW) == 0)
+        if (!is_taken &&
+            fstatat(place->folder, path_base_name(file->part), &status, AT_SYMLINK_NOFOLLOW) == 0)
             return descriptor;
         close(descriptor);
     }
@@ -259,7 +255,7 @@ struct error *replacement_sync_and_close(FILE *stream, const char *path)
 static struct error *put_in_place(const struct replacement *file)
 {
     const struct destination *place = &file->destination;
-    const char *part = name_of(file->part);
+    const char *part = path_base_name(file->part);
     bool is_file, is_first = (file->flags & REPLACEMENT_FIRST) != 0;
     TRY(sync_content(file->stream, place->path, &is_file));
     int result = is_first ? OPTIONAL_CALL(OPTIONAL_RENAMEAT2, renameat2(place->folder, part, place->folder,
@@ -278,7 +274,8 @@ struct error *replacement_close(struct replacement *file, struct error *error)
     if (error == NULL)
         error =
             file->part != NULL ? put_in_place(file) : replacement_sync(file->stream, file->destination.path);
-    if (file->part != NULL && error != NULL) (void)unlinkat(file->destination.folder, name_of(file->part), 0);
+    if (file->part != NULL && error != NULL)
+        (void)unlinkat(file->destination.folder, path_base_name(file->part), 0);
     if (fclose(file->stream) != 0 && error == NULL)
         error = error_system(errno, "close %s", file->destination.path);
     deinit(file);

@@ -19,21 +19,13 @@ void grpc_percent_encode(struct buf *out, struct bytes text)
     }
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 void grpc_percent_decode(struct buf *out, struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
         int high = -1, low = -1;
         if (text.data[i] == '%' && text.size - i > 2) {
-            high = hex_digit(text.data[i + 1]);
-            low = hex_digit(text.data[i + 2]);
+            high = text_hex_digit(text.data[i + 1]);
+            low = text_hex_digit(text.data[i + 2]);
         }
         if (high >= 0 && low >= 0) {
             buf_append_byte(out, (uint8_t)(high << 4 | low));

@@ -398,9 +398,7 @@ static struct bytes encoded_text(struct grpc_call *call, struct bytes text)
     if (plain || call->local != NULL) return arena_copy(grpc_call_arena(call), text);
     struct buf encoded = {0};
     grpc_percent_encode(&encoded, text);
-    struct bytes kept = arena_copy(grpc_call_arena(call), buf_bytes(&encoded));
-    buf_deinit(&encoded);
-    return kept;
+    return arena_take_bytes(grpc_call_arena(call), &encoded);
 }
 
 static void decide(struct grpc_call *call, enum grpc_code code, struct bytes text)

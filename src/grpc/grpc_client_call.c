@@ -74,8 +74,7 @@ static void copy_metadata(struct grpc_client_call *call, const struct grpc_clien
             struct buf encoded = {0};
             text_base64(&encoded, value);
             while (encoded.size > 0 && encoded.data[encoded.size - 1] == '=') encoded.size--;
-            value = arena_copy(call->arena, buf_bytes(&encoded));
-            buf_deinit(&encoded);
+            value = arena_take_bytes(call->arena, &encoded);
         } else {
             value = arena_copy(call->arena, value);
         }
@@ -435,8 +434,7 @@ static void on_grpc_message(struct grpc_client_call *call, struct bytes value)
 {
     struct buf decoded = {0};
     grpc_percent_decode(&decoded, value);
-    call->text = arena_copy(call->arena, buf_bytes(&decoded));
-    buf_deinit(&decoded);
+    call->text = arena_take_bytes(call->arena, &decoded);
 }
 
 static void on_content_type(struct grpc_client_call *call, struct bytes value)

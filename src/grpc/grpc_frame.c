@@ -26,11 +26,6 @@ static size_t prefix_length(const uint8_t *prefix)
     return (size_t)prefix[1] << 24 | (size_t)prefix[2] << 16 | (size_t)prefix[3] << 8 | prefix[4];
 }
 
-static struct bytes skip(struct bytes input, size_t size)
-{
-    return bytes_of(input.data + size, input.size - size);
-}
-
 size_t grpc_frame_length(const struct grpc_frame_reader *reader)
 {
     return reader->prefix_size < GRPC_PREFIX_SIZE ? 0 : prefix_length(reader->prefix);
@@ -43,7 +38,7 @@ static bool take_prefix(struct grpc_frame_reader *reader, struct bytes *input)
     size_t part = input->size < missing ? input->size : missing;
     if (part > 0) memcpy(reader->prefix + reader->prefix_size, input->data, part);
     reader->prefix_size = (uint8_t)(reader->prefix_size + part);
-    *input = skip(*input, part);
+    *input = bytes_skip(*input, part);
     return part == missing;
 }
 
@@ -62,7 +57,7 @@ enum grpc_frame_result grpc_frame_next(struct grpc_frame_reader *reader, struct 
     if (input->size < missing) {
         if (length / TRUST < reader->body.size + input->size) buf_reserve(&reader->body, missing);
         buf_append_bytes(&reader->body, *input);
-        *input = skip(*input, input->size);
+        *input = bytes_skip(*input, input->size);
         return GRPC_FRAME_MORE;
     }
     if (reader->body.size == 0) {
@@ -71,7 +66,7 @@ enum grpc_frame_result grpc_frame_next(struct grpc_frame_reader *reader, struct 
         buf_append(&reader->body, input->data, missing);
         *message = buf_bytes(&reader->body);
     }
-    *input = skip(*input, missing);
+    *input = bytes_skip(*input, missing);
     *compressed = reader->prefix[0] != 0;
     reader->prefix_size = 0;
     return GRPC_FRAME_MESSAGE;

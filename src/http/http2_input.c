@@ -25,18 +25,13 @@ static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t 
     return true;
 }
 
-static void take(struct bytes *input, size_t size)
-{
-    *input = bytes_of(input->data + size, input->size - size);
-}
-
 /* Continues a frame whose first bytes are held. */
 static struct bytes next_held(struct http2_input *state, struct bytes *input)
 {
     while (state->held_size < needed(state->held, state->held_size)) {
         if (input->size == 0) return BYTES_EMPTY;
         state->held[state->held_size++] = input->data[0];
-        take(input, 1);
+        bytes_take(input, 1);
     }
     size_t size = state->held_size;
     state->held_size = 0;
@@ -62,7 +57,7 @@ struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
             return bytes_of(data, at);
         }
         if (!begin_frame(state, data + at, head)) {
-            take(input, at + head);
+            bytes_take(input, at + head);
             return bytes_of(data, at);
         }
         at += head;

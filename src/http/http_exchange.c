@@ -1,5 +1,6 @@
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http/http_internal.h"
 #include "net/transport.h"
 
@@ -61,14 +62,6 @@ bool http_status_has_body(int status)
     return status >= 200 && status != 204 && status != 304;
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 /* Decodes %XX, and '+' in queries. Leaves malformed escapes as they are. */
 static struct bytes url_decode(struct arena *arena, struct bytes text, bool plus)
 {
@@ -78,8 +71,8 @@ static struct bytes url_decode(struct arena *arena, struct bytes text, bool plus
         uint8_t c = text.data[i];
         int high = -1, low = -1;
         if (c == '%' && text.size - i > 2) {
-            high = hex_digit(text.data[i + 1]);
-            low = hex_digit(text.data[i + 2]);
+            high = text_hex_digit(text.data[i + 1]);
+            low = text_hex_digit(text.data[i + 2]);
         }
         if (high >= 0 && low >= 0) {
             c = (uint8_t)(high << 4 | low);
@@ -119,9 +112,7 @@ bool http_query(struct http_exchange *exchange, const char *name, size_t nth, st
 {
     struct bytes rest = exchange->request.query, wanted = bytes_from_string(name);
     while (rest.size > 0) {
-        const uint8_t *end = bytes_find_byte(rest, '&');
-        struct bytes pair = bytes_of(rest.data, end == NULL ? rest.size : (size_t)(end - rest.data));
-        rest = end == NULL ? BYTES_EMPTY : bytes_of(end + 1, rest.size - pair.size - 1);
+        struct bytes pair = bytes_split(&rest, '&');
         const uint8_t *equals = bytes_find_byte(pair, '=');
         struct bytes key = bytes_of(pair.data, equals == NULL ? pair.size : (size_t)(equals - pair.data));
         if (!bytes_equal(url_decode(exchange->arena, key, true), wanted) || nth-- > 0) continue;

@@ -1,8 +1,8 @@
 #include "member/datadir.h"
 
+#include "base/cstring.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
-#include "wal/names.h"
 #include "wal/wal.h"
 
 #include <stdlib.h>
@@ -41,8 +41,7 @@ static bool has(struct fs *fs, const char *folder, const char *name)
 
 static bool is_named(const char *path, const char *name)
 {
-    const char *slash = strrchr(path, '/');
-    return strcmp(slash == NULL ? path : slash + 1, name) == 0;
+    return strcmp(path_base_name(path), name) == 0;
 }
 
 bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, const char *wal)
@@ -190,7 +189,7 @@ struct error *datadir_check_not_restoring(const struct datadir *datadir, struct 
 
 static bool is_leftover(const char *name)
 {
-    return names_have_prefix(name, "tmp") || names_have_prefix(name, "db.tmp");
+    return string_starts_with(name, "tmp") || string_starts_with(name, "db.tmp");
 }
 
 static struct error *remove_leftover(struct fs *fs, const char *path, const struct logger *logger)

@@ -148,13 +148,6 @@ static void add_live(struct mvcc_index *index, struct node *node, int change)
         node->parent->live[child_slot(node->parent, node)] += (uint64_t)(int64_t)change;
 }
 
-static size_t common_prefix(struct bytes a, struct bytes b)
-{
-    size_t shorter = a.size < b.size ? a.size : b.size, size = 0;
-    while (size < shorter && a.data[size] == b.data[size]) size++;
-    return size;
-}
-
 /* A greater key never has a smaller head. */
 static uint32_t head_of(struct bytes key, size_t prefix)
 {
@@ -196,7 +189,7 @@ static void leaf_set_heads(struct mvcc_index_leaf *leaf)
     heads_fill(&leaf->heads, count);
     if (count == 0) return;
     leaf->node.prefix =
-        (uint32_t)common_prefix(key_record_key(leaf->slots[0]), key_record_key(leaf->slots[count - 1]));
+        (uint32_t)bytes_common_prefix(key_record_key(leaf->slots[0]), key_record_key(leaf->slots[count - 1]));
     for (unsigned i = 0; i < count; i++)
         leaf->heads.at[i] = head_of(key_record_key(leaf->slots[i]), leaf->node.prefix);
 }
@@ -208,7 +201,7 @@ static void inner_set_heads(struct inner *inner)
     inner->heads.at[0] = 0;
     if (count < 2) return;
     inner->node.prefix =
-        (uint32_t)common_prefix(low_bytes(inner->lows[1]), low_bytes(inner->lows[count - 1]));
+        (uint32_t)bytes_common_prefix(low_bytes(inner->lows[1]), low_bytes(inner->lows[count - 1]));
     for (unsigned i = 1; i < count; i++)
         inner->heads.at[i] = head_of(low_bytes(inner->lows[i]), inner->node.prefix);
 }

@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "mvcc/kv_check.h"
 #include "mvcc/kv_state.h"
 
@@ -61,7 +62,7 @@ static enum api_error check_put(const struct kv *kv, const Etcdserverpb__PutRequ
     struct mvcc_entry entry;
     if (request->key.len == 0) return API_ERROR_EMPTY_KEY;
     if (request->lease != 0 && !lease_exists(kv, request->lease)) return API_ERROR_LEASE_NOT_FOUND;
-    if (wants_previous(request) && !mvcc_find(kv->store, kv_bytes(request->key), at, &entry))
+    if (wants_previous(request) && !mvcc_find(kv->store, message_bytes(request->key), at, &entry))
         return API_ERROR_KEY_NOT_FOUND;
     return API_OK;
 }
@@ -69,12 +70,12 @@ static enum api_error check_put(const struct kv *kv, const Etcdserverpb__PutRequ
 /* Carries out a put inside a store transaction, and appends the PutResponse without its header. */
 static struct error *execute_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct buf *response)
 {
-    struct bytes value = kv_bytes(request->value), previous = BYTES_EMPTY;
+    struct bytes value = message_bytes(request->value), previous = BYTES_EMPTY;
     int64_t lease = request->lease;
     bool found = false, show = request->prev_kv && response != NULL;
     if (wants_previous(request) || show) {
         struct mvcc_entry entry;
-        TRY(mvcc_get(kv->store, kv_bytes(request->key), INT64_MAX, &found, &entry, &previous));
+        TRY(mvcc_get(kv->store, message_bytes(request->key), INT64_MAX, &found, &entry, &previous));
     }
     if (wants_previous(request) && found) {
         struct mvcc_key_value key_value;
@@ -86,7 +87,7 @@ static struct error *execute_put(struct kv *kv, const Etcdserverpb__PutRequest *
     if (show && found) wire_bytes_field(response, PUT_PREV_KV, previous);
     kv->counts.puts++;
     kv->counts.put_bytes += request->key.len + value.size;
-    mvcc_txn_put(kv->store, kv_bytes(request->key), value, lease);
+    mvcc_txn_put(kv->store, message_bytes(request->key), value, lease);
     return NULL;
 }
 
@@ -140,7 +141,8 @@ static struct error *execute_delete(struct kv *kv, const Etcdserverpb__DeleteRan
                                     const struct kv_header *header, struct buf *response)
 {
     struct buf single_end = {0};
-    struct mvcc_span span = mvcc_span_of(kv_bytes(request->key), kv_bytes(request->range_end), &single_end);
+    struct mvcc_span span =
+        mvcc_span_of(message_bytes(request->key), message_bytes(request->range_end), &single_end);
     struct error *error = delete_span(kv, &span, request->prev_kv, header, response);
     buf_deinit(&single_end);
     return error;
@@ -205,29 +207,24 @@ static struct branch branch_of(const Etcdserverpb__TxnRequest *request, bool suc
 #define COMPARE_TARGET(name) ETCDSERVERPB__COMPARE__COMPARE_TARGET__##name
 #define COMPARE_UNION(name)  ETCDSERVERPB__COMPARE__TARGET_UNION_##name
 
-static int compare_numbers(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 /* If the request sets the value of another target, the missing value counts as zero. */
 static int compare_with(const Etcdserverpb__Compare *compare, const struct mvcc_key_value *key_value)
 {
     int given = (int)compare->target_union_case;
     switch ((int)compare->target) {
     case COMPARE_TARGET(VERSION):
-        return compare_numbers(key_value->version, given == COMPARE_UNION(VERSION) ? compare->version : 0);
+        return compare_int64(key_value->version, given == COMPARE_UNION(VERSION) ? compare->version : 0);
     case COMPARE_TARGET(CREATE):
-        return compare_numbers(key_value->created,
-                               given == COMPARE_UNION(CREATE_REVISION) ? compare->create_revision : 0);
+        return compare_int64(key_value->created,
+                             given == COMPARE_UNION(CREATE_REVISION) ? compare->create_revision : 0);
     case COMPARE_TARGET(MOD):
-        return compare_numbers(key_value->modified,
-                               given == COMPARE_UNION(MOD_REVISION) ? compare->mod_revision : 0);
+        return compare_int64(key_value->modified,
+                             given == COMPARE_UNION(MOD_REVISION) ? compare->mod_revision : 0);
     case COMPARE_TARGET(VALUE):
         return bytes_compare(key_value->value,
-                             given == COMPARE_UNION(VALUE) ? kv_bytes(compare->value) : BYTES_EMPTY);
+                             given == COMPARE_UNION(VALUE) ? message_bytes(compare->value) : BYTES_EMPTY);
     case COMPARE_TARGET(LEASE):
-        return compare_numbers(key_value->lease, given == COMPARE_UNION(LEASE) ? compare->lease : 0);
+        return compare_int64(key_value->lease, given == COMPARE_UNION(LEASE) ? compare->lease : 0);
     default:
         return 0;
     }
@@ -292,7 +289,8 @@ static struct error *evaluate_span(struct txn *txn, const Etcdserverpb__Compare 
 static struct error *evaluate_compare(struct txn *txn, const Etcdserverpb__Compare *compare, bool *result)
 {
     struct buf single_end = {0};
-    struct mvcc_span span = mvcc_span_of(kv_bytes(compare->key), kv_bytes(compare->range_end), &single_end);
+    struct mvcc_span span =
+        mvcc_span_of(message_bytes(compare->key), message_bytes(compare->range_end), &single_end);
     struct error *error = evaluate_span(txn, compare, &span, result);
     buf_deinit(&single_end);
     return error;
@@ -336,16 +334,17 @@ static enum api_error check_txn_put(const struct txn *txn, const Etcdserverpb__P
     /* Only in a transaction, etcd looks for the key before the lease. */
     struct mvcc_entry entry;
     if (error != API_OK && wants_previous(request) &&
-        !mvcc_find(txn->kv->store, kv_bytes(request->key), txn->begin, &entry))
+        !mvcc_find(txn->kv->store, message_bytes(request->key), txn->begin, &entry))
         return API_ERROR_KEY_NOT_FOUND;
     if (error != API_OK || !wants_previous(request) || !txn->deletes_open) return error;
-    return bytes_compare(kv_bytes(request->key), txn->deleted_from) >= 0 ? API_ERROR_KEY_NOT_FOUND : API_OK;
+    return bytes_compare(message_bytes(request->key), txn->deleted_from) >= 0 ? API_ERROR_KEY_NOT_FOUND
+                                                                              : API_OK;
 }
 
 static void note_delete(struct txn *txn, const Etcdserverpb__DeleteRangeRequest *request)
 {
-    struct bytes key = kv_bytes(request->key);
-    if (!key_is_open_end(kv_bytes(request->range_end))) return;
+    struct bytes key = message_bytes(request->key);
+    if (!key_is_open_end(message_bytes(request->range_end))) return;
     if (!txn->deletes_open || bytes_compare(key, txn->deleted_from) < 0) txn->deleted_from = key;
     txn->deletes_open = true;
 }

@@ -1,5 +1,6 @@
 #include "mvcc/kv_check.h"
 
+#include "api/message.h"
 #include "base/arena.h"
 #include "base/memory.h"
 
@@ -137,11 +138,6 @@ static bool key_set_has(const struct key_set *set, struct bytes key)
  * of it, although it deletes everything from its key on.
  */
 
-static struct bytes bytes_of_binary(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
-
 struct put_key {
     struct bytes key;
     struct bytes end; /* the key's successor */
@@ -180,7 +176,7 @@ static void add_put(struct effects *effects, struct arena *arena, struct bytes k
 static void add_delete(struct effects *effects, struct arena *arena,
                        const Etcdserverpb__DeleteRangeRequest *request)
 {
-    struct bytes key = bytes_of_binary(request->key), end = bytes_of_binary(request->range_end);
+    struct bytes key = message_bytes(request->key), end = message_bytes(request->range_end);
     key_set_add(&effects->deletes, key, end.size == 0 ? successor(arena, key) : end);
 }
 
@@ -228,7 +224,7 @@ static bool collect(Etcdserverpb__RequestOp *const *operations, size_t count, st
             return false;
     for (size_t i = 0; i < count; i++) {
         if (operations[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) continue;
-        struct bytes key = bytes_of_binary(operations[i]->request_put->key);
+        struct bytes key = message_bytes(operations[i]->request_put->key);
         if (key_set_has(&effects->puts, key) || key_set_has(&effects->deletes, key)) return false;
         add_put(effects, arena, key, successor(arena, key));
     }

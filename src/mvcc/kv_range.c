@@ -1,5 +1,6 @@
 #include "base/arena.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "mvcc/kv_state.h"
 #include "mvcc/store_state.h"
 
@@ -79,20 +80,15 @@ enum api_error kv_error_of(enum mvcc_status status)
 #define SORT_TARGET(name) ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__##name
 #define SORT_ORDER(name)  ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__##name
 
-static int compare_numbers(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 static int compare_target(const struct kv_range_job *job, const struct item *a, const struct item *b)
 {
     switch (job->request->sort_target) {
     case SORT_TARGET(VERSION):
-        return compare_numbers(a->entry.version, b->entry.version);
+        return compare_int64(a->entry.version, b->entry.version);
     case SORT_TARGET(CREATE):
-        return compare_numbers(a->entry.created, b->entry.created);
+        return compare_int64(a->entry.created, b->entry.created);
     case SORT_TARGET(MOD):
-        return compare_numbers(a->entry.modified.main, b->entry.modified.main);
+        return compare_int64(a->entry.modified.main, b->entry.modified.main);
     case SORT_TARGET(VALUE):
         return bytes_compare(a->value, b->value);
     default:
@@ -360,7 +356,8 @@ static void job_init(struct kv_range_job *job, struct kv *kv, const Etcdserverpb
                      int64_t at, int64_t current)
 {
     *job = (struct kv_range_job){.kv = kv, .request = request, .at = at};
-    job->span = mvcc_span_of(kv_bytes(request->key), kv_bytes(request->range_end), &job->single_end);
+    job->span =
+        mvcc_span_of(message_bytes(request->key), message_bytes(request->range_end), &job->single_end);
     job->limit = request->limit > 0 ? (uint64_t)request->limit : UINT64_MAX;
     job->filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
                     request->min_create_revision != 0 || request->max_create_revision != 0;
@@ -499,7 +496,7 @@ static struct error *get_append(struct kv *kv, const Etcdserverpb__RangeRequest 
     struct mvcc_entry entry;
     struct bytes row;
     bool found;
-    TRY(mvcc_get(kv->store, kv_bytes(request->key), at, &found, &entry, &row));
+    TRY(mvcc_get(kv->store, message_bytes(request->key), at, &found, &entry, &row));
     *count = found ? 1 : 0;
     if (found) wire_bytes_field(response, RANGE_KVS, row);
     write_end(response, false, *count);

@@ -34,7 +34,8 @@ static void count_keys(struct kv_txn_job *job)
     job->span_keys = mem_zalloc(job->count, sizeof(*job->span_keys));
     for (size_t i = 0; i < job->count; i++) {
         const Etcdserverpb__RangeRequest *range = job->operations[i]->request_range;
-        struct mvcc_span span = mvcc_span_of(kv_bytes(range->key), kv_bytes(range->range_end), &single_end);
+        struct mvcc_span span =
+            mvcc_span_of(message_bytes(range->key), message_bytes(range->range_end), &single_end);
         job->span_keys[i] = mvcc_index_count(mvcc_index(job->kv->store), &span, job->revision);
     }
     buf_deinit(&single_end);

@@ -2,6 +2,7 @@
 #ifndef MVCC_KV_STATE_H
 #define MVCC_KV_STATE_H
 
+#include "api/message.h"
 #include "base/wire.h"
 #include "mvcc/kv.h"
 
@@ -22,11 +23,6 @@ enum {
     TXN_RESPONSES = 3,
     RESPONSE_OP_RANGE = 1,
 };
-
-static inline struct bytes kv_bytes(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
 
 /* A large response is built in pieces, because growing and copying one buffer would take much longer than a
  * slice. */

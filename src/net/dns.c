@@ -109,7 +109,7 @@ static bool take_name(void *context, const ns_msg *message, const ns_rr *record)
     char name[NS_MAXDNAME];
     if (!expand(message, ns_rr_rdata(*record), name)) return false;
     if (list->names->count < DNS_RECORDS_MAX)
-        list->names->items[list->names->count++] = arena_string(list->arena, bytes_from_string(name));
+        list->names->items[list->names->count++] = arena_strdup(list->arena, name);
     return true;
 }
 

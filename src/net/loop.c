@@ -1,6 +1,7 @@
 #include "net/loop.h"
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -53,13 +54,6 @@ struct loop {
     bool started;
     char name[16];
 };
-
-static int64_t clock_read(clockid_t clock)
-{
-    struct timespec time;
-    clock_gettime(clock, &time);
-    return (int64_t)time.tv_sec * SECOND + time.tv_nsec;
-}
 
 int64_t clock_monotonic(void)
 {

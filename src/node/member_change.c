@@ -22,10 +22,9 @@ bool node_is_member_change(const struct node_request *request)
 
 static enum api_error check_urls(struct cluster_member *member, char *const *urls, size_t count)
 {
-    struct error *error = cluster_urls_check((const char *const *)urls, count, &member->peer_urls);
-    bool ok = error == NULL;
-    error_free(error);
-    return ok ? API_OK : API_ERROR_MEMBER_BAD_URLS;
+    return call_succeeds(cluster_urls_check((const char *const *)urls, count, &member->peer_urls))
+               ? API_OK
+               : API_ERROR_MEMBER_BAD_URLS;
 }
 
 bool node_has_good_urls(const Etcdserverpb__MemberAddRequest *request)

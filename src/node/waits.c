@@ -6,12 +6,8 @@
  *     a write   processor ─▶ quorum, but log while this member's log is synced ─▶ apply, once raft hands it out
  *     a read    processor ─▶ quorum ─▶ apply, but log while this member's log is synced ─▶ processor ⇄ pages
  */
+#include "base/number.h"
 #include "node/node_internal.h"
-
-static int64_t clamp(int64_t value, int64_t least, int64_t most)
-{
-    return value < least ? least : value > most ? most : value;
-}
 
 /* Only the node's thread writes these counters, which saves a locked addition. */
 static void add(metric_counter *counter, int64_t amount)
@@ -23,8 +19,9 @@ static void add(metric_counter *counter, int64_t amount)
  * remembered: had they held the request up, it would have gone on when they ended. */
 static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int64_t until)
 {
-    int64_t last = clamp(pipeline->synced_at, from, until) - clamp(pipeline->synced_from, from, until);
-    int64_t present = until - clamp(pipeline->syncing_since, from, until);
+    int64_t last =
+        clamp_int64(pipeline->synced_at, from, until) - clamp_int64(pipeline->synced_from, from, until);
+    int64_t present = until - clamp_int64(pipeline->syncing_since, from, until);
     return last > present ? last : present;
 }
 
@@ -36,10 +33,10 @@ static int64_t account_agreement(struct node *node, const struct node_request *r
     metric_counter *waited = node->metrics.waited;
     const struct node_pipeline pipeline = node_pipeline(node);
     int64_t began = (int64_t)request->node.first_worked_at, log;
-    began = began == 0 ? until : clamp(began, from, until);
+    began = began == 0 ? until : clamp_int64(began, from, until);
 
     if (request->node.id != 0) {
-        int64_t agreed = clamp(pipeline.handed_at, from, began);
+        int64_t agreed = clamp_int64(pipeline.handed_at, from, began);
         log = log_time(&pipeline, from, agreed);
         add(&waited[WAIT_QUORUM], agreed - from - log);
         add(&waited[WAIT_APPLY], until - agreed);

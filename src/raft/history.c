@@ -19,10 +19,7 @@
 #include "raft/core.h"
 #include "raft/note.h"
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+#include <sys/param.h>
 
 void raft_history_init(struct raft *raft)
 {
@@ -92,7 +89,7 @@ bool raft_history_is_below_floor(const struct raft *raft)
  * long enough, and still hold entries that the leader has replaced since. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit)
 {
-    return raft->config.checks_history ? smaller(commit, raft->history.matched) : commit;
+    return raft->config.checks_history ? MIN(commit, raft->history.matched) : commit;
 }
 
 static enum raft_result check_heartbeat(struct raft *raft, const struct raft_message *message)
@@ -105,11 +102,11 @@ static enum raft_result check_heartbeat(struct raft *raft, const struct raft_mes
 
     if (raft->config.checks_history && !is_stale)
         most = message->term == history->term ? history->acknowledged : 0;
-    if (message->commit > smaller(most, last)) {
+    if (message->commit > MIN(most, last)) {
         note_error(raft->logger,
                    HEX " tocommit(" DEC ") is out of range [lastIndex(" DEC
                        ")]. Was the raft log corrupted, truncated, or lost?",
-                   raft->id, message->commit, smaller(most, last));
+                   raft->id, message->commit, MIN(most, last));
         return RAFT_LOG_LOST;
     }
 

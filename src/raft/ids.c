@@ -1,6 +1,7 @@
 /* Lists and sets of member ids. Configurations are small, so a set is a sorted array. */
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/search.h"
 #include "raft/raft.h"
 
 #include <stdlib.h>
@@ -19,19 +20,15 @@ static void insert_at(struct raft_ids *ids, size_t position, uint64_t id)
     ids->count++;
 }
 
+static bool is_before(const void *item, const void *id)
+{
+    return *(const uint64_t *)item < *(const uint64_t *)id;
+}
+
 /* The position of the first id that is not less than `id`. */
 static size_t lower_bound(const struct raft_ids *ids, uint64_t id)
 {
-    size_t low = 0, high = ids->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (ids->items[middle] < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return search_lower_bound(&id, ids->items, ids->count, sizeof(*ids->items), is_before);
 }
 
 void raft_ids_append(struct raft_ids *ids, uint64_t id)

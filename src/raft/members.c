@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/search.h"
 #include "raft/quorum.h"
 
 #include <assert.h>
@@ -39,18 +40,14 @@ void raft_members_copy(struct raft_members *to, const struct raft_members *from)
     }
 }
 
+static bool is_before(const void *item, const void *id)
+{
+    return ((const struct raft_progress *)item)->id < *(const uint64_t *)id;
+}
+
 static size_t lower_bound(const struct raft_members *members, uint64_t id)
 {
-    size_t low = 0, high = members->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (members->items[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return search_lower_bound(&id, members->items, members->count, sizeof(*members->items), is_before);
 }
 
 struct raft_progress *raft_members_find(const struct raft_members *members, uint64_t id)

@@ -1,16 +1,7 @@
 #include "raft/progress.h"
 
 #include <assert.h>
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
+#include <sys/param.h>
 
 void raft_progress_deinit(struct raft_progress *progress)
 {
@@ -45,8 +36,8 @@ void raft_progress_become_probe(struct raft_progress *progress)
     /* If the pending snapshot has arrived, continue after it. */
     uint64_t pending = progress->state == RAFT_SNAPSHOT ? progress->pending_snapshot : 0;
     enter(progress, RAFT_PROBE);
-    progress->next = larger(progress->match + 1, pending + 1);
-    progress->sent_commit = smaller(progress->sent_commit, progress->next - 1);
+    progress->next = MAX(progress->match + 1, pending + 1);
+    progress->sent_commit = MIN(progress->sent_commit, progress->next - 1);
 }
 
 void raft_progress_become_replicate(struct raft_progress *progress)
@@ -59,7 +50,7 @@ void raft_progress_become_snapshot(struct raft_progress *progress, uint64_t inde
 {
     enter(progress, RAFT_SNAPSHOT);
     progress->pending_snapshot = index;
-    progress->next = larger(index, progress->match) + 1;
+    progress->next = MAX(index, progress->match) + 1;
     progress->sent_commit = index;
 }
 
@@ -92,7 +83,7 @@ bool raft_progress_maybe_update(struct raft_progress *progress, uint64_t index)
 {
     if (index <= progress->match) return false;
     progress->match = index;
-    progress->next = larger(progress->next, index + 1);
+    progress->next = MAX(progress->next, index + 1);
     progress->app_flow_paused = false;
     return true;
 }
@@ -105,10 +96,10 @@ bool raft_progress_maybe_decrease(struct raft_progress *progress, uint64_t rejec
     } else {
         /* While probing, only the last message can be rejected; any other rejection is stale. */
         if (progress->next - 1 != rejected) return false;
-        progress->next = larger(smaller(rejected, hint + 1), progress->match + 1);
+        progress->next = MAX(MIN(rejected, hint + 1), progress->match + 1);
         progress->app_flow_paused = false;
     }
-    progress->sent_commit = smaller(progress->sent_commit, progress->next - 1);
+    progress->sent_commit = MIN(progress->sent_commit, progress->next - 1);
     return true;
 }
 

@@ -39,11 +39,6 @@ void doubts_mark(struct doubts *doubts, struct bytes key, enum rescue_doubt doub
     marked->doubt = doubt;
 }
 
-void doubts_settle(struct doubts *doubts, struct bytes key)
-{
-    doubts_mark(doubts, key, SETTLED);
-}
-
 bool doubts_is_untouched(const struct doubts *doubts, struct bytes key)
 {
     return find(doubts, key) == NULL;

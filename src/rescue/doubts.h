@@ -22,8 +22,6 @@ struct doubts {
 void doubts_deinit(struct doubts *doubts);
 
 void doubts_mark(struct doubts *doubts, struct bytes key, enum rescue_doubt doubt);
-/* Records that the key's value, or its absence, is certain. */
-void doubts_settle(struct doubts *doubts, struct bytes key);
 /* Whether the key was neither marked nor settled, so that its row is an original one. */
 bool doubts_is_untouched(const struct doubts *doubts, struct bytes key);
 bool doubts_is_guessed(const struct doubts *doubts, struct bytes key);

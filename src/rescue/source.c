@@ -3,12 +3,12 @@
 #include "archive/format/series.h"
 #include "archive/restore/restore.h"
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "member/backup.h"
 #include "member/member.h"
 #include "member/membership.h"
 #include "member/past.h"
-#include "wal/names.h"
 #include "wal/snap.h"
 
 #include <errno.h>
@@ -29,7 +29,7 @@ struct examination {
 
 static const char *keep_text(struct rescue_source *source, struct error *error)
 {
-    const char *text = error == NULL ? NULL : arena_string(source->arena, bytes_from_string(error->text));
+    const char *text = error == NULL ? NULL : arena_strdup(source->arena, error->text);
     error_free(error);
     return text;
 }
@@ -152,8 +152,8 @@ static struct error *read_backups(struct examination *examination, char *const *
     TRY(read_archive(examination, &archived));
     for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
-        if (packed == NULL && intact == 0 && names_have_suffix(names[i - 1], ".db.gz")) packed = names[i - 1];
-        if (!names_have_suffix(names[i - 1], ".db")) continue;
+        if (packed == NULL && intact == 0 && string_ends_with(names[i - 1], ".db.gz")) packed = names[i - 1];
+        if (!string_ends_with(names[i - 1], ".db")) continue;
         TRY(read_snapshot(examination, arena_printf(source->arena, "%s/%s", source->path, names[i - 1]),
                           &file));
         intact += file->fault == NULL;
@@ -262,7 +262,7 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
     source->peer_urls = arena_string(source->arena, buf_bytes(&urls));
-    if (own->name[0] != 0) source->name = arena_string(source->arena, bytes_from_string(own->name));
+    if (own->name[0] != 0) source->name = arena_strdup(source->arena, own->name);
     buf_deinit(&urls);
 }
 
@@ -519,7 +519,7 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
     struct rescue_source *source = mem_zalloc(1, sizeof(*source));
     struct examination examination = {.source = source, .fs = fs, .scratch = scratch};
     source->arena = arena_new();
-    source->path = arena_string(source->arena, bytes_from_string(path));
+    source->path = arena_strdup(source->arena, path);
     struct error *error = read_source(&examination, wal_directory);
     datadir_deinit(&examination.member.directory);
 

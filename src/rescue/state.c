@@ -96,7 +96,7 @@ static enum backend_bucket bucket_named(struct bytes name)
 static void note_fault(struct reading *reading, enum backend_bucket bucket, const char *reason)
 {
     struct state *state = reading->state;
-    if (state->fault == NULL) state->fault = arena_string(reading->arena, bytes_from_string(reason));
+    if (state->fault == NULL) state->fault = arena_strdup(reading->arena, reason);
     if (bucket == BUCKET_COUNT) return;
     state->is_incomplete[bucket] = true;
     if (bucket != BUCKET_KEY || reading->is_in_hole) return;

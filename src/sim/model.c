@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/search.h"
 #include "sim/answer.h"
 
@@ -221,27 +222,22 @@ static enum api_error check_put(struct sim_model *model, const Etcdserverpb__Put
     return lacks_lease ? API_ERROR_LEASE_NOT_FOUND : API_OK;
 }
 
-static int compare_numbers(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 /* `now` is NULL if the key does not exist. Its numbers are then 0, and comparing its value fails. */
 static bool compare_holds_for(const Etcdserverpb__Compare *compare, const struct sim_change *now)
 {
     int order = 0;
     switch (compare->target) {
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD:
-        order = compare_numbers(now == NULL ? 0 : now->revision, compare->mod_revision);
+        order = compare_int64(now == NULL ? 0 : now->revision, compare->mod_revision);
         break;
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE:
-        order = compare_numbers(now == NULL ? 0 : now->create_revision, compare->create_revision);
+        order = compare_int64(now == NULL ? 0 : now->create_revision, compare->create_revision);
         break;
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION:
-        order = compare_numbers(now == NULL ? 0 : now->version, compare->version);
+        order = compare_int64(now == NULL ? 0 : now->version, compare->version);
         break;
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE:
-        order = compare_numbers(now == NULL ? 0 : now->lease, compare->lease);
+        order = compare_int64(now == NULL ? 0 : now->lease, compare->lease);
         break;
     default:
         if (now == NULL) return false;

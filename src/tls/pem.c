@@ -21,9 +21,7 @@ static bool cut_prefix(struct bytes *text, struct bytes prefix)
 
 static bool cut_suffix(struct bytes *text, struct bytes suffix)
 {
-    if (text->size < suffix.size ||
-        memcmp(text->data + text->size - suffix.size, suffix.data, suffix.size) != 0)
-        return false;
+    if (!bytes_ends_with(*text, suffix)) return false;
     text->size -= suffix.size;
     return true;
 }

@@ -3,7 +3,9 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "net/early_probe.h"
 #include "tls/tls_ciphers.h"
@@ -49,10 +51,7 @@ static struct tls_handshake *handshake_of(SSL *connection)
 static void refuse(struct tls_handshake *handshake, struct error *error)
 {
     if (error->kind != ERROR_EXPIRED) error->kind = ERROR_TLS;
-    if (handshake->refusal == NULL)
-        handshake->refusal = error;
-    else
-        error_free(error);
+    handshake->refusal = error_first(handshake->refusal, error);
 }
 
 /* ---- the client's first message ---- */
@@ -186,11 +185,8 @@ static bool is_allowed(const struct tls *tls, const X509 *certificate)
     for (size_t i = 0; name != NULL && !allowed && i < tls->allowed_name_count; i++)
         allowed = strcmp(name, tls->allowed_names[i]) == 0;
     free(name);
-    for (size_t i = 0; !allowed && i < tls->allowed_hostname_count; i++) {
-        struct error *error = tls_names_check(certificate, tls->allowed_hostnames[i]);
-        allowed = error == NULL;
-        error_free(error);
-    }
+    for (size_t i = 0; !allowed && i < tls->allowed_hostname_count; i++)
+        allowed = call_succeeds(tls_names_check(certificate, tls->allowed_hostnames[i]));
     return allowed;
 }
 
@@ -274,11 +270,6 @@ static void split(const char *list, char ***items, size_t *count)
     }
 }
 
-static bool is_given(const char *text)
-{
-    return text != NULL && *text != '\0';
-}
-
 /* OpenSSL looks where the distribution that compiled it keeps them, which need not be this system's: a
  * release has OpenSSL linked in. Then the first of these files serves, as it does for etcd. */
 static void trust_system(SSL_CTX *context)
@@ -328,8 +319,8 @@ static struct error *leave_out_1_2(struct tls *tls)
 static struct error *set_ciphers(struct tls *tls, const char *names)
 {
     struct buf list = {0}, missing = {0};
-    struct error *error = is_given(names) ? tls_ciphers_translate(names, &list, &missing) : NULL;
-    if (error == NULL && is_given(names) && list.size == 0) error = leave_out_1_2(tls);
+    struct error *error = string_is_set(names) ? tls_ciphers_translate(names, &list, &missing) : NULL;
+    if (error == NULL && string_is_set(names) && list.size == 0) error = leave_out_1_2(tls);
     if (error == NULL) {
         const char *text = list.size > 0 ? buf_string(&list) : tls_ciphers_default;
         int ok = SSL_CTX_set_cipher_list(tls->context, text) &&
@@ -380,14 +371,15 @@ static void set_protocol(struct tls *tls)
 /* Such a list must not be taken for none, which admits everybody. */
 static bool names_nobody(const char *list)
 {
-    return is_given(list) && list[strspn(list, ",")] == '\0';
+    return string_is_set(list) && list[strspn(list, ",")] == '\0';
 }
 
 /* As in etcd, these settings alone do not make a server ask for certificates. */
 static void warn_of_unused_checks(const struct tls *tls, const struct tls_config *config)
 {
     if (config->role != TLS_SERVER || config->require_certificate) return;
-    if (is_given(config->allowed_names) || is_given(config->allowed_hostnames) || is_given(config->crl_file))
+    if (string_is_set(config->allowed_names) || string_is_set(config->allowed_hostnames) ||
+        string_is_set(config->crl_file))
         log_warn(tls->logger,
                  "allowed names and revocation lists have no effect unless a certificate is required; set a "
                  "trusted CA file",
@@ -398,11 +390,11 @@ static struct error *set_up(struct tls *tls, const struct tls_config *config)
 {
     tls->context = SSL_CTX_new(config->role == TLS_SERVER ? TLS_server_method() : TLS_client_method());
     if (tls->context == NULL) return error_new(ERROR_OTHER, "out of memory for TLS");
-    if (is_given(config->certificate_file) != is_given(config->key_file))
+    if (string_is_set(config->certificate_file) != string_is_set(config->key_file))
         return error_new(ERROR_INVALID, "KeyFile and CertFile must both be present[key: %s, cert: %s]",
-                         is_given(config->key_file) ? config->key_file : "",
-                         is_given(config->certificate_file) ? config->certificate_file : "");
-    if (config->role == TLS_SERVER && !is_given(config->certificate_file))
+                         string_is_set(config->key_file) ? config->key_file : "",
+                         string_is_set(config->certificate_file) ? config->certificate_file : "");
+    if (config->role == TLS_SERVER && !string_is_set(config->certificate_file))
         return error_new(ERROR_INVALID, "KeyFile and CertFile are not presented");
     if (names_nobody(config->allowed_names) || names_nobody(config->allowed_hostnames))
         return error_new(ERROR_INVALID, "the list of allowed common names or host names contains only "
@@ -411,11 +403,11 @@ static struct error *set_up(struct tls *tls, const struct tls_config *config)
     set_protocol(tls);
     set_callbacks(tls);
     warn_of_unused_checks(tls, config);
-    if (is_given(config->certificate_file))
+    if (string_is_set(config->certificate_file))
         TRY(tls_identity_open(config->certificate_file, config->key_file, config->forbid_common_name,
                               tls->connections, tls->logger, &tls->identity));
-    if (is_given(config->crl_file)) tls->crl = tls_crl_open(config->crl_file, tls->logger);
-    if (!is_given(config->authorities_file)) return NULL;
+    if (string_is_set(config->crl_file)) tls->crl = tls_crl_open(config->crl_file, tls->logger);
+    if (!string_is_set(config->authorities_file)) return NULL;
     return tls_authorities_open(config->authorities_file, tls->connections, tls->logger, &tls->authorities);
 }
 
@@ -431,7 +423,7 @@ struct error *tls_new(const struct tls_config *config, struct tls **out)
     tls->alpn = config->alpn;
     tls->minimum = config->minimum;
     tls->maximum = config->maximum;
-    tls->server_name = is_given(config->server_name) ? mem_strdup(config->server_name) : NULL;
+    tls->server_name = string_is_set(config->server_name) ? mem_strdup(config->server_name) : NULL;
     tls->message =
         mem_printf("rejected connection on %s endpoint", config->kind == NULL ? "client" : config->kind);
     tls->handshake_timeout =

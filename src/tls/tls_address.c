@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "net/address.h"
 #include "net/dns.h"
@@ -83,17 +84,12 @@ static void find_names_in_dns(const char *numeric, struct lookup_answer *answer)
 
 /* ---- on the loop ---- */
 
-static bool ends_with(const char *text, const char *end)
-{
-    size_t size = strlen(text), end_size = strlen(end);
-    return size >= end_size && strcmp(text + size - end_size, end) == 0;
-}
-
 static bool name_fits(const struct tls_names *names, const char *name)
 {
     for (size_t i = 0; i < names->dns_count; i++) {
         const char *dns = names->dns[i];
-        if (strncmp(dns, "*.", 2) == 0 ? ends_with(name, dns + 1) : strcmp(name, dns) == 0) return true;
+        if (strncmp(dns, "*.", 2) == 0 ? string_ends_with(name, dns + 1) : strcmp(name, dns) == 0)
+            return true;
     }
     return false;
 }

@@ -1,6 +1,5 @@
 #include "tls/tls_ciphers.h"
 
-#include <ctype.h>
 #include <openssl/ssl.h>
 
 /* OpenSSL's security level 1 matches Go's requirements: RSA keys of at least 1024 bits and no SHA-1
@@ -80,9 +79,7 @@ static struct bytes next_name(const char **rest)
     size_t size = strcspn(*rest, ",");
     struct bytes name = bytes_of(*rest, size);
     *rest += size + ((*rest)[size] == ',');
-    while (name.size > 0 && isspace(name.data[0])) name = bytes_of(name.data + 1, name.size - 1);
-    while (name.size > 0 && isspace(name.data[name.size - 1])) name.size--;
-    return name;
+    return bytes_trim(name, WHITE_SPACE);
 }
 
 static struct error *translate(SSL_CTX *context, const char *names, struct buf *list, struct buf *missing)

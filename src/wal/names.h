@@ -34,15 +34,4 @@ static inline bool names_parse_pair(const char *name, const char *suffix, uint64
            strcmp(name + 2 * NAMES_HEX_SIZE + 1, suffix) == 0;
 }
 
-static inline bool names_have_suffix(const char *name, const char *suffix)
-{
-    size_t size = strlen(name), suffix_size = strlen(suffix);
-    return size >= suffix_size && strcmp(name + size - suffix_size, suffix) == 0;
-}
-
-static inline bool names_have_prefix(const char *name, const char *prefix)
-{
-    return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/crc32c.h"
+#include "base/cstring.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
@@ -175,7 +176,7 @@ static struct error *list_snapshots(const struct snap_options *options, const ch
     size_t kept = 0;
     for (size_t i = 0; i < *count; i++) {
         char *name = (*names)[i];
-        if (names_have_suffix(name, suffix))
+        if (string_ends_with(name, suffix))
             (*names)[kept++] = name;
         else
             free(name);

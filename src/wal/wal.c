@@ -1,10 +1,10 @@
 /* Creates the log and appends to it. wal_files.c reads it. */
 #include "wal/wal.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "raft/codec.h"
-#include "wal/names.h"
 #include "wal/wal_files.h"
 #include "wal/wal_record.h"
 #include "wal/wal_spare.h"
@@ -455,7 +455,7 @@ static struct error *remove_segments(struct fs *fs, const char *directory)
     TRY(fs_list(fs, directory, &names, &count));
     struct error *error = NULL;
     for (size_t i = 0; i < count && error == NULL; i++) {
-        if (!names_have_suffix(names[i], ".wal")) continue;
+        if (!string_ends_with(names[i], ".wal")) continue;
         char *path = mem_printf("%s/%s", directory, names[i]);
         error = fs_remove(fs, path);
         free(path);

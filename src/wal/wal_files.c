@@ -2,6 +2,7 @@
 #include "wal/wal_files.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
@@ -59,7 +60,7 @@ struct error *wal_segments_list(struct fs *fs, const struct logger *logger, cons
         if (names_parse_pair(names[i], ".wal", &segment.sequence, &segment.index)) {
             segment.path = mem_printf("%s/%s", directory, names[i]);
             wal_segments_add(segments, segment);
-        } else if (!names_have_suffix(names[i], ".tmp")) {
+        } else if (!string_ends_with(names[i], ".tmp")) {
             log_warn(logger, "ignored file in WAL directory", LOG_STRING("path", names[i]));
         }
     }

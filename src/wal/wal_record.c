@@ -47,7 +47,7 @@ static size_t count_blanks(struct bytes bytes, uint64_t offset)
 {
     size_t count = 0;
     for (size_t at = 0; at < bytes.size;) {
-        struct bytes piece = first_piece(bytes_of(bytes.data + at, bytes.size - at), offset + at);
+        struct bytes piece = first_piece(bytes_skip(bytes, at), offset + at);
         count += is_zero(piece);
         at += piece.size;
     }

@@ -25,7 +25,7 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
     size_t begin = offset + WAL_FRAME_HEADER;
     if (begin >= segment.size) return false;
 
-    struct wire_reader reader = wire_reader_of(bytes_of(segment.data + begin, segment.size - begin));
+    struct wire_reader reader = wire_reader_of(bytes_skip(segment, begin));
     struct wire_field type, crc, data = {0};
     if (!take_field(&reader, 1, WIRE_VARINT, &type) || !take_field(&reader, 2, WIRE_VARINT, &crc))
         return false;

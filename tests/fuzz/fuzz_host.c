@@ -1,5 +1,6 @@
 /* Arbitrary bytes as a unit, an environment file, a manifest, a file of settings and a log, all on one host.
  * Whatever is found there, no text is missing, and folding a log loses no line. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/member_log.h"
 #include "tools/host/run_end.h"
@@ -70,7 +71,7 @@ static void check_host(struct bytes text)
     for (size_t i = 0; i < host.count; i++) {
         const struct host_member *member = &host.members[i];
         const char *data = member->settings[HOST_DATA_DIR];
-        FUZZ_CHECK(member->settings[HOST_NAME][0] != 0 && (data[0] == 0 || host_starts_with(data, root)));
+        FUZZ_CHECK(member->settings[HOST_NAME][0] != 0 && (data[0] == 0 || string_starts_with(data, root)));
         struct host_url url = host_url_parse(arena, member->settings[HOST_LISTEN_URLS]);
         FUZZ_CHECK(strstr(host_url_text(arena, &url), "://") != NULL);
     }

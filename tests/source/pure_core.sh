@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 core="src/raft src/mvcc src/watch src/accounting src/lease src/auth src/cluster src/node"
-forbidden='uv\.h|nghttp2|llhttp|openssl/|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
+forbidden='uv\.h|nghttp2|llhttp|openssl/|base/clock\.h|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
 status=0
 for folder in $core; do
     [ -d "$folder" ] || { echo "pure_core: there is no folder $folder" >&2 && exit 1; }

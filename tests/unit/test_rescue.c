@@ -17,13 +17,13 @@
 #include "api/message.h"
 #include "backend/backend.h"
 #include "base/array.h"
+#include "base/cstring.h"
 #include "bolt/bolt.h"
 #include "bolt/page.h"
 #include "member/restore.h"
 #include "rescue/repair.h"
 #include "rescue/rescue.h"
 #include "sim/sim_member.h"
-#include "wal/names.h"
 #include "wal/wal_record.h"
 
 #include <errno.h>
@@ -499,7 +499,7 @@ static struct file *choose_file(struct draw *draw)
     if (kind < 5) return files_find(&draw->files, DATABASE);
     for (;;) {
         struct file *file = &draw->files.items[rng_below(&draw->rng, draw->files.count)];
-        if (names_have_suffix(file->path, kind < 9 ? ".wal" : ".snap")) return file;
+        if (string_ends_with(file->path, kind < 9 ? ".wal" : ".snap")) return file;
     }
 }
 
@@ -538,7 +538,7 @@ static void damage_once(struct draw *draw)
     } else {
         overwrite(draw, file, damage, offset);
     }
-    bool is_log = names_have_suffix(file->path, ".wal");
+    bool is_log = string_ends_with(file->path, ".wal");
     draw->is_database_touched |= strcmp(file->path, DATABASE) == 0;
     draw->is_log_touched |= strcmp(file->path, DATABASE) != 0;
     draw->may_hide_end |= is_log && damage != FLIPPED_BIT && damage != NOISE && damage != CUT_FILE;
@@ -596,7 +596,7 @@ static bool is_held(const struct draw *draw, const struct value *value)
     for (size_t i = 0; i < draw->past->files.count; i++) {
         const struct file *file = &draw->past->files.items[i];
         bool is_database = strcmp(file->path, DATABASE) == 0;
-        if (!is_database && !names_have_suffix(file->path, ".wal")) continue;
+        if (!is_database && !string_ends_with(file->path, ".wal")) continue;
         for (size_t at = 0, size; (size = unit_at(file, at)) > 0 && at + size <= file->content.size;
              at += size)
             if ((!is_database || load64(file->content.data + at) == at / PAGE) &&
@@ -705,7 +705,7 @@ static struct rescue_options options_for(struct draw *draw, bool is_trial)
 static bool forbid_changes(void *context, enum fs_sim_operation operation, const char *path)
 {
     (void)context, (void)operation;
-    if (names_have_prefix(path, DIRECTORY "/") || strcmp(path, "/backup.db") == 0)
+    if (string_starts_with(path, DIRECTORY "/") || strcmp(path, "/backup.db") == 0)
         fail("%s is changed", path);
     return true;
 }

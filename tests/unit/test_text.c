@@ -625,9 +625,35 @@ static void lines_take_the_words_that_fit(void **state)
     }
 }
 
+static void splitting_keeps_empty_items_and_trimming_keeps_zeros(void **state)
+{
+    (void)state;
+    struct bytes rest = BYTES_LITERAL("a,,b");
+    assert_int_equal(bytes_count(rest, ','), 2);
+    assert_true(bytes_equal(bytes_split(&rest, ','), BYTES_LITERAL("a")));
+    assert_int_equal(bytes_split(&rest, ',').size, 0);
+    assert_true(bytes_equal(bytes_split(&rest, ','), BYTES_LITERAL("b")));
+    assert_int_equal(rest.size, 0);
+
+    assert_true(bytes_equal(bytes_trim(BYTES_LITERAL(" \t\0x\0\r\n"), WHITE_SPACE), BYTES_LITERAL("\0x\0")));
+    assert_int_equal(bytes_trim(BYTES_EMPTY, WHITE_SPACE).size, 0);
+}
+
+static void hexadecimal_numbers_have_1_to_16_digits(void **state)
+{
+    (void)state;
+    uint64_t value;
+    assert_true(text_parse_hex(BYTES_LITERAL("ffffffffFFFFFFFF"), &value) && value == UINT64_MAX);
+    assert_false(text_parse_hex(BYTES_LITERAL("00000000000000001"), &value));
+    assert_false(text_parse_hex(BYTES_LITERAL("1g"), &value));
+    assert_false(text_parse_hex(BYTES_EMPTY, &value));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(splitting_keeps_empty_items_and_trimming_keeps_zeros),
+        cmocka_unit_test(hexadecimal_numbers_have_1_to_16_digits),
         cmocka_unit_test(json_gets_commas_between_values_only),
         cmocka_unit_test(json_escapes_names_and_values),
         cmocka_unit_test(times_are_formatted_in_every_style),

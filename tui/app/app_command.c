@@ -28,7 +28,7 @@ static void clear_page(struct app *app)
 
 static const char *copy_or_null(struct arena *arena, const char *text)
 {
-    return text == NULL ? NULL : arena_string(arena, bytes_from_string(text));
+    return text == NULL ? NULL : arena_strdup(arena, text);
 }
 
 static void start(struct app *app, const struct app_job *job, bool has_page,

@@ -32,7 +32,7 @@ static struct bytes before_cursor(const struct app *app, struct bytes *partial)
     struct bytes before = bytes_of(app->prompt.text.data, app->prompt.cursor);
     size_t start = before.size;
     while (start > 0 && before.data[start - 1] != ' ') start--;
-    *partial = start == before.size ? BYTES_EMPTY : bytes_of(before.data + start, before.size - start);
+    *partial = start == before.size ? BYTES_EMPTY : bytes_skip(before, start);
     return before;
 }
 
@@ -132,7 +132,7 @@ static void offer_flags(struct app *app, struct candidates *candidates, struct a
         struct bytes start = bytes_from_string(arena_printf(arena, "--%s=", flag->name)),
                      typed = candidates->partial;
         if (bytes_starts_with(typed, start)) {
-            candidates->partial = bytes_of(typed.data + start.size, typed.size - start.size);
+            candidates->partial = bytes_skip(typed, start.size);
             offer_value(app, candidates, arena, flag);
             return;
         }

@@ -12,7 +12,7 @@ static void drop_last_blanks(struct buf *text)
 static void clean_lines(struct bytes text, struct buf *out)
 {
     for (size_t at = 0; at < text.size; at++) {
-        struct bytes rest = bytes_of(text.data + at, text.size - at);
+        struct bytes rest = bytes_skip(text, at);
         bool is_no_break = bytes_starts_with(rest, BYTES_LITERAL("\xc2\xa0"));
         uint8_t byte = rest.data[0];
         if (byte == '\t' || is_no_break) byte = ' ';

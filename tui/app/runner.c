@@ -314,7 +314,7 @@ void runner_start(struct runner *runner, const struct repl_line *line)
     const char **texts[] = {&runner->line.text, &runner->line.title, &runner->line.route,
                             &runner->line.refusal};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        if (*texts[i] != NULL) *texts[i] = arena_string(runner->arena, bytes_from_string(*texts[i]));
+        if (*texts[i] != NULL) *texts[i] = arena_strdup(runner->arena, *texts[i]);
 
     runner->stopping = runner->ended = false;
     repl_forget_interrupt();
@@ -446,9 +446,7 @@ const char *runner_quote(const struct words *words, struct arena *arena)
 {
     struct buf text = {0};
     script_write_item(&text, LINE_THEN, words);
-    const char *line = arena_string(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return line;
+    return arena_take_text(arena, &text);
 }
 
 static bool read_start_time(const struct flag_set *flags, struct stream *stream, struct buf *reason)

@@ -47,12 +47,7 @@ void settings_set(struct settings *settings, const char *name, const char *value
 
 static struct bytes trim(struct bytes text)
 {
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = bytes_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && strchr(" \t\r", text.data[text.size - 1]) != NULL &&
-           text.data[text.size - 1] != 0)
-        text.size--;
-    return text;
+    return bytes_trim_end(bytes_trim_start(text, " \t"), " \t\r");
 }
 
 void settings_complain(struct settings *settings, const char *format, ...)
@@ -99,13 +94,7 @@ static void read_line(struct settings *settings, struct bytes line)
 
 void settings_read(struct settings *settings, struct bytes text)
 {
-    while (text.size > 0) {
-        const uint8_t *end = bytes_find_byte(text, '\n');
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
-        read_line(settings, bytes_of(text.data, size));
-        if (end != NULL) size++;
-        text = bytes_of(text.data + size, text.size - size);
-    }
+    while (text.size > 0) read_line(settings, bytes_split(&text, '\n'));
 }
 
 static char *find_place(void)

@@ -130,11 +130,8 @@ void page_graph(struct page *page, const char *label, const struct ring *ring, d
 void page_lines(struct page *page, int indent, struct bytes text)
 {
     while (text.size > 0) {
-        const uint8_t *end = bytes_find_byte(text, '\n');
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
-        page_note(page, STYLE_NORMAL, "%*s%.*s", indent, "", (int)size, text.data);
-        if (end != NULL) size++;
-        text = bytes_of(text.data + size, text.size - size);
+        struct bytes line = bytes_split(&text, '\n');
+        page_note(page, STYLE_NORMAL, "%*s%.*s", indent, "", (int)line.size, line.data);
     }
 }
 

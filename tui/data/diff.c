@@ -1,7 +1,5 @@
 #include "tui/data/diff.h"
 
-#include "base/common_prefix.h"
-
 #include <ctype.h>
 #include <string.h>
 
@@ -19,7 +17,7 @@ static bool is_inside_word(struct bytes text, size_t at)
 
 struct diff_ends diff_common_ends(struct bytes before, struct bytes after)
 {
-    struct diff_ends ends = {.head = common_prefix_size(before, after)};
+    struct diff_ends ends = {.head = bytes_common_prefix(before, after)};
     size_t least = before.size < after.size ? before.size : after.size;
     while (ends.head > 0 && (is_inside_word(before, ends.head) || is_inside_word(after, ends.head)))
         ends.head--;
@@ -33,11 +31,6 @@ struct diff_ends diff_common_ends(struct bytes before, struct bytes after)
 }
 
 enum { WORDWISE_MAX = 4096 }; /* in bytes; longer texts are only compared from both ends */
-
-static struct bytes rest_of(struct bytes text, size_t from)
-{
-    return bytes_of(text.data + from, text.size - from);
-}
 
 /* The size of the word at the start. A character outside a word counts as a word of its own. */
 static size_t word_size(struct bytes text)
@@ -54,8 +47,8 @@ static bool are_built_alike(struct bytes before, struct bytes after)
     while (before.size > 0 && after.size > 0) {
         bool are_words = is_word(before.data[0]) && is_word(after.data[0]);
         if (!are_words && before.data[0] != after.data[0]) return false;
-        before = rest_of(before, word_size(before));
-        after = rest_of(after, word_size(after));
+        before = bytes_skip(before, word_size(before));
+        after = bytes_skip(after, word_size(after));
     }
     return before.size == after.size;
 }
@@ -68,11 +61,11 @@ struct diff_change diff_next(struct bytes *before, struct bytes *after)
         size_t word = 0;
         do {
             same += word;
-            word = word_size(rest_of(old, same));
-        } while (word > 0 && word == word_size(rest_of(new, same)) &&
+            word = word_size(bytes_skip(old, same));
+        } while (word > 0 && word == word_size(bytes_skip(new, same)) &&
                  memcmp(old.data + same, new.data + same, word) == 0);
         old_size = word;
-        new_size = word_size(rest_of(new, same));
+        new_size = word_size(bytes_skip(new, same));
     } else {
         struct diff_ends ends = diff_common_ends(old, new);
         same = ends.head;
@@ -80,8 +73,8 @@ struct diff_change diff_next(struct bytes *before, struct bytes *after)
         new_size = new.size - ends.head - ends.tail;
     }
 
-    *before = rest_of(old, same + old_size);
-    *after = rest_of(new, same + new_size);
+    *before = bytes_skip(old, same + old_size);
+    *after = bytes_skip(new, same + new_size);
     return (struct diff_change){bytes_of(new.data, same), bytes_of(old.data + same, old_size),
                                 bytes_of(new.data + same, new_size)};
 }

@@ -545,7 +545,7 @@ static size_t child_size(const struct keyspace *keyspace, const struct key_node 
     size_t from =
         searches && bytes_find(bytes_from_string(keyspace->filter), key_node_path(directory)) != NULL ? 0
                                                                                                       : start;
-    if (searches && !filter_passes(keyspace->matcher, bytes_of(key.data + from, key.size - from))) return 0;
+    if (searches && !filter_passes(keyspace->matcher, bytes_skip(key, from))) return 0;
     for (size_t end = start + 2; end <= key.size; end++) {
         *is_directory =
             key.data[end - 1] == '/' &&

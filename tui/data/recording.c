@@ -67,9 +67,7 @@ static struct bytes next_line(struct bytes *text)
 {
     const uint8_t *end = bytes_find_byte(*text, '\n');
     size_t size = end == NULL ? text->size : (size_t)(end - text->data) + 1;
-    struct bytes line = bytes_of(text->data, size);
-    *text = bytes_of(text->data + size, text->size - size);
-    return line;
+    return bytes_take(text, size);
 }
 
 /* ---- Writing ---- */

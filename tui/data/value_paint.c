@@ -1,6 +1,5 @@
 #include "tui/data/value_paint.h"
 
-#include "base/common_prefix.h"
 #include "base/text.h"
 #include "shell/present/difference.h"
 #include "tui/data/diff.h"
@@ -46,7 +45,7 @@ static void paint_changed_line(struct coloured *out, const struct difference_lin
     enum colour colour = line->sign == '+' ? COLOUR_GOOD : COLOUR_BAD;
     coloured_printf(out, colour, "%c ", line->sign);
 
-    size_t at = partner != NULL ? common_prefix_size(text, partner->text) : 0, trailing = text.size;
+    size_t at = partner != NULL ? bytes_common_prefix(text, partner->text) : 0, trailing = text.size;
     at = is_brief && at > HEAD_SHOWN && (int)at + HEAD_SHOWN > look->columns ? at - HEAD_SHOWN : 0;
     while (at > 0 && (text.data[at] & 0xc0) == 0x80) at--;
     if (at > 0) coloured_printf(out, COLOUR_DIM, "%s", look->glyphs->ellipsis);
@@ -103,13 +102,6 @@ static void paint_lines(struct coloured *out, struct bytes before, struct bytes 
     free(difference.lines);
 }
 
-static size_t count_lines(const struct buf *text)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < text->size; i++) count += text->data[i] == '\n';
-    return count;
-}
-
 static bool is_stored_text(const struct value *value)
 {
     return value_is_as_stored(value) && value_form(value) != VALUE_BINARY && value_form(value) != VALUE_EMPTY;
@@ -145,7 +137,7 @@ static void paint_difference(struct coloured *out, struct bytes key, const struc
         difference_values(&out->text, key, stored[0], stored[1], &look->options, look->glyphs->arrow);
         coloured_add(out, COLOUR_DANGER, BYTES_EMPTY);
     }
-    if (count_lines(&texts[0]) + count_lines(&texts[1]) >= DIFF_LINES_MAX)
+    if (bytes_count(buf_bytes(&texts[0]), '\n') + bytes_count(buf_bytes(&texts[1]), '\n') >= DIFF_LINES_MAX)
         coloured_printf(out, COLOUR_DIM, "(too many lines to compare)\n");
     else if (!bytes_equal(buf_bytes(&texts[0]), buf_bytes(&texts[1])))
         paint_lines(out, buf_bytes(&texts[0]), buf_bytes(&texts[1]), context, look);

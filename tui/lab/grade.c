@@ -41,8 +41,7 @@ static struct error *read_text(const char *path, struct buf *text)
                   (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
                    bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
                    history_start_in(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
-    bool is_text = error == NULL;
-    error_free(error);
+    bool is_text = call_succeeds(error);
     if (is_run) return NULL;
     if (is_text && text->size == 0) return lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
     return lab_error(ERROR_INVALID, is_text && is_lesson(lines) ? SAY_GRADE_IS_LESSON : SAY_GRADE_NO_RUN);

@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/crc32c.h"
+#include "base/cstring.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -359,7 +360,7 @@ static bool needs_space(struct bytes before, struct bytes after)
     if (before.size == 0 || after.size == 0) return false;
     size_t at = before.size - 1;
     while (at > 0 && (before.data[at] & 0xC0) == 0x80) at--;
-    text_utf8_decode(bytes_of(before.data + at, before.size - at), &last);
+    text_utf8_decode(bytes_skip(before, at), &last);
     text_utf8_decode(after, &next);
     return last < 0x80 || (last < FIRST_CHINESE && next < FIRST_CHINESE);
 }
@@ -471,7 +472,7 @@ static bool looks_like_item(struct bytes line)
                                                                                            "）", NULL};
     size_t digits = 0;
     while (digits < line.size && isdigit(line.data[digits])) digits++;
-    struct bytes rest = bytes_of(line.data + digits, line.size - digits);
+    struct bytes rest = bytes_skip(line, digits);
     for (const char *const *mark = digits == 0 ? bullets : after_number; *mark != NULL; mark++)
         if (bytes_starts_with(rest, bytes_from_string(*mark))) return true;
     return false;
@@ -481,10 +482,8 @@ static bool looks_like_item(struct bytes line)
 static bool ends_sentence(struct bytes text)
 {
     static const char *const marks[] = {".", ":", "?", "!", "。", "：", "？", "！", NULL};
-    for (const char *const *mark = marks; *mark != NULL; mark++) {
-        size_t size = strlen(*mark);
-        if (text.size >= size && memcmp(text.data + text.size - size, *mark, size) == 0) return true;
-    }
+    for (const char *const *mark = marks; *mark != NULL; mark++)
+        if (bytes_ends_with(text, bytes_from_string(*mark))) return true;
     return false;
 }
 
@@ -672,8 +671,8 @@ static struct error *parse(const char *text, const char *path, enum lab_behaviou
     lesson->arena = arena_new();
     lesson->name = "";
     lesson->edition = edition;
-    lesson->text = arena_string(lesson->arena, bytes_from_string(text));
-    lesson->path = arena_string(lesson->arena, bytes_from_string(path));
+    lesson->text = arena_strdup(lesson->arena, text);
+    lesson->path = arena_strdup(lesson->arena, path);
 
     for (next_line(&reader); reader.text.size > 0 && error == NULL;) {
         unsigned line = reader.line;
@@ -700,7 +699,7 @@ struct error *lesson_edition(const struct lesson *lesson, enum lab_behaviour edi
 {
     TRY(parse(lesson->text, lesson->path, edition, made));
 
-    (*made)->name = arena_string((*made)->arena, bytes_from_string(lesson->name));
+    (*made)->name = arena_strdup((*made)->arena, lesson->name);
     (*made)->is_installed = lesson->is_installed;
     (*made)->number = lesson->number;
     (*made)->has_next = lesson->has_next;
@@ -817,9 +816,7 @@ static struct error *open_file(const char *path, struct lesson **lesson)
     if (error == NULL && history_start_in(buf_string(&text)) != NULL)
         error = lab_error(ERROR_INVALID, SAY_IS_A_RUN, path);
     if (error == NULL) error = parse(buf_string(&text), path, LAB_PAPER, lesson);
-    if (error == NULL)
-        (*lesson)->name = arena_string((*lesson)->arena,
-                                       name_of(strchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path));
+    if (error == NULL) (*lesson)->name = arena_string((*lesson)->arena, name_of(path_base_name(path)));
     buf_deinit(&text);
     return error;
 }

@@ -1,13 +1,11 @@
 #include "tui/screen/candidates.h"
 
-#include "base/common_prefix.h"
-
 void candidates_offer(struct candidates *candidates, const char *text)
 {
     struct bytes word = bytes_from_string(text);
     if (!bytes_starts_with(word, candidates->partial)) return;
     if (candidates->count++ == 0) buf_append_bytes(&candidates->common, word);
-    candidates->common.size = common_prefix_size(buf_bytes(&candidates->common), word);
+    candidates->common.size = bytes_common_prefix(buf_bytes(&candidates->common), word);
     buf_printf(candidates->choices, "%s%s", candidates->count > 1 ? "  " : "", text);
 }
 

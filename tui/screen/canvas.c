@@ -143,7 +143,7 @@ int canvas_text_width(const struct canvas *canvas, struct bytes text)
         struct character character = character_at(canvas->glyphs, text);
         width += character.width;
         if (width > CANVAS_SIZE_MAX) return CANVAS_SIZE_MAX + 1;
-        text = bytes_of(text.data + character.size, text.size - character.size);
+        text = bytes_skip(text, character.size);
     }
     return width;
 }
@@ -164,7 +164,7 @@ static int put_fitting(struct canvas *canvas, int x, int y, int columns, enum st
         else
             set_cell(canvas, x + at, y, character, style);
         at += character.width;
-        text = bytes_of(text.data + character.size, text.size - character.size);
+        text = bytes_skip(text, character.size);
     }
     return at;
 }
@@ -185,7 +185,7 @@ size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int c
 {
     size_t at = 0;
     while (at < text.size) {
-        struct character character = character_at(glyphs, bytes_of(text.data + at, text.size - at));
+        struct character character = character_at(glyphs, bytes_skip(text, at));
         columns -= character.width;
         if (columns < 0 && at > 0) break;
         at += character.size;
@@ -243,7 +243,7 @@ void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style 
     size_t most = (size_t)columns * CANVAS_CELL_CHARACTERS;
     if (left.size > most) left = bytes_of(left.data + left.size - most, most);
     while (left.size > 0 && canvas_text_width(canvas, left) > columns - taken) do
-            left = bytes_of(left.data + 1, left.size - 1);
+            left = bytes_skip(left, 1);
         while (left.size > 0 && (left.data[0] & 0xc0) == 0x80);
     canvas_put(canvas, x + taken, y, columns - taken, style, left);
 }
@@ -304,22 +304,10 @@ void canvas_copy(struct canvas *to, const struct canvas *from)
 
 /* ---- As text ---- */
 
-static void append_utf8(struct buf *out, uint32_t code)
-{
-    if (code < 0x80) {
-        buf_append_byte(out, (uint8_t)code);
-        return;
-    }
-    unsigned extra = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
-    buf_append_byte(out, (uint8_t)(lead[extra] | code >> (6 * extra)));
-    while (extra-- > 0) buf_append_byte(out, (uint8_t)(0x80 | (code >> (6 * extra) & 0x3f)));
-}
-
 void canvas_cell_text(const struct canvas_cell *cell, struct buf *out)
 {
     for (size_t i = 0; cell->width > 0 && i < CANVAS_CELL_CHARACTERS && cell->characters[i] != 0; i++)
-        append_utf8(out, cell->characters[i]);
+        text_utf8_encode(out, cell->characters[i]);
 }
 
 void canvas_row_text(const struct canvas *canvas, int y, struct buf *out)

@@ -213,7 +213,7 @@ static size_t row_size(const struct canvas *canvas, struct bytes text)
 
 int prompt_draw_above(struct canvas *canvas, int y, enum style style, struct bytes text)
 {
-    for (size_t at = 0; at < text.size; y--) at += row_size(canvas, bytes_of(text.data + at, text.size - at));
+    for (size_t at = 0; at < text.size; y--) at += row_size(canvas, bytes_skip(text, at));
     int first = y;
     for (; text.size > 0; y++) {
         size_t size = row_size(canvas, text);
@@ -221,7 +221,7 @@ int prompt_draw_above(struct canvas *canvas, int y, enum style style, struct byt
             canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
             canvas_put(canvas, 0, y, canvas->width, style, bytes_of(text.data, size));
         }
-        text = bytes_of(text.data + size, text.size - size);
+        text = bytes_skip(text, size);
     }
     return first;
 }
@@ -271,7 +271,7 @@ int prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
     struct bytes ahead = bytes_of(prompt->text.data + from, prompt->cursor - from);
     canvas_put(canvas, x, y, room + 1,
                prompt->is_suggested && !prompt->is_path ? STYLE_SELECTED : STYLE_NORMAL,
-               bytes_of(prompt->text.data + from, prompt->text.size - from));
+               bytes_skip(buf_bytes(&prompt->text), from));
     canvas->cursor_x = x + canvas_text_width(canvas, ahead);
     return first;
 }

@@ -12,18 +12,14 @@ struct bytes field_bytes(struct arena *arena, const char *answer)
 {
     struct buf text = {0};
     value_parse_line(bytes_from_string(answer), &text);
-    struct bytes copy = arena_copy(arena, buf_bytes(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_bytes(arena, &text);
 }
 
 const char *field_quoted(struct arena *arena, struct bytes text)
 {
     struct buf out = {0};
     text_go_quote(&out, text);
-    const char *copy = arena_string(arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return copy;
+    return arena_take_text(arena, &out);
 }
 
 const char *field_word(struct arena *arena, const char *name)

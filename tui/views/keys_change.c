@@ -146,16 +146,11 @@ static void edit(struct keys_view *keys, struct app *app, const char *typed)
     arena_free(arena);
 }
 
-static bool contains(struct bytes text, char byte)
-{
-    return bytes_find_byte(text, byte) != NULL;
-}
-
 /* Refuses a value with a zero byte, because the value is passed as an option of the command. */
 static const char *check_value(struct bytes answer)
 {
     struct buf value = {0};
-    bool has_zero = value_parse_line(answer, &value) && contains(buf_bytes(&value), 0);
+    bool has_zero = value_parse_line(answer, &value) && bytes_contains_byte(buf_bytes(&value), 0);
     buf_deinit(&value);
     return has_zero ? "a NUL byte needs :put or an editor" : field_check_bytes(answer);
 }
@@ -191,7 +186,8 @@ void keys_edit(struct view *view, struct app *app)
     }
 
     /* A user without $EDITOR may not know vi, so a value of one line is edited in a prompt. */
-    if (app_has_editor(app) || value.size > LINE_MOST || contains(value, '\n') || contains(value, 0))
+    if (app_has_editor(app) || value.size > LINE_MOST || bytes_contains_byte(value, '\n') ||
+        bytes_contains_byte(value, 0))
         edit(keys, app, NULL);
     else
         app_prompt(app,

@@ -260,12 +260,6 @@ static int64_t left_now(const struct lease *lease, const struct model *model)
     return lease->left - (passed > 0 ? passed : 0);
 }
 
-static struct bytes first_line(struct bytes text)
-{
-    const uint8_t *end = bytes_find_byte(text, '\n');
-    return end == NULL ? text : bytes_of(text.data, (size_t)(end - text.data));
-}
-
 static void write_lease(const struct leases *leases, struct page *page, const struct model *model, int64_t id)
 {
     int y = page_row(page, NULL);
@@ -285,7 +279,8 @@ static void write_lease(const struct leases *leases, struct page *page, const st
         canvas_right(page->canvas, 29, y, 8, STYLE_DIM, units_age(lease->granted * SECOND).text);
         snprintf(text, sizeof(text), "%zu", lease->key_count);
         canvas_right(page->canvas, 38, y, 6, STYLE_NORMAL, text);
-        canvas_middle(page->canvas, 45, y, page->width - 46, STYLE_DIM, first_line(buf_bytes(&lease->keys)));
+        canvas_middle(page->canvas, 45, y, page->width - 46, STYLE_DIM,
+                      bytes_before(buf_bytes(&lease->keys), '\n'));
     }
 }
 
@@ -314,7 +309,7 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
     } else if (lease != NULL && lease->answered) {
         const double numbers[] = {NAN, (double)lease->left, (double)lease->granted, (double)lease->key_count,
                                   NAN};
-        struct bytes first = first_line(buf_bytes(&lease->keys));
+        struct bytes first = bytes_before(buf_bytes(&lease->keys), '\n');
         value.number = numbers[column];
         if (column == 4)
             snprintf(value.text, sizeof(value.text), "%.*s", (int)first.size, (const char *)first.data);

@@ -1,5 +1,6 @@
 #include "tui/views/member_table.h"
 
+#include "base/cstring.h"
 #include "tools/triage/units.h"
 #include "tui/screen/bar.h"
 #include "tui/views/panels.h"
@@ -204,12 +205,6 @@ static void mark_problem(const struct model_member *member, size_t column, struc
     }
 }
 
-static const char *without_scheme(const char *url)
-{
-    const char *scheme = strstr(url, "://");
-    return scheme == NULL ? url : scheme + 3;
-}
-
 /* The text and style of one cell. The bar in the column USE is drawn separately. */
 static struct cell cell_of(const struct source *from, size_t column)
 {
@@ -222,10 +217,10 @@ static struct cell cell_of(const struct source *from, size_t column)
         if (member->name[0] != 0 || member->has_id) SET_TEXT(&cell, "%s", model_member_label(member).text);
         break;
     case COLUMN_ENDPOINT:
-        SET_TEXT(&cell, "%s", without_scheme(member->endpoint));
+        SET_TEXT(&cell, "%s", url_without_scheme(member->endpoint));
         break;
     case COLUMN_PEER:
-        if (member->peer_url[0] != 0) SET_TEXT(&cell, "%s", without_scheme(member->peer_url));
+        if (member->peer_url[0] != 0) SET_TEXT(&cell, "%s", url_without_scheme(member->peer_url));
         break;
     case COLUMN_ROLE:
         cell_role(from, &cell);

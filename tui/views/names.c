@@ -1,6 +1,5 @@
 #include "tui/views/names.h"
 
-#include "base/common_prefix.h"
 #include "shell/present/value_text.h"
 
 #include <assert.h>
@@ -89,7 +88,7 @@ static size_t hidden_difference(const struct names *names, struct bytes name, co
 {
     for (size_t i = 0; i < names->count; i++) {
         struct bytes other = name_at(names, i);
-        size_t at = common_prefix_size(name, other);
+        size_t at = bytes_common_prefix(name, other);
 
         /* Two names can already be told apart if their visible endings differ. */
         size_t tail = name.size - parts->items[parts->count - 1].start;

@@ -70,7 +70,7 @@ static struct unit_text growth_text(const struct usage *usage)
 
 static struct bytes name_in(const struct size_row *directory, const struct size_row *row)
 {
-    return bytes_of(row->path.data + directory->path.size, row->path.size - directory->path.size);
+    return bytes_skip(row->path, directory->path.size);
 }
 
 static void draw_name(struct canvas *canvas, int x, int y, int width, const struct size_row *directory,

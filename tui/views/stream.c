@@ -168,8 +168,8 @@ static struct bytes end_of(const struct canvas *canvas, struct bytes text, int r
 {
     size_t most = (size_t)room * CANVAS_CELL_CHARACTERS;
     if (text.size > most) text = bytes_of(text.data + text.size - most, most);
-    while (canvas_text_width(canvas, text) > room) text = bytes_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && (text.data[0] & 0xc0) == 0x80) text = bytes_of(text.data + 1, text.size - 1);
+    while (canvas_text_width(canvas, text) > room) text = bytes_skip(text, 1);
+    while (text.size > 0 && (text.data[0] & 0xc0) == 0x80) text = bytes_skip(text, 1);
     return text;
 }
 

@@ -78,7 +78,7 @@ static void write_host(struct page *page, const struct model *model)
         canvas_put(page->canvas, x, y, room, style, bytes_of(line.data, path));
         if (room > (int)path)
             canvas_middle(page->canvas, x + (int)path, y, room - (int)path, style,
-                          bytes_of(line.data + path, line.size - path));
+                          bytes_skip(buf_bytes(&line), path));
     }
     buf_deinit(&line);
 }

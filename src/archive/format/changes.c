@@ -68,7 +68,7 @@ void changes_end_entry(struct buf *entries, const struct changes_entry *entry)
 static struct bytes after(struct bytes bytes, size_t size)
 {
     assert(size <= bytes.size);
-    return bytes_of(bytes.data + size, bytes.size - size);
+    return bytes_skip(bytes, size);
 }
 
 static bool take_bytes(struct wire_reader *reader, struct bytes *bytes)

@@ -1,5 +1,6 @@
 #include "archive/format/series.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/memory.h"
@@ -75,18 +76,14 @@ static bool take_position(const char **at, struct changes_position *position)
     return take_signed(at, &position->revision) && take_number(at, 10, UINT64_MAX, &position->index);
 }
 
-static bool has_suffix(const char *name, const char *suffix)
-{
-    return strlen(name) >= strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
-}
-
 /* Parses the name of a base or a change file. Names in format 1 have no steady time, so the wall time stands in. */
 static bool parse_file(const char *at, struct series_file *file)
 {
     *file = (struct series_file){.end = SERIES_NO_LIMIT, .end_steady = INT64_MAX};
     if (!take_position(&at, &file->position) || !take_signed(&at, &file->time)) return false;
     file->steady = file->time;
-    if (has_suffix(at, BASE)) return (*at == '.' || take_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
+    if (string_ends_with(at, BASE))
+        return (*at == '.' || take_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
     if (!take_number(&at, 16, UINT64_MAX, &file->writer)) return false;
     file->kind = strcmp(at, OPEN) == 0 ? SERIES_OPEN : SERIES_FINISHED;
     return file->kind == SERIES_OPEN || (take_position(&at, &file->end) &&

@@ -4,6 +4,7 @@
 #include "archive/format/series_replay.h"
 #include "archive/restore/restore_plan.h"
 #include "base/error_combine.h"
+#include "base/number.h"
 #include "lease/lessor.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
@@ -380,11 +381,6 @@ static struct error *run(const struct archive_restore *restore, struct inventory
     }
 }
 
-static int64_t larger(int64_t one, int64_t other)
-{
-    return one > other ? one : other;
-}
-
 static struct error *read_compacted(const struct backend_reader *reader, void *compacted)
 {
     return rows_read_mark(reader, &(struct changes_mark){0}, compacted);
@@ -396,17 +392,17 @@ static struct archive_extent extent_of(const struct inventory *inventory)
     const struct archive_series *highest = NULL;
     for (size_t i = 0; i < inventory->count; i++) {
         if (inventory->ends[i].position.revision > extent.revision) highest = &inventory->series[i];
-        extent.revision = larger(extent.revision, inventory->ends[i].position.revision);
-        extent.time = larger(extent.time, inventory->ends[i].time);
+        extent.revision = max_int64(extent.revision, inventory->ends[i].position.revision);
+        extent.time = max_int64(extent.time, inventory->ends[i].time);
     }
     if (highest != NULL && highest->base_count > 0) extent.origin = 0;
     if (extent.origin == 0 && highest->bases[0].path != NULL)
         error_free(rows_read_file(inventory->fs, highest->bases[0].path, read_compacted, &extent.origin));
 
     for (size_t i = 0; i < inventory->backup_count; i++)
-        extent.revision = larger(extent.revision, inventory->backups[i].position.revision);
+        extent.revision = max_int64(extent.revision, inventory->backups[i].position.revision);
     for (size_t i = 0; i < inventory->named_count; i++)
-        extent.revision = larger(extent.revision, inventory->named[i].revision);
+        extent.revision = max_int64(extent.revision, inventory->named[i].revision);
     return extent;
 }
 
@@ -429,7 +425,7 @@ struct error *archive_restore(const struct archive_restore *restore, struct aren
     struct error *error = inventory_read(&restore->place, arena, &inventory);
     if (error == NULL) error = run(restore, &inventory, restored);
     if (error == NULL) restored->extent = extent_of(&inventory);
-    restored->extent.revision = larger(restored->extent.revision, restored->revision);
+    restored->extent.revision = max_int64(restored->extent.revision, restored->revision);
     if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));
     return error;
 }

@@ -32,10 +32,8 @@ static bool goes_on(void *context, enum archive_step step, uint64_t done, uint64
 {
     const struct trial_restore *trial = context;
     (void)step, (void)done, (void)total;
-    struct error *error = space_require(trial->config.fs, trial->config.series, 0, trial->config.reserve);
-    bool has_room = error == NULL;
-    error_free(error);
-    return has_room && atomic_load(&trial->state) == RUNNING;
+    return call_succeeds(space_require(trial->config.fs, trial->config.series, 0, trial->config.reserve)) &&
+           atomic_load(&trial->state) == RUNNING;
 }
 
 static struct error *only_read(struct trial_restore *trial, const struct archive_place *place,

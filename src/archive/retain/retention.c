@@ -325,10 +325,7 @@ static bool has_sound_base(const struct survey *survey)
 {
     assert(survey->own.base_count > 0);
     const char *path = survey->own.bases[survey->own.base_count - 1].path;
-    struct error *error = path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false);
-    bool is_sound = error == NULL;
-    error_free(error);
-    return is_sound;
+    return call_succeeds(path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false));
 }
 
 /* Saves the newest generation by removing full backups that it can restore, if that makes enough room. */

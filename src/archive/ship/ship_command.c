@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/child.h"
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -172,13 +173,6 @@ static struct error *spawn(char *const *words, int output, pid_t *process)
     _exit(STATUS_NOT_STARTED);
 }
 
-static int64_t now(void)
-{
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return time.tv_sec * SECOND + time.tv_nsec;
-}
-
 /* Reads the command's output, and keeps the last part as one line. Returns false once the pipe is closed. */
 static bool read_output(int pipe, struct buf *output)
 {
@@ -193,12 +187,12 @@ static bool read_output(int pipe, struct buf *output)
 static struct error *await(const struct runner *runner, pid_t process, int pipe, struct buf *output)
 {
     struct pollfd watched[] = {{runner->socket, POLLRDHUP, 0}, {pipe, POLLIN, 0}};
-    int64_t start = now();
+    int64_t start = clock_read(CLOCK_MONOTONIC);
     int status = 0;
     while (waitpid(process, &status, WNOHANG) == 0) {
         poll(watched, 2, LOOK_MILLISECONDS);
         if (watched[1].revents != 0 && !read_output(pipe, output)) watched[1].fd = -1;
-        if (watched[0].revents == 0 && now() - start < runner->timeout) continue;
+        if (watched[0].revents == 0 && clock_read(CLOCK_MONOTONIC) - start < runner->timeout) continue;
         kill(-process, SIGKILL);
         waitpid(process, &status, 0);
         struct buf limit = {0};

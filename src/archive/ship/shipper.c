@@ -1,6 +1,7 @@
 #include "archive/ship/shipper.h"
 
 #include "archive/ship/shipping.h"
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/thread.h"
@@ -28,17 +29,10 @@ struct shipper {
     bool is_stopping, is_abandoned, has_ended;
 };
 
-static int64_t now(void)
-{
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return time.tv_sec * SECOND + time.tv_nsec;
-}
-
 /* Requires the mutex. */
 static void wait_for(struct shipper *shipper, const bool *flag, int64_t longest)
 {
-    int64_t until = now() + longest;
+    int64_t until = clock_read(CLOCK_MONOTONIC) + longest;
     const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
     while (!*flag &&
            pthread_cond_clockwait(&shipper->has_changed, &shipper->mutex, CLOCK_MONOTONIC, &at) == 0)
@@ -58,7 +52,8 @@ static struct error *ship(void *context, const char *name, size_t waiting)
 {
     struct shipper *shipper = context;
     metric_set(&shipper->waiting, (int64_t)waiting);
-    if (metric_gauge_read(&shipper->waits_since) == 0) metric_set(&shipper->waits_since, now());
+    if (metric_gauge_read(&shipper->waits_since) == 0)
+        metric_set(&shipper->waits_since, clock_read(CLOCK_MONOTONIC));
     return ship_command_run(shipper->command, name);
 }
 
@@ -72,7 +67,7 @@ static void end_round(struct shipper *shipper, const struct error *error)
     metric_set(&shipper->has_failed, error != NULL);
     if (error == NULL) metric_set(&shipper->waiting, 0);
     if (error == NULL || metric_gauge_read(&shipper->waits_since) == 0)
-        metric_set(&shipper->waits_since, error == NULL ? 0 : now());
+        metric_set(&shipper->waits_since, error == NULL ? 0 : clock_read(CLOCK_MONOTONIC));
 }
 
 /* Reads whether the remote copy was tested. The command's checksum is recorded first: at startup, and whenever its file
@@ -80,10 +75,8 @@ static void end_round(struct shipper *shipper, const struct error *error)
 static void read_trial(struct shipper *shipper)
 {
     if (!shipper->has_noted_command || !shipping_knows_command(fs_real(), shipper->directory)) {
-        struct error *error =
-            shipping_use_command(fs_real(), shipper->directory, ship_command_checksum(shipper->command));
-        shipper->has_noted_command = error == NULL;
-        error_free(error);
+        shipper->has_noted_command = call_succeeds(
+            shipping_use_command(fs_real(), shipper->directory, ship_command_checksum(shipper->command)));
     }
     metric_set(&shipper->trial, shipper->has_noted_command
                                     ? shipping_read_trial(fs_real(), shipper->directory)
@@ -94,7 +87,8 @@ static struct error *run_round(struct shipper *shipper, bool is_last)
 {
     read_trial(shipper);
     return shipping_run(&(const struct shipping_round){fs_real(), shipper->directory, ship, shipper,
-                                                       is_last ? NULL : &shipper->watch, now()});
+                                                       is_last ? NULL : &shipper->watch,
+                                                       clock_read(CLOCK_MONOTONIC)});
 }
 
 static void *run(void *context)
@@ -172,5 +166,5 @@ void shipper_write_metrics(struct shipper *shipper, struct metrics_writer *write
                    "Finished files waiting to be shipped.", (double)metric_gauge_read(&shipper->waiting));
     metrics_single(writer, "etcd_server_backup_ship_waiting_seconds", "gauge",
                    "How long finished files have been waiting to be shipped.",
-                   since == 0 ? 0 : (double)(now() - since) / SECOND);
+                   since == 0 ? 0 : (double)(clock_read(CLOCK_MONOTONIC) - since) / SECOND);
 }

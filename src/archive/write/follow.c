@@ -347,7 +347,7 @@ static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *
         digest = add_row(&session->entries, events[i], (int64_t)i);
     }
 
-    uint32_t sum = sum_of_rows(bytes_of(session->entries.data + size, session->entries.size - size));
+    uint32_t sum = sum_of_rows(bytes_skip(buf_bytes(&session->entries), size));
     if (!remember(follow, revision, digest, sum)) return leave_history(follow);
     if (is_repeated) {
         session->entries.size = size;

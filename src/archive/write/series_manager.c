@@ -4,6 +4,7 @@
 #include "archive/retain/replaced_cluster.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "fs/space.h"
 
 #include <assert.h>
@@ -40,11 +41,6 @@ struct series_manager {
         bool is_restorable, is_base_needed, has_marked_replaced;
     } series;
 };
-
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static void tell(const struct series_manager *manager, enum archive_event event, const char *text)
 {
@@ -152,7 +148,7 @@ void series_manager_note_tail(struct series_manager *manager, const struct write
 
 static int64_t trial_delay(const struct series_manager *manager)
 {
-    return least(manager->config.policy.age / 10, TRIAL_DELAY_MAX);
+    return min_int64(manager->config.policy.age / 10, TRIAL_DELAY_MAX);
 }
 
 static void end_trial(struct series_manager *manager, const struct series_manager_view *view)
@@ -217,7 +213,7 @@ static struct error *apply_retention(struct series_manager *manager, struct writ
     if (view->clock < series->retention_at &&
         writer->written - series->written_at_retention <= series->limit / FILES_PER_SIZE)
         return NULL;
-    series->retention_at = view->clock + least(policy->age / 10, RETENTION_INTERVAL_MAX);
+    series->retention_at = view->clock + min_int64(policy->age / 10, RETENTION_INTERVAL_MAX);
     series->written_at_retention = writer->written;
     if (writer->has_tail && policy->awaits_shipping) writer_finish_former(writer);
     if (writer->has_tail && series->is_restorable && !series->has_marked_replaced) {
@@ -287,14 +283,14 @@ void series_manager_end_base(struct series_manager *manager, const struct series
     manager->base_pause =
         !is_failure
             ? 0
-            : least(manager->base_pause == 0 ? BASE_PAUSE_MIN : 2 * manager->base_pause, BASE_PAUSE_MAX);
+            : min_int64(manager->base_pause == 0 ? BASE_PAUSE_MIN : 2 * manager->base_pause, BASE_PAUSE_MAX);
     if (error_is(error, ERROR_NO_SPACE) && error->system == 0) manager->base_pause = BASE_PAUSE_MIN;
     manager->base_at = view->clock + manager->base_pause;
     error_free(manager->base_error);
     manager->base_error = error == NULL ? NULL : error_wrap(error, "make a base");
     series->retention_at = 0;
     series->is_base_needed = false;
-    if (error == NULL) series->trial_at = view->clock + least(TRIAL_AFTER_BASE, trial_delay(manager));
+    if (error == NULL) series->trial_at = view->clock + min_int64(TRIAL_AFTER_BASE, trial_delay(manager));
 }
 
 /* ---- start and end ---- */

@@ -1,4 +1,5 @@
 /* Parses URLs, and decides which addresses belong to this host. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
 #include <arpa/inet.h>
@@ -102,7 +103,7 @@ static bool leads_to_containers(const char *link)
 {
     static const char *const starts[] = {"docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl"};
     for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++)
-        if (host_starts_with(link, starts[i])) return true;
+        if (string_starts_with(link, starts[i])) return true;
     return false;
 }
 

@@ -1,5 +1,6 @@
 /* Reads command lines and environment files as systemd and shells do, as far as they can be read without
  * running anything. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
 #include <ctype.h>
@@ -88,7 +89,7 @@ static size_t take_variable(struct splitter *splitter, const char *at)
     /* systemd replaces a name without braces only if it is a whole word. */
     if (!is_shell && !has_braces && (splitter->quote != 0 || splitter->has_word)) return 0;
     const char *value = find_variable(splitter->variables, name), *rest = (const char *)name.data + name.size;
-    if (has_braces && host_starts_with(rest, ":-") && (value == NULL || value[0] == 0))
+    if (has_braces && string_starts_with(rest, ":-") && (value == NULL || value[0] == 0))
         value = arena_string(splitter->arena, bytes_of(rest + 2, strcspn(rest + 2, "}")));
     if (value == NULL) return size;
     if (splitter->quote != 0 || (has_braces && !is_shell)) {
@@ -103,7 +104,8 @@ static size_t take_variable(struct splitter *splitter, const char *at)
 static size_t take_next(struct splitter *splitter, const char *at)
 {
     bool is_shell = splitter->syntax == SYNTAX_SHELL;
-    if (splitter->syntax == SYNTAX_SYSTEMD && host_starts_with(at, "$$")) return 1 + take_plain(splitter, at);
+    if (splitter->syntax == SYNTAX_SYSTEMD && string_starts_with(at, "$$"))
+        return 1 + take_plain(splitter, at);
     if (at[0] == '$' && splitter->syntax != SYNTAX_WORDS && !(is_shell && splitter->quote == '\'')) {
         size_t size = take_variable(splitter, at);
         if (size > 0) return size;
@@ -138,7 +140,7 @@ static const char *read_value(const char *at, struct buf *out)
 
     for (at += strspn(at, " \t"); *at != 0 && (quote != 0 || strchr(LINE_ENDS, *at) == NULL); at++) {
         if (*at == '\\' && quote != '\'' && at[1] != 0) {
-            at += host_starts_with(at + 1, "\r\n") ? 2 : 1;
+            at += string_starts_with(at + 1, "\r\n") ? 2 : 1;
             if (strchr(LINE_ENDS, *at) == NULL) buf_append_byte(out, (uint8_t)*at);
         } else if (*at == quote) {
             quote = 0;
@@ -163,7 +165,7 @@ void host_read_variables(struct arena *arena, const char *text, struct words *va
     struct buf item = {0};
     for (text += strspn(text, BLANKS); *text != 0 && variables->count < WORDS_MAX;
          text += strspn(text, BLANKS)) {
-        if (host_starts_with(text, "export "))
+        if (string_starts_with(text, "export "))
             text += strlen("export") + strspn(text + strlen("export"), " ");
         size_t size = name_size(text);
         const char *sign = text + size + strspn(text + size, " \t");

@@ -1,6 +1,7 @@
 /* Reads the host's files and its journal. */
 #include "tools/host/host_internal.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/loop.h"
@@ -21,17 +22,6 @@
 enum { FILE_MAX = 1024 * 1024, JOURNAL_MAX = 4 * 1024 * 1024, CHUNK = 16 * 1024, JOURNAL_WORDS_MAX = 16 };
 
 #define JOURNAL_TICK (25 * MILLISECOND)
-
-const char *host_base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash == NULL ? path : slash + 1;
-}
-
-bool host_starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 struct words host_split(struct arena *arena, struct bytes text, char separator)
 {
@@ -257,11 +247,11 @@ bool host_journal(const struct host *host, const char *const *arguments, int64_t
 
 const char *host_beside(struct arena *arena, const char *path, const char *name)
 {
-    return path[0] == 0 ? "" : arena_printf(arena, "%.*s%s", (int)(host_base_name(path) - path), path, name);
+    return path[0] == 0 ? "" : arena_printf(arena, "%.*s%s", (int)(path_base_name(path) - path), path, name);
 }
 
 const char *host_plain_path(const struct host *host, const char *path)
 {
     size_t size = strlen(host->root);
-    return host_starts_with(path, host->root) && path[size] == '/' ? path + size : path;
+    return string_starts_with(path, host->root) && path[size] == '/' ? path + size : path;
 }

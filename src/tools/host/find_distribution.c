@@ -1,5 +1,6 @@
 /* Finds the members of Kubernetes distributions that start etcd in their own way. A table describes each member as
  * if it had a unit, so that it is found even while it is down. A running process overrides the table. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
 #include <unistd.h>
@@ -185,7 +186,7 @@ static void claim_members(const struct setup *setup, const char *unit)
     if (unit[0] == 0) unit = row->installer == HOST_BY_RKE2 ? "rke2-server.service" : "k3s.service";
 
     for (struct host_member *member = host->members; member < host->members + host->count; member++) {
-        if (!host_starts_with(host_plain_path(host, member->origin), folder)) continue;
+        if (!string_starts_with(host_plain_path(host, member->origin), folder)) continue;
         member->distribution = row->installer;
         member->distribution_unit = arena_printf(member->arena, "%s", unit);
         if (strcmp(folder, row->folder) != 0)

@@ -1,6 +1,7 @@
 /* Finds members in the manifests of static pods. */
 #include "tools/host/host_internal.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -17,7 +18,7 @@ static struct bytes expand(struct arena *arena, const char *text, const struct w
     enum { EXPANDED_MAX = 64 * 1024 };
     struct buf out = {0};
     while (*text != 0 && out.size < EXPANDED_MAX) {
-        const char *end = host_starts_with(text, "$(") ? strchr(text, ')') : NULL;
+        const char *end = string_starts_with(text, "$(") ? strchr(text, ')') : NULL;
         const char *name =
             end == NULL ? NULL : arena_string(arena, bytes_of(text + 2, (size_t)(end - text - 2)));
         const char *value = name == NULL ? NULL : host_variable(variables, name);
@@ -93,7 +94,7 @@ static void note_invalid_manifest(struct host *host, struct arena *arena, const 
 void host_read_manifest(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *pod = host_read_yaml(arena, host_open(path));
-    if (host_yaml_entry(pod, "spec") == NULL && strstr(host_base_name(path), "etcd") != NULL)
+    if (host_yaml_entry(pod, "spec") == NULL && strstr(path_base_name(path), "etcd") != NULL)
         note_invalid_manifest(host, arena, path);
 
     const struct document_value *spec = host_yaml_entry(pod, "spec"),

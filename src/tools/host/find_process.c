@@ -1,4 +1,5 @@
 /* Finds members among the running processes. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
 #include <ctype.h>
@@ -167,7 +168,7 @@ static const char *read_group(const struct process *process, struct host_member 
     struct words lines =
         host_split(process->arena, host_read(process->arena, file_of(process, "cgroup")), '\n');
     for (size_t i = 0; i < lines.count; i++) {
-        const char *line = word_string(&lines, i), *name = host_base_name(line), *path = strchr(line, '/');
+        const char *line = word_string(&lines, i), *name = path_base_name(line), *path = strchr(line, '/');
         /* Ignore user.slice, where users can give their control groups any name. */
         if (path == NULL || strstr(path, "/user.slice/") != NULL) continue;
 
@@ -182,7 +183,7 @@ static const char *read_group(const struct process *process, struct host_member 
         }
 
         const char *extension = strrchr(name, '.');
-        if (host_starts_with(path, "/system.slice/") && extension != NULL &&
+        if (string_starts_with(path, "/system.slice/") && extension != NULL &&
             strcmp(extension, ".service") == 0)
             return name;
     }
@@ -198,7 +199,7 @@ static void find_output_file(const struct process *process, const char *descript
     if (target == NULL || stat(link, &linked) != 0 || !S_ISREG(linked.st_mode)) return;
     const char *path = host_path(process->host, member->arena, target);
     bool is_same = stat(path, &named) == 0 && named.st_dev == linked.st_dev && named.st_ino == linked.st_ino;
-    member->output_file = is_same ? path : arena_string(member->arena, bytes_from_string(link));
+    member->output_file = is_same ? path : arena_strdup(member->arena, link);
 }
 
 /* A process frozen by cgroup v2 appears to be sleeping, so cgroup.events is checked, too. */
@@ -210,7 +211,7 @@ static bool is_frozen(const struct process *process)
         return true;
     struct words lines = host_split(arena, host_read(arena, file_of(process, "cgroup")), '\n');
     const char *last = lines.count == 0 ? "" : word_string(&lines, lines.count - 1);
-    if (!host_starts_with(last, "0::/") || strstr(last, "/..") != NULL) return false;
+    if (!string_starts_with(last, "0::/") || strstr(last, "/..") != NULL) return false;
     const char *path =
         arena_printf(arena, "%s/sys/fs/cgroup%s/cgroup.events", process->host->root, last + strlen("0::"));
     return status_number(host_read(arena, path), "frozen ") == 1;
@@ -254,7 +255,7 @@ static void take_process(const struct process *process, const struct words *comm
     member.is_untrusted =
         !is_units && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
     read_state(process, status, &member);
-    member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));
+    member.program = arena_printf(member.arena, "%.15s", path_base_name(word_string(command, 0)));
     member.has_own_network = has_own_network(process);
     find_mounts(process, &launch);
 
@@ -295,7 +296,7 @@ static bool starts_member(const struct words *command)
         return command->count > 0 && host_is_server(word_string(command, 0));
     for (size_t i = 1; i < command->count; i++) {
         const char *flag = word_string(command, i) + strspn(word_string(command, i), "-");
-        if (host_starts_with(flag, host_setting_name(HOST_LISTEN_URLS))) return true;
+        if (string_starts_with(flag, host_setting_name(HOST_LISTEN_URLS))) return true;
     }
     return host_is_server(word_string(command, 0));
 }

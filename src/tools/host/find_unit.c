@@ -1,7 +1,7 @@
 /* Finds members in systemd's units, and in the usual files of settings. */
 #include "tools/host/host_internal.h"
 
-#include "base/arena_text.h"
+#include "base/cstring.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -104,7 +104,7 @@ static void read_unit_file(struct unit *unit, const char *path)
             if (!is_last) continue;
         }
         if (line.data[0] == '[')
-            is_service = host_starts_with(buf_string(&line), "[Service]");
+            is_service = string_starts_with(buf_string(&line), "[Service]");
         else if (is_service)
             take_assignment(unit, buf_string(&line));
         buf_clear(&line);
@@ -136,13 +136,13 @@ static void read_drop_ins(struct unit *unit, const char *template)
     for (const char *done = "";;) {
         const char *next = NULL;
         for (size_t i = 0; i < all.count; i++) {
-            const char *name = host_base_name(word_string(&all, i));
-            if (strcmp(name, done) > 0 && (next == NULL || strcmp(name, host_base_name(next)) < 0))
+            const char *name = path_base_name(word_string(&all, i));
+            if (strcmp(name, done) > 0 && (next == NULL || strcmp(name, path_base_name(next)) < 0))
                 next = word_string(&all, i);
         }
         if (next == NULL) return;
         read_unit_file(unit, next);
-        done = host_base_name(next);
+        done = path_base_name(next);
     }
 }
 
@@ -217,7 +217,7 @@ void host_find_service(struct host *host, struct arena *arena, const char *start
         for (size_t k = 0; k < paths.count; k++) {
             struct unit unit;
             struct words command = {0};
-            if (load(&unit, host, arena, host_base_name(word_string(&paths, k))) == NULL) continue;
+            if (load(&unit, host, arena, path_base_name(word_string(&paths, k))) == NULL) continue;
             (void)read_environment_files(&unit);
             host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
             size_t at = 0;
@@ -270,10 +270,10 @@ static void take_units(struct host *host, struct arena *arena, const char *patte
     struct words paths = host_glob(host, arena, pattern);
     for (size_t i = 0; i < paths.count; i++) {
         char target[PATH_MAX] = "";
-        const char *name = host_base_name(word_string(&paths, i));
+        const char *name = path_base_name(word_string(&paths, i));
         /* A link with another name is an alias. */
         if (readlink(word_string(&paths, i), target, sizeof(target) - 1) > 0 && strchr(name, '@') == NULL)
-            name = host_base_name(target);
+            name = path_base_name(target);
         if (host_variable(seen, name) != NULL) continue;
         words_add(seen, arena, bytes_from_string(arena_printf(arena, "%s=", name)));
         struct launch launch;

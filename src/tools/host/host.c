@@ -1,5 +1,6 @@
 #include "tools/host/host_internal.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -41,14 +42,14 @@ static bool is_same(const struct host_member *a, const struct host_member *b)
 
 static void adopt(const char **text, struct arena *arena, const char *other)
 {
-    if ((*text)[0] == 0) *text = arena_string(arena, bytes_from_string(other));
+    if ((*text)[0] == 0) *text = arena_strdup(arena, other);
 }
 
 /* Fills the gaps in `known` from another description of the same member. */
 static void merge(struct host_member *known, const struct host_member *other)
 {
-    if (other->last_pid == 0 && host_starts_with(known->origin, "process"))
-        known->origin = arena_string(known->arena, bytes_from_string(other->origin));
+    if (other->last_pid == 0 && string_starts_with(known->origin, "process"))
+        known->origin = arena_strdup(known->arena, other->origin);
     /* Prefer the manifest's pattern, which also matches the logs of the pod's earlier containers. */
     if (other->is_pod && other->last_pid == 0) known->log_pattern = "";
     adopt(&known->log_pattern, known->arena, other->log_pattern);

@@ -51,8 +51,6 @@ bool host_journal_stream(const struct host *host, const char *const *arguments, 
                          bool (*take)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
 struct words host_split(struct arena *arena, struct bytes text, char separator);
-const char *host_base_name(const char *path);
-bool host_starts_with(const char *text, const char *start);
 
 /* ---- member_log.c ---- */
 

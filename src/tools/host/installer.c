@@ -1,6 +1,6 @@
 #include "tools/host/installer.h"
 
-#include "base/arena_text.h"
+#include "base/cstring.h"
 #include "base/shell_word.h"
 #include "tools/host/host_internal.h"
 
@@ -121,7 +121,7 @@ static void append_value(struct buf *out, const struct host *host, const struct 
     if (letter == 'u')
         shell_word_append(out,
                           member->distribution != HOST_BY_HAND ? member->distribution_unit : member->unit);
-    if (letter == 'm') shell_word_append(out, host_base_name(member->origin));
+    if (letter == 'm') shell_word_append(out, path_base_name(member->origin));
     if (letter == 'o' && file[0] != 0)
         buf_printf(out, "%s, then any field of ", installer_path(host, file, arena));
     if (letter == 'o' || letter == 's') buf_append_string(out, installer_path(host, member->origin, arena));

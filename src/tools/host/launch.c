@@ -1,7 +1,7 @@
 /* Turns the way in which a member is started into its settings. */
 #include "tools/host/host_internal.h"
 
-#include "base/arena_text.h"
+#include "base/cstring.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -66,7 +66,7 @@ static bool is_one_of(const char *word, const char *const *names)
 /* Matches "etcd", also with a version behind it, or a short --program-prefix such as "c-" before it. */
 bool host_is_server(const char *program)
 {
-    const char *name = host_base_name(program), *at = strstr(name, "etcd");
+    const char *name = path_base_name(program), *at = strstr(name, "etcd");
     if (at == NULL || at - name > 2) return false;
     at += strlen("etcd");
     at += strspn(at, "-_:");
@@ -119,13 +119,13 @@ static bool take_container(struct launch *launch, struct arena *arena, const str
         if (value == NULL && next[0] == '-' && !isdigit((unsigned char)next[1])) continue;
         if (value == NULL && ++at == command->count) return false;
         value = value != NULL ? value + 1 : word_string(command, at);
-        if (host_starts_with(option, "-v") || host_starts_with(option, "--volume"))
+        if (string_starts_with(option, "-v") || string_starts_with(option, "--volume"))
             add_volume(launch, arena, value);
-        else if (host_starts_with(option, "--mount"))
+        else if (string_starts_with(option, "--mount"))
             add_mount(launch, arena, value);
-        else if (host_starts_with(option, "--env-file"))
+        else if (string_starts_with(option, "--env-file"))
             words_add(&launch->variable_files, arena, bytes_from_string(value));
-        else if (host_starts_with(option, "-e") || host_starts_with(option, "--env"))
+        else if (string_starts_with(option, "-e") || string_starts_with(option, "--env"))
             words_add(&launch->variables, arena, bytes_from_string(value));
     }
 
@@ -154,9 +154,9 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
         } else if (host_is_server(word)) {
             launch->arguments = words_after(command, i);
             return true;
-        } else if (is_one_of(host_base_name(word), runtimes)) {
+        } else if (is_one_of(path_base_name(word), runtimes)) {
             return take_container(launch, arena, &rest);
-        } else if (is_one_of(host_base_name(word), wrappers) || strcmp(word, "export") == 0) {
+        } else if (is_one_of(path_base_name(word), wrappers) || strcmp(word, "export") == 0) {
             is_wrapped = true;
         } else if (!is_wrapped) {
             return false;
@@ -168,7 +168,7 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
 bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command)
 {
     static const char *const shells[] = {"sh", "bash", "dash", "ash", NULL};
-    if (command->count < 3 || !is_one_of(host_base_name(word_string(command, 0)), shells))
+    if (command->count < 3 || !is_one_of(path_base_name(word_string(command, 0)), shells))
         return take_simple_command(launch, arena, command);
     struct words script = {0};
     host_split_command(arena, word_string(command, command->count - 1), SYNTAX_SHELL, &launch->variables,
@@ -216,7 +216,7 @@ static const char *translate(const struct launch *launch, const struct host *hos
     struct arena *arena = member->arena;
     if (path[0] == 0 || (path[0] != '/' && launch->directory == NULL)) return "";
 
-    while (host_starts_with(path, "./")) path += 2;
+    while (string_starts_with(path, "./")) path += 2;
     if (path[0] != '/')
         path =
             arena_printf(arena, "%s/%s", strcmp(launch->directory, "/") == 0 ? "" : launch->directory, path);
@@ -249,7 +249,7 @@ static const char *given_value(const struct launch *launch, struct arena *arena,
     const char *value = host_variable(&launch->variables, variable);
     for (size_t i = 0; i < launch->arguments.count; i++) {
         const char *word = word_string(&launch->arguments, i);
-        if (word[0] != '-' || !host_starts_with(word + 1 + (word[1] == '-'), setting->flag)) continue;
+        if (word[0] != '-' || !string_starts_with(word + 1 + (word[1] == '-'), setting->flag)) continue;
         const char *end = word + 1 + (word[1] == '-') + strlen(setting->flag);
         if (*end == '=')
             value = end + 1;
@@ -281,7 +281,7 @@ static void find_log_file(const struct launch *launch, const struct host *host, 
         host_split(member->arena, bytes_from_string(member->settings[HOST_LOG_OUTPUTS]), ',');
     for (size_t i = 0; i < outputs.count; i++) {
         const char *output = word_string(&outputs, i);
-        if (is_one_of(output, streams) || host_starts_with(output, "/dev/")) continue;
+        if (is_one_of(output, streams) || string_starts_with(output, "/dev/")) continue;
         const char *path = translate(launch, host, member, output);
         if (path[0] == 0) continue;
         member->log_file = path;
@@ -313,7 +313,7 @@ struct host_member launch_new_member(const char *origin)
 {
     struct arena *arena = arena_new();
     struct host_member member = {.arena = arena,
-                                 .origin = arena_string(arena, bytes_from_string(origin)),
+                                 .origin = arena_strdup(arena, origin),
                                  .client_cert = "",
                                  .client_key = "",
                                  .denied = "",
@@ -364,8 +364,8 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
         if (value == NULL || value[0] == 0) value = setting->initial;
         if (i == HOST_DATA_DIR && value[0] == 0 && (!has_file || file != NULL))
             value = arena_printf(arena, "%s.etcd", member->settings[HOST_NAME]);
-        member->settings[i] = setting->kind == KIND_PATH ? translate(launch, host, member, value)
-                                                         : arena_string(arena, bytes_from_string(value));
+        member->settings[i] =
+            setting->kind == KIND_PATH ? translate(launch, host, member, value) : arena_strdup(arena, value);
     }
 
     member->settings[HOST_CONFIG_FILE] = path;

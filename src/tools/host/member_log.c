@@ -1,6 +1,5 @@
 #include "tools/host/member_log.h"
 
-#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/secret.h"
@@ -93,7 +92,7 @@ void member_log_parse(struct member_log *log, struct bytes text)
 
     struct filling filling = {log, log->count + MEMBER_LOG_LINES_MAX};
     struct log_reader *reader = log_reader_new("", 0, &(struct log_sink){&filling, .on_line = take_line});
-    if (at < text.size) log_reader_feed(reader, bytes_of(text.data + at, text.size - at));
+    if (at < text.size) log_reader_feed(reader, bytes_skip(text, at));
     log_reader_finish(reader);
 }
 

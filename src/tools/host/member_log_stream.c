@@ -2,6 +2,7 @@
 #include "tools/host/member_log.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/secret.h"
 #include "net/loop.h"
@@ -311,7 +312,7 @@ static bool is_rotated(const char *name, const char *current)
 
 static void add_with_rotated(struct search *search, const char *path)
 {
-    const char *name = host_base_name(path), *folder = arena_string(search->arena, scan_span(path, name));
+    const char *name = path_base_name(path), *folder = arena_string(search->arena, bytes_between(path, name));
     add_file(search, path);
 
     DIR *listing = opendir(folder);
@@ -371,7 +372,7 @@ static void read_containers(struct search *search)
                              : NULL;
     if (folder != NULL)
         paths = host_glob(host, search->arena,
-                          arena_printf(search->arena, "%.*s*.log", (int)(host_base_name(folder) - folder),
+                          arena_printf(search->arena, "%.*s*.log", (int)(path_base_name(folder) - folder),
                                        folder));
 
     for (size_t i = 0; i < paths.count; i++) add_with_rotated(search, word_string(&paths, i));
@@ -459,7 +460,7 @@ static void mark_line(void *context, const struct log_line *line)
 
     bool is_foreign = search->member->has_shared_log && line->author == LOG_AUTHOR_OTHER &&
                       line->level != LOG_FATAL && strstr(line->message, "etcd") == NULL &&
-                      !scan_has(line->fields, "etcd");
+                      !bytes_contains(line->fields, "etcd");
     search->is_kept = !is_foreign && admit(search, line);
     if (line->wall > search->line.wall) search->line.wall = line->wall;
 }

@@ -1,5 +1,6 @@
 #include "tools/host/postmortem.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/visible.h"
 #include "net/loop.h"
@@ -71,7 +72,7 @@ static void take_kill(const struct check *check, const char *line, int64_t wall,
     char *end;
     long pid = strtol(at + strlen("Killed process "), &end, 10);
     const struct host_member *member = check->member;
-    if (!host_starts_with(end, arena_printf(check->arena, " (%s)", member->program))) return;
+    if (!string_starts_with(end, arena_printf(check->arena, " (%s)", member->program))) return;
     if (member->last_pid != 0 && pid != member->last_pid && check->host->count > 1) return;
     const char *resident = strstr(at, "anon-rss:");
     double bytes = resident == NULL ? -1 : strtod(resident + strlen("anon-rss:"), NULL) * 1024;

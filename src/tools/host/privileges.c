@@ -1,4 +1,5 @@
 /* Opens the files that a member names with the privileges of its user, so that it cannot make root read others. */
+#include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
 #include <dirent.h>
@@ -152,6 +153,7 @@ const char *host_pin(struct arena *arena, int file)
 const char *host_unpinned(struct arena *arena, const char *path)
 {
     char target[PATH_MAX] = "";
-    bool is_pin = host_starts_with(path, "/proc/self/fd/") && readlink(path, target, sizeof(target) - 1) > 0;
+    bool is_pin =
+        string_starts_with(path, "/proc/self/fd/") && readlink(path, target, sizeof(target) - 1) > 0;
     return is_pin && target[0] == '/' ? arena_printf(arena, "%s", target) : path;
 }

@@ -1,5 +1,6 @@
 #include "tools/host/run_end.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "tools/host/host_internal.h"
 
@@ -27,10 +28,10 @@ static bool begins_run(const struct member_log *log, size_t index)
     if (line->begins_container) return true;
     if (line->author != MEMBER_LOG_SYSTEMD) return step_of(line) == SIGN_RUN_BEGINS;
     /* A unit that reports its readiness is "Starting" first, and "Started" in the middle of its run. */
-    if (host_starts_with(line->message, "Started "))
-        return line[-1].author == MEMBER_LOG_SYSTEMD && !host_starts_with(line[-1].message, "Starting ");
+    if (string_starts_with(line->message, "Started "))
+        return line[-1].author == MEMBER_LOG_SYSTEMD && !string_starts_with(line[-1].message, "Starting ");
     enum sign sign = sign_of(AT_UNIT, line->message);
-    return host_starts_with(line->message, "Starting ") || sign == SIGN_NOT_STARTED ||
+    return string_starts_with(line->message, "Starting ") || sign == SIGN_NOT_STARTED ||
            sign == SIGN_DEPENDENCY;
 }
 

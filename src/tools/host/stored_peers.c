@@ -19,21 +19,14 @@ struct replay {
     bool has_gap;
 };
 
-/* Returns whether there was no error, and frees the error otherwise. */
-static bool succeeds(struct error *error)
-{
-    bool is_good = error == NULL;
-    error_free(error);
-    return is_good;
-}
-
 static bool read_snapshot(struct replay *replay, const char *path)
 {
     struct raft_snapshot snapshot = {0};
     struct bytes content = host_read_opened(replay->arena, host_member_open(replay->member, path));
     bool has_members = false;
-    bool is_read = content.data != NULL && succeeds(snap_decode(&snapshot, content)) &&
-                   succeeds(cluster_snapshot_read(replay->cluster, &snapshot, &has_members)) && has_members;
+    bool is_read = content.data != NULL && call_succeeds(snap_decode(&snapshot, content)) &&
+                   call_succeeds(cluster_snapshot_read(replay->cluster, &snapshot, &has_members)) &&
+                   has_members;
 
     if (is_read) replay->index = snapshot.index;
     raft_snapshot_deinit(&snapshot);
@@ -48,8 +41,8 @@ static void take_entry(struct replay *replay, const struct raft_entry *entry)
 
     struct raft_conf_change encoded = {0};
     struct cluster_change change = {0};
-    if (succeeds(raft_decode_conf_change(&encoded, blob_bytes(entry->data))) &&
-        succeeds(cluster_change_parse(&encoded, &change)) &&
+    if (call_succeeds(raft_decode_conf_change(&encoded, blob_bytes(entry->data))) &&
+        call_succeeds(cluster_change_parse(&encoded, &change)) &&
         cluster_check_change(replay->cluster, &change) == API_OK)
         cluster_apply_change(replay->cluster, NULL, &change);
     cluster_change_deinit(&change);
@@ -61,17 +54,17 @@ static bool read_segment(struct replay *replay, const char *path, uint64_t after
     struct wal_source source = {.path = path};
     int opened = host_member_open(replay->member, path);
     if (opened < 0) return false;
-    bool is_open = succeeds(
+    bool is_open = call_succeeds(
         fs_open(fs_real(), arena_printf(replay->arena, "/proc/self/fd/%d", opened), FS_READ, &source.file));
     close(opened);
     if (!is_open) return false;
 
     struct wal_decoder decoder = {.sources = &source, .count = 1};
     struct wal_record record;
-    bool is_over = false, has_size = succeeds(fs_file_size(source.file, &source.size));
-    while (has_size && succeeds(wal_decoder_next(&decoder, &record, &is_over)) && !is_over) {
+    bool is_over = false, has_size = call_succeeds(fs_file_size(source.file, &source.size));
+    while (has_size && call_succeeds(wal_decoder_next(&decoder, &record, &is_over)) && !is_over) {
         struct raft_entry entry = {0};
-        if (record.type != WAL_ENTRY || !succeeds(raft_decode_entry(&entry, record.data))) continue;
+        if (record.type != WAL_ENTRY || !call_succeeds(raft_decode_entry(&entry, record.data))) continue;
         if (entry.index > after) take_entry(replay, &entry);
         blob_unref(entry.data);
     }

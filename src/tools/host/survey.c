@@ -1,5 +1,6 @@
 #include "tools/host/survey_internal.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "net/loop.h"
@@ -134,7 +135,7 @@ static void survey_replacement(const struct survey *survey)
     struct host_member stopped = *member;
     if (member->is_pod)
         stopped.origin = host_path(survey->host, survey->arena,
-                                   TEXT(HOST_PARKED_MANIFESTS "/%s", host_base_name(member->origin)));
+                                   TEXT(HOST_PARKED_MANIFESTS "/%s", path_base_name(member->origin)));
     if (installer_of(member) != HOST_BY_HAND)
         ADD_FACT(HOST_SETTINGS_IN,
                  .text = installer_step(survey->host, &stopped, INSTALLER_SETTINGS, survey->arena));

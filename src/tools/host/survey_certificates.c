@@ -1,6 +1,7 @@
 /* Checks every certificate of an installation as the other side of its connections would, and says how to renew them. */
 #include "tools/host/survey_internal.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 
 #include <errno.h>
@@ -43,7 +44,7 @@ static struct file *add_file(struct inventory *inventory, const char *path, enum
     const struct survey *survey = inventory->survey;
     if (path == NULL || path[0] == 0 || inventory->count == FILES_MAX) return NULL;
     /* A path through /proc/PID/root is gone once the process has exited. */
-    if (survey->member->pid == 0 && host_starts_with(host_plain_path(survey->host, path), "/proc/"))
+    if (survey->member->pid == 0 && string_starts_with(host_plain_path(survey->host, path), "/proc/"))
         return NULL;
     for (size_t i = 0; i < inventory->count; i++)
         if (strcmp(inventory->files[i].path, path) == 0) return &inventory->files[i];
@@ -153,7 +154,7 @@ static enum certificate_role installed_role(const struct survey *survey, const c
                  {HOST_BY_RKE2, CERTIFICATE_OF_API_SERVER, "client.crt"}};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         if (files[i].installer == installer_of(survey->member) &&
-            strcmp(files[i].name, host_base_name(path)) == 0 &&
+            strcmp(files[i].name, path_base_name(path)) == 0 &&
             (files[i].role != CERTIFICATE_OF_API_SERVER || survey->api_server.cert == NULL))
             return files[i].role;
     return CERTIFICATE_ROLES;
@@ -250,10 +251,10 @@ static const char *extend_authority(const struct survey *survey, const struct fi
     if (access(key, F_OK) != 0) key = TEXT("%s-key.pem", stem);
     if (access(key, F_OK) != 0 || check_key(survey, file, key) != CERTIFICATE_GOOD) return "";
 
-    const char *name = installer_path(survey->host, host_base_name(file->path), survey->arena);
+    const char *name = installer_path(survey->host, path_base_name(file->path), survey->arena);
     return TEXT("cd %s && cp %s %s.old && openssl x509 -in %s.old -signkey %s -days 3650 -out %s",
                 installer_path(survey->host, host_beside(survey->arena, file->path, ""), survey->arena), name,
-                name, name, installer_path(survey->host, host_base_name(key), survey->arena), name);
+                name, name, installer_path(survey->host, path_base_name(key), survey->arena), name);
 }
 
 static void advise_on_authorities(const struct survey *survey, const struct file *last, size_t count)

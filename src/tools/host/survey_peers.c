@@ -3,6 +3,7 @@
  * has split from its cluster. */
 #include "tools/host/survey_internal.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "client/client.h"
@@ -56,7 +57,7 @@ static bool is_untrusted(const struct survey *survey, const char *url)
 static void add_unknown(const struct survey *survey, struct words *urls, const char *url)
 {
     const struct words own = own_peer_urls(survey);
-    if (!host_starts_with(url, "http") || urls->count == PEERS_MAX || has_url(urls, url) ||
+    if (!string_starts_with(url, "http") || urls->count == PEERS_MAX || has_url(urls, url) ||
         has_url(&own, url))
         return;
     for (const struct postmortem_subject *row = survey->rows; row < survey->rows + survey->row_count; row++)
@@ -305,7 +306,7 @@ static const struct query *ask_client_ports(const struct survey *survey, struct 
                                                        .key_file = found.key[0] != 0 ? found.key : NULL}};
         if (!queries[i].is_over) error_free(client_new(loop, &options, &clients[i]));
         queries[i].is_over = clients[i] == NULL;
-        queries[i].is_verified = host_starts_with(queries[i].url, "https://") && found.ca[0] != 0;
+        queries[i].is_verified = string_starts_with(queries[i].url, "https://") && found.ca[0] != 0;
         if (clients[i] != NULL)
             client_call(clients[i], CLIENT_MEMBER_LIST, &request.base,
                         &(struct client_call_options){.deadline = client_now() + timeout_of(survey)}, on_list,
@@ -325,7 +326,7 @@ static bool may_ask(const struct query *answer, const char *url)
 {
     enum model_login login = answer->survey->options->login;
     return login == MODEL_LOGIN_NONE ||
-           (login == MODEL_LOGIN_VERIFIED && answer->is_verified && host_starts_with(url, "https://"));
+           (login == MODEL_LOGIN_VERIFIED && answer->is_verified && string_starts_with(url, "https://"));
 }
 
 static void report_unasked(const struct survey *survey, const char *urls)
@@ -350,7 +351,8 @@ static void take_endpoints(const struct survey *survey, const struct query *answ
         const char *url = word_string(&answer->client_urls, i);
         bool is_alike =
             given.scheme[0] == 0 || host_url_parse(survey->arena, url).is_secure == given.is_secure;
-        if (!host_starts_with(url, "http") || !is_alike || has_url(&own, word_string(&answer->peer_urls, i)))
+        if (!string_starts_with(url, "http") || !is_alike ||
+            has_url(&own, word_string(&answer->peer_urls, i)))
             continue;
 
         if (may_ask(answer, url))

@@ -1,6 +1,5 @@
 #include "tools/incident/incident.h"
 
-#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/moment.h"

@@ -60,9 +60,10 @@ static bool guess_origin(struct log_parser *parser, const char *at, const char *
         if (at == word) continue;
         if (!scan_is_digit(*word) && ++words > LABEL_WORDS_MAX) return false;
 
-        bool is_better = best.size == 0 || (!scan_has(best, "etcd") && scan_has(scan_span(word, at), "etcd"));
-        bool is_caller = scan_has(scan_span(word, at), ".go") && *at == ':';
-        if (*at != '=' && !is_caller && is_better && is_like_host(word, at)) best = scan_span(word, at);
+        bool is_better = best.size == 0 ||
+                         (!bytes_contains(best, "etcd") && bytes_contains(bytes_between(word, at), "etcd"));
+        bool is_caller = bytes_contains(bytes_between(word, at), ".go") && *at == ':';
+        if (*at != '=' && !is_caller && is_better && is_like_host(word, at)) best = bytes_between(word, at);
     }
     if (best.size > 0) set_name(parser->origin, best);
     return best.size > 0;
@@ -74,8 +75,8 @@ static void learn_label(struct log_parser *parser, const char *start, const char
     start = scan_blanks(start);
     if (parser->program[0] != 0 || !guess_origin(parser, start, end)) return;
     if (scan_is_blank(end[-1]) && end - start < LOG_NAME_SIZE &&
-        bytes_find_byte(scan_span(start, end), ':') == NULL)
-        set_name(parser->labels[parser->label_count++ % LOG_LABELS_MAX], scan_span(start, end));
+        bytes_find_byte(bytes_between(start, end), ':') == NULL)
+        set_name(parser->labels[parser->label_count++ % LOG_LABELS_MAX], bytes_between(start, end));
 }
 
 /* grep writes "FILE:", "FILE:12:" or "12:", and dashes for lines of context. */
@@ -84,11 +85,12 @@ static const char *skip_grep(struct log_parser *parser, const char *text, const 
     if (scan_digits(text) == name_end)
         return *name_end == ':' && scan_over(name_end, ":##:") == NULL ? name_end + 1 : NULL;
 
-    const char *suffix = (const char *)bytes_find(scan_span(text, name_end), BYTES_LITERAL(".log-"));
+    const char *suffix = (const char *)bytes_find(bytes_between(text, name_end), BYTES_LITERAL(".log-"));
     const char *end =
         suffix != NULL && scan_over(suffix, ".log-########") == NULL ? suffix + strlen(".log") : name_end;
-    struct bytes name = scan_span(text, end);
-    if ((*end != ':' && *end != '-') || end[1] == ' ' || !(scan_has(name, ".log") || scan_has(name, ".txt")))
+    struct bytes name = bytes_between(text, end);
+    if ((*end != ':' && *end != '-') || end[1] == ' ' ||
+        !(bytes_contains(name, ".log") || bytes_contains(name, ".txt")))
         return NULL;
 
     set_name(parser->origin, name);
@@ -109,7 +111,7 @@ static const char *skip_label(struct log_parser *parser, const char *text)
     const char *mark = scan_blanks(name_end);
     bool is_compose = *mark == '|' && mark > name_end && name_end - text > 1 && !scan_is_digit(*text);
     if (is_compose || (*mark == ':' && !scan_is_digit(mark[1]) && is_address(text, name_end))) {
-        set_name(parser->origin, scan_span(text, name_end));
+        set_name(parser->origin, bytes_between(text, name_end));
         return mark + 1 + (mark[1] == ' ');
     }
 
@@ -168,7 +170,7 @@ static const char *unquote_csv(struct buf *out, const char *at)
     for (;;) {
         const char *quote = strchrnul(at, '"');
         bool is_doubled = scan_over(quote, "\"\"") != NULL;
-        buf_append_bytes(out, scan_span(at, quote + is_doubled));
+        buf_append_bytes(out, bytes_between(at, quote + is_doubled));
         if (!is_doubled) return quote;
         at = quote + 2;
     }
@@ -184,7 +186,7 @@ static bool read_quoted(struct log_parser *parser, const char *at, const char *e
     if (quote > at && scan_over(quote, "\"\"") != NULL)
         quote = unquote_csv(inner, at);
     else if (quote - at >= RECORD_MIN_SIZE && (*quote == 0 || !scan_is_in_word(quote[1])))
-        loose_json_append(inner, (struct loose_value){scan_span(at, quote), .is_string = true});
+        loose_json_append(inner, (struct loose_value){bytes_between(at, quote), .is_string = true});
     return inner->size >= RECORD_MIN_SIZE && try_inner(parser, quote + (*quote != 0));
 }
 
@@ -264,7 +266,7 @@ static bool read_json_frame(struct log_parser *parser, const char *start, const 
 {
     struct loose_value parts[PARTS] = {0};
     struct log_stamp stamp = {0};
-    find_parts(scan_span(start, end), 0, parts);
+    find_parts(bytes_between(start, end), 0, parts);
 
     struct loose_value origin = parts[parts[PART_POD].is_string ? PART_POD : PART_HOST];
     if (origin.is_string) set_name(parser->origin, origin.text);
@@ -290,7 +292,7 @@ static bool read_json_frame(struct log_parser *parser, const char *start, const 
 static bool read_object(struct log_parser *parser, const char *at, const char *end)
 {
     if (parser->failures >= FAILURES_MAX) return false;
-    struct loose_json json = loose_json_open(scan_span(at, end));
+    struct loose_json json = loose_json_open(bytes_between(at, end));
     bool is_record = log_read_zap(&parser->entry, &json);
     parser->entry.is_open |= json.state == LOOSE_CUT;
     if (is_record && parser->entry.names_pod && parser->entry.author == LOG_AUTHOR_MEMBER) {
@@ -311,10 +313,10 @@ static bool read_object(struct log_parser *parser, const char *at, const char *e
 static void unquote_k0s(struct log_parser *parser)
 {
     struct log_entry *entry = &parser->entry;
-    struct buf *inner = scan_has(entry->fields, "\"component\":\"etcd\"") ? inner_buffer(parser) : NULL;
+    struct buf *inner = bytes_contains(entry->fields, "\"component\":\"etcd\"") ? inner_buffer(parser) : NULL;
     if (inner == NULL) return;
     if (!bytes_starts_with(entry->message.text, BYTES_LITERAL("{")) &&
-        !scan_has(entry->fields, "\"stream\":"))
+        !bytes_contains(entry->fields, "\"stream\":"))
         return;
 
     loose_json_append(inner, entry->message);
@@ -333,8 +335,8 @@ static bool read_headless(struct log_parser *parser, const char *text)
     struct buf *inner = message == NULL ? NULL : inner_buffer(parser);
     if (inner == NULL) return false;
 
-    const char *time = (const char *)bytes_find(scan_span(text, message), BYTES_LITERAL("\"ts\":"));
-    const char *level = (const char *)bytes_find(scan_span(text, message), BYTES_LITERAL("level\":"));
+    const char *time = (const char *)bytes_find(bytes_between(text, message), BYTES_LITERAL("\"ts\":"));
+    const char *level = (const char *)bytes_find(bytes_between(text, message), BYTES_LITERAL("level\":"));
     buf_printf(inner, "{\"%s", level != NULL ? level : time != NULL ? time + 1 : message + 1);
     struct loose_json json = loose_json_open(bytes_from_string(buf_string(inner)));
     parser->entry.is_headless = log_read_zap(&parser->entry, &json);
@@ -368,11 +370,11 @@ static const char *skip_syslog(struct log_parser *parser, const char *at, bool n
         if (end != NULL && is_tag && name_end > word && (*end == ' ' || *end == 0) &&
             (words > 0 || !needs_pid)) {
             const char *slash = memrchr(word, '/', (size_t)(name_end - word));
-            set_name(parser->program, scan_span(slash != NULL ? slash + 1 : word, name_end));
+            set_name(parser->program, bytes_between(slash != NULL ? slash + 1 : word, name_end));
             if (host.size > 0) set_name(parser->origin, host);
             return end + (*end == ' ');
         }
-        host = scan_span(word, name_end);
+        host = bytes_between(word, name_end);
         at = name_end;
     }
     return NULL;
@@ -424,7 +426,8 @@ static bool pass_time(struct log_parser *parser, struct walk *walk, const struct
     *walk =
         (struct walk){.at = body, .end = walk->end, .body = body, .is_go_log = stamp->form == LOG_STAMP_GO};
     if (tag == NULL || (tag[-1] == 'F' && parser->pieces.size == 0)) return false;
-    return read_piece(parser, (struct loose_value){.text = scan_span(body, walk->end)}, tag[-1] == 'F', NULL);
+    return read_piece(parser, (struct loose_value){.text = bytes_between(body, walk->end)}, tag[-1] == 'F',
+                      NULL);
 }
 
 /* ---- Searching a line for its record ---- */
@@ -439,7 +442,7 @@ static const char *skip_pid(struct log_parser *parser, const struct walk *walk)
     if (name == walk->at || (name > walk->body && !scan_is_blank(name[-1]))) return NULL;
 
     (void)guess_origin(parser, walk->body, name);
-    set_name(parser->program, scan_span(name, walk->at));
+    set_name(parser->program, bytes_between(name, walk->at));
     set_frame_time(&parser->entry, &walk->loose);
     return end;
 }

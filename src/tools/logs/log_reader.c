@@ -260,7 +260,7 @@ static bool add_to_journal(struct log_reader *reader, const char *row)
         const char *name = scan_blanks(row),
                    *end = name + strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
         if (*end == '=' && end > name) {
-            add_journal_field(reader, scan_span(name, end), bytes_from_string(end + 1));
+            add_journal_field(reader, bytes_between(name, end), bytes_from_string(end + 1));
             return true;
         }
         flush_journal(reader);
@@ -269,7 +269,7 @@ static bool add_to_journal(struct log_reader *reader, const char *row)
     /* A verbose entry begins with "Fri 2026-01-02 03:04:05.678901 CET [s=CURSOR]". */
     const char *time = scan_is_letter(*row) ? scan_blanks(scan_to_blank(row)) : "";
     const char *cursor = scan_over(time, "####-") != NULL ? strstr(time, " [s=") : NULL;
-    if (cursor != NULL) add_journal_field(reader, BYTES_LITERAL("time"), scan_span(time, cursor));
+    if (cursor != NULL) add_journal_field(reader, BYTES_LITERAL("time"), bytes_between(time, cursor));
     return cursor != NULL;
 }
 
@@ -421,7 +421,7 @@ static struct bytes take_slice(struct log_reader *reader, struct bytes text)
         at += length;
         if (at < end) end_row(reader, *at++);
     }
-    return bytes_of(text.data + size, text.size - size);
+    return bytes_skip(text, size);
 }
 
 /* ---- The reader ---- */
@@ -500,7 +500,7 @@ void log_reader_feed(struct log_reader *reader, struct bytes text)
         buf_append(&reader->head, text.data, text.size < room ? text.size : room);
         if (text.size < room) return;
         begin(reader);
-        text = bytes_of(text.data + room, text.size - room);
+        text = bytes_skip(text, room);
     }
     while (text.size > 0) text = take_slice(reader, text);
 }

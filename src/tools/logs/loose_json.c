@@ -6,11 +6,6 @@
 
 enum { ESCAPE_SIZE = 6, REPLACEMENT_CHARACTER = 0xfffd };
 
-static struct bytes between(const uint8_t *start, const uint8_t *end)
-{
-    return bytes_of(start, (size_t)(end - start));
-}
-
 static const uint8_t *skip_blanks(const uint8_t *at, const uint8_t *end)
 {
     while (at < end && *at <= ' ') at++;
@@ -19,7 +14,8 @@ static const uint8_t *skip_blanks(const uint8_t *at, const uint8_t *end)
 
 const uint8_t *loose_json_find_quote(const uint8_t *at, const uint8_t *end)
 {
-    for (const uint8_t *quote; (quote = bytes_find_byte(between(at, end), '"')) != NULL; at = quote + 1) {
+    for (const uint8_t *quote; (quote = bytes_find_byte(bytes_between(at, end), '"')) != NULL;
+         at = quote + 1) {
         const uint8_t *escapes = quote;
         while (escapes > at && escapes[-1] == '\\') escapes--;
         if ((quote - escapes) % 2 == 0) return quote;
@@ -42,14 +38,15 @@ static void read_string(struct loose_json *json, const uint8_t *start)
 {
     const uint8_t *end = json->end, *quote = loose_json_find_quote(start, end);
     for (; quote < end && !ends_member(quote + 1, end); quote = loose_json_find_quote(quote + 1, end)) {
-        if (!bytes_starts_with(between(quote - 1, end), BYTES_LITERAL("{\"level\":"))) continue;
+        if (!bytes_starts_with(bytes_between(quote - 1, end), BYTES_LITERAL("{\"level\":"))) continue;
 
         /* The process died in the middle of this record, and the next run appended to the same line. */
         json->at = quote - 1;
-        json->value = (struct loose_value){between(start, json->at), .is_string = true, .is_cut = true};
+        json->value = (struct loose_value){bytes_between(start, json->at), .is_string = true, .is_cut = true};
         return;
     }
-    json->value = (struct loose_value){between(start, quote), .is_string = true, .is_cut = quote == end};
+    json->value =
+        (struct loose_value){bytes_between(start, quote), .is_string = true, .is_cut = quote == end};
     json->at = quote + (quote < end);
 }
 
@@ -62,7 +59,7 @@ static void read_other(struct loose_json *json, const uint8_t *start)
         if (*at == '}' || *at == ']') depth--;
         if (*at == '"') at = loose_json_find_quote(at + 1, end);
     }
-    json->value = (struct loose_value){between(start, at), .is_cut = at == end};
+    json->value = (struct loose_value){bytes_between(start, at), .is_cut = at == end};
     json->at = at;
 }
 
@@ -88,7 +85,7 @@ bool loose_json_next(struct loose_json *json)
     if (at == end || *at != '"') return stop(json, at);
 
     const uint8_t *quote = loose_json_find_quote(at + 1, end);
-    json->key = between(at + 1, quote);
+    json->key = bytes_between(at + 1, quote);
     at = skip_blanks(quote + (quote < end), end);
     if (at == end || *at != ':') return stop(json, at);
 
@@ -138,8 +135,8 @@ void loose_json_append(struct buf *out, struct loose_value value)
     struct bytes rest = value.text;
     for (const uint8_t *escape; value.is_string && (escape = bytes_find_byte(rest, '\\')) != NULL;) {
         const uint8_t *end = rest.data + rest.size;
-        buf_append_bytes(out, between(rest.data, escape));
-        rest = between(append_escape(out, escape, end), end);
+        buf_append_bytes(out, bytes_between(rest.data, escape));
+        rest = bytes_between(append_escape(out, escape, end), end);
     }
     buf_append_bytes(out, rest);
 }

@@ -58,7 +58,7 @@ static enum log_author author_of(struct bytes logger, struct bytes caller)
 {
     bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) || IS(logger, "client") ||
                      bytes_starts_with(caller, BYTES_LITERAL("clientv3/")) ||
-                     scan_has(caller, "/retry_interceptor.go");
+                     bytes_contains(caller, "/retry_interceptor.go");
     return is_client ? LOG_AUTHOR_OTHER : LOG_AUTHOR_MEMBER;
 }
 
@@ -92,7 +92,7 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
          is_other ? LOG_AUTHOR_OTHER : author_of(logger, caller), BYTES_EMPTY);
     entry->message = message;
     entry->rest = (const char *)json->at;
-    entry->fields = scan_span(start, entry->rest);
+    entry->fields = bytes_between(start, entry->rest);
     return true;
 }
 
@@ -117,8 +117,8 @@ static void split_console(struct log_entry *entry, const char *message)
         while (loose_json_next(&json)) continue;
         entry->is_open |= json.state == LOOSE_CUT;
         entry->rest = (const char *)json.at;
-        entry->fields = scan_span(at, entry->rest);
-        entry->message.text = scan_span(message, at);
+        entry->fields = bytes_between(at, entry->rest);
+        entry->message.text = bytes_between(message, at);
         while (at > message && scan_is_blank(*--at)) entry->message.text.size--;
         return;
     }
@@ -140,7 +140,8 @@ static bool read_console(struct log_entry *entry, const struct log_stamp *stamp,
     const char *message = caller != NULL                         ? scan_blanks(scan_to_blank(caller))
                           : second[-1] == '\t' && *second != '{' ? second
                                                                  : first;
-    enum log_author author = author_of(scan_span(first, scan_to_blank(first)), scan_span(first, message));
+    enum log_author author =
+        author_of(bytes_between(first, scan_to_blank(first)), bytes_between(first, message));
     take(entry, stamp, level, author, bytes_from_string(message));
     split_console(entry, message);
     return true;
@@ -160,7 +161,7 @@ static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp
         if ((size_t)(bar - message) >= sizeof(next) && scan_over(bar - sizeof(next), next) != NULL)
             entry->rest = bar - sizeof(next);
     return take(entry, stamp, level, LOG_AUTHOR_MEMBER,
-                entry->rest != NULL ? scan_span(message, entry->rest) : bytes_from_string(message));
+                entry->rest != NULL ? bytes_between(message, entry->rest) : bytes_from_string(message));
 }
 
 /* Reads "TIME INFO: MESSAGE", the format of raft and of newer releases of gRPC. */
@@ -233,7 +234,7 @@ static const char *read_logrus_value(const char *at, const char *end, struct loo
     const char *stop =
         is_quoted ? (const char *)loose_json_find_quote((const uint8_t *)at + 1, (const uint8_t *)end)
                   : scan_to_blank(at);
-    *value = (struct loose_value){scan_span(at + is_quoted, stop), .is_string = is_quoted};
+    *value = (struct loose_value){bytes_between(at + is_quoted, stop), .is_string = is_quoted};
     return stop + (*stop == '"');
 }
 
@@ -256,7 +257,7 @@ static bool read_logrus(struct log_parser *parser, const char *text)
     for (const char *equals; *at == ' ' && (equals = strchr(at, '=')) != NULL;) {
         struct loose_value value;
         if (fields->size == 0) json_open(fields, NULL, '{');
-        json_add_text(fields, NULL, scan_span(at + 1, equals));
+        json_add_text(fields, NULL, bytes_between(at + 1, equals));
         buf_append_byte(fields, ':');
 
         at = read_logrus_value(equals + 1, end, &value);

@@ -63,14 +63,4 @@ static inline const char *scan_over_any(const char *at, const char *const *start
 
 #define SCAN_OVER_ANY(at, ...) scan_over_any(at, (const char *const[]){__VA_ARGS__, NULL})
 
-static inline struct bytes scan_span(const char *start, const char *end)
-{
-    return bytes_of(start, (size_t)(end - start));
-}
-
-static inline bool scan_has(struct bytes text, const char *part)
-{
-    return bytes_find(text, bytes_from_string(part)) != NULL;
-}
-
 #endif

@@ -1,8 +1,8 @@
 #include "tools/playback/flights.h"
 
 #include "api/message.h"
-#include "base/arena_text.h"
 #include "base/array.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/visible.h"
 #include "flight/writer.h"
@@ -82,10 +82,7 @@ static struct error *add_chunk(struct flights *flights, const char *name, const 
 
 static void keep_first(struct error **first, struct error *error)
 {
-    if (*first == NULL)
-        *first = error;
-    else
-        error_free(error);
+    *first = error_first(*first, error);
 }
 
 struct error *flights_add_file(struct flights *flights, const char *name, struct bytes content)

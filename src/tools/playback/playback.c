@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "tools/playback/answers.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/judge/refresh.h"
@@ -55,11 +56,6 @@ struct playback {
 static int64_t tick_of(int64_t wall)
 {
     return (wall - TICK_DELAY + SECOND - 1) / SECOND * SECOND + TICK_DELAY;
-}
-
-static int64_t clamp(int64_t value, int64_t least, int64_t most)
-{
-    return value < least ? least : value > most ? most : value;
 }
 
 static struct model *new_model(int64_t interval, const struct model_intent *intent)
@@ -297,11 +293,12 @@ static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t cal
     int64_t left = point->record.wall - tick;
     if (point > track->points && track_is_next(point - 1, point) && left > SECOND) {
         int64_t stalled = tick - point[-1].record.wall;
-        return tick_of(tick + (stalled < LEAD_IN ? 1 : clamp(stalled, 1, left - SECOND)));
+        return tick_of(tick + (stalled < LEAD_IN ? 1 : clamp_int64(stalled, 1, left - SECOND)));
     }
 
     for (; point > track->points && point + 1 < track->points + track->point_count; point++) {
-        int64_t step = point->record.kind == CHUNK_CALM ? calm_step : clamp(calm_step / 5, SECOND, MINUTE);
+        int64_t step =
+            point->record.kind == CHUNK_CALM ? calm_step : clamp_int64(calm_step / 5, SECOND, MINUTE);
         if (point->record.kind == CHUNK_TURNING || point[1].record.kind == CHUNK_TURNING ||
             !track_continues(point, point + 1) || point->record.wall / step != tick / step)
             break;
@@ -313,7 +310,7 @@ static int64_t next_tick(const struct playback *playback, int64_t calm_step)
 {
     int64_t next = INT64_MAX;
     EACH_PLAYER (player, playback)
-        next = clamp(next_tick_of(player->track, playback->tick, calm_step), 0, next);
+        next = clamp_int64(next_tick_of(player->track, playback->tick, calm_step), 0, next);
     return next;
 }
 
@@ -335,7 +332,7 @@ static int64_t covered(const struct playback *playback, int64_t most)
         while (point > player->track->points && playback->tick - point->record.wall < most &&
                track_continues(point - 1, point))
             point--;
-        longest = clamp(playback->tick - point->record.wall, longest, most);
+        longest = clamp_int64(playback->tick - point->record.wall, longest, most);
     }
     return longest;
 }
@@ -345,7 +342,8 @@ void playback_run(struct flights *flights, struct flight_span span, const struct
 {
     struct playback playback = playback_of(flights, SECOND, intent);
     const struct flight_span all = flights_span(flights);
-    span = (struct flight_span){clamp(span.since, all.since, TIME_MAX), clamp(span.until, 0, all.until)};
+    span = (struct flight_span){clamp_int64(span.since, all.since, TIME_MAX),
+                                clamp_int64(span.until, 0, all.until)};
     playback.tick = span.since - LEAD_IN;
 
     for (int64_t tick; (tick = next_tick(&playback, calm_step_of(span))) <= tick_of(span.until);) {
@@ -412,7 +410,7 @@ static struct model *watch_until(struct flights *flights, int64_t last, int64_t 
 struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
                           const struct model_intent *intent)
 {
-    return watch_until(flights, clamp(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
+    return watch_until(flights, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
                        JUDGED_STEPS);
 }
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/search.h"
 #include "flight/delta.h"
 
@@ -43,31 +44,26 @@ void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__Fl
 
 /* ---- The index ---- */
 
-static int compare(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 static int compare_clocks(const struct track_chunk *a, const struct track_chunk *b)
 {
-    int order = compare(a->head->started, b->head->started);
-    return order != 0 ? order : compare(a->head->clock_steps, b->head->clock_steps);
+    int order = compare_int64(a->head->started, b->head->started);
+    return order != 0 ? order : compare_int64(a->head->clock_steps, b->head->clock_steps);
 }
 
 static int compare_chunks(const void *one, const void *other)
 {
     const struct track_chunk *a = one, *b = other;
     int order = compare_clocks(a, b);
-    return order != 0 ? order : compare(a->chunk.until, b->chunk.until);
+    return order != 0 ? order : compare_int64(a->chunk.until, b->chunk.until);
 }
 
 /* Sorts the preferred points last. A thinned chunk lists fewer clients, so it loses a tie. */
 static int compare_points(const void *one, const void *other)
 {
     const struct track_point *a = one, *b = other;
-    int order = compare(a->chunk->clock_until, b->chunk->clock_until);
-    if (order == 0) order = compare(a->record.wall, b->record.wall);
-    return order != 0 ? order : compare(b->chunk->head->is_thinned, a->chunk->head->is_thinned);
+    int order = compare_int64(a->chunk->clock_until, b->chunk->clock_until);
+    if (order == 0) order = compare_int64(a->record.wall, b->record.wall);
+    return order != 0 ? order : compare_int64(b->chunk->head->is_thinned, a->chunk->head->is_thinned);
 }
 
 static void find_points(struct track *track)

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "backend/backend.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "member/datadir.h"
 #include "member/membership.h"
@@ -9,7 +10,6 @@
 #include "member/preload.h"
 #include "member/snapshot_file.h"
 #include "raft/memory_storage.h"
-#include "wal/names.h"
 #include "wal/snap.h"
 
 #include <errno.h>
@@ -41,7 +41,7 @@ static void find_directory(const char *path, struct datadir *directory)
     char real[PATH_MAX];
     struct stat status;
     if (realpath(path, real) == NULL) return;
-    if (names_have_suffix(real, "/snap/db")) *strrchr(real, '/') = 0;
+    if (string_ends_with(real, "/snap/db")) *strrchr(real, '/') = 0;
     if (datadir_find(directory, fs_real(), real, NULL) && lstat(directory->database, &status) != 0)
         datadir_deinit(directory);
 }

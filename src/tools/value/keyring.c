@@ -44,8 +44,7 @@ static bool open_cbc(struct bytes secret, struct bytes key, struct bytes data, s
     (void)key;
     size_t start = plain->size;
     if (data.size <= AES_BLOCK ||
-        !decrypt("CBC", secret, data.data, bytes_of(data.data + AES_BLOCK, data.size - AES_BLOCK),
-                 BYTES_EMPTY, BYTES_EMPTY, plain))
+        !decrypt("CBC", secret, data.data, bytes_skip(data, AES_BLOCK), BYTES_EMPTY, BYTES_EMPTY, plain))
         return false;
     struct bytes text = bytes_of(plain->data + start, plain->size - start);
     if (bytes_starts_with(text, KUBERNETES_MAGIC) || bytes_starts_with(text, TREE_CBOR_MAGIC) ||
@@ -184,7 +183,7 @@ bool sealed_parse(struct bytes value, struct sealed *sealed)
 {
     const struct bytes magic = BYTES_LITERAL("k8s:enc:");
     if (!bytes_starts_with(value, magic)) return false;
-    sealed->data = bytes_of(value.data + magic.size, value.size - magic.size);
+    sealed->data = bytes_skip(value, magic.size);
     return take_part(&sealed->data, &sealed->provider) && take_part(&sealed->data, &sealed->version) &&
            take_part(&sealed->data, &sealed->name);
 }

@@ -4,11 +4,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-static bool contains(struct bytes text, const char *part)
-{
-    return bytes_find(text, bytes_from_string(part)) != NULL;
-}
-
 /* Looks for "apiVersion" in UTF-16 of either byte order, in which PowerShell writes manifests. */
 static bool names_a_version_in_utf16(struct bytes text)
 {
@@ -18,7 +13,7 @@ static bool names_a_version_in_utf16(struct bytes text)
 
 bool kubernetes_names_a_version(struct bytes text)
 {
-    return contains(text, "apiVersion") || names_a_version_in_utf16(text);
+    return bytes_contains(text, "apiVersion") || names_a_version_in_utf16(text);
 }
 
 bool kubernetes_is_object(const json_t *tree)
@@ -156,7 +151,7 @@ bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *
 
 bool kubernetes_is_key_of_secret(struct bytes key)
 {
-    return contains(key, "/registry/secrets/") || contains(key, "/kubernetes.io/secrets/");
+    return bytes_contains(key, "/registry/secrets/") || bytes_contains(key, "/kubernetes.io/secrets/");
 }
 
 static const uint8_t *skip_quotes_and_blanks(const uint8_t *at, const uint8_t *end)
@@ -192,9 +187,10 @@ static bool has_fields_of_secret(struct bytes text)
 bool kubernetes_may_be_secret(struct bytes value)
 {
     enum { TYPE_END = 64 }; /* protobuf has the kind at its beginning */
-    if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
+    if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return bytes_contains(value, "kindFSecret");
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
-        return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
+        return bytes_contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END),
+                              "\x06Secret");
     if (!names_a_version_in_utf16(value)) return has_fields_of_secret(value);
 
     struct buf ascii = {0};
@@ -217,8 +213,9 @@ static json_t *mask_of(const json_t *content, bool is_base64)
 /* Whether an annotation may hold a copy of the Secret. Tools keep what they have applied there, some compressed. */
 static bool is_copy(struct bytes name, const json_t *content)
 {
-    return contains(name, "applied") || contains(name, "/original") || contains(name, "token-secret.value") ||
-           contains(tree_text(content), "\"data\"") || contains(tree_text(content), "\"stringData\"") ||
+    return bytes_contains(name, "applied") || bytes_contains(name, "/original") ||
+           bytes_contains(name, "token-secret.value") || bytes_contains(tree_text(content), "\"data\"") ||
+           bytes_contains(tree_text(content), "\"stringData\"") ||
            kubernetes_may_be_secret(tree_text(content));
 }
 

@@ -227,7 +227,7 @@ static json_t *read_message(const struct schema_message *message, struct bytes b
 
 json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget)
 {
-    struct bytes envelope = bytes_of(value.data + KUBERNETES_MAGIC.size, value.size - KUBERNETES_MAGIC.size);
+    struct bytes envelope = bytes_skip(value, KUBERNETES_MAGIC.size);
     struct bytes type = field_of(envelope, 1).bytes, raw = field_of(envelope, 2).bytes;
     struct bytes api_version = field_of(type, 1).bytes, kind = field_of(type, 2).bytes;
     if (!is_well_formed(envelope) || kind.size == 0) return NULL;

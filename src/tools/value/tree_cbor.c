@@ -25,7 +25,7 @@ static bool take(struct reader *reader, uint64_t size, struct bytes *taken)
 {
     if (size > reader->rest.size) return false;
     *taken = bytes_of(reader->rest.data, size);
-    reader->rest = bytes_of(reader->rest.data + size, reader->rest.size - size);
+    reader->rest = bytes_skip(reader->rest, size);
     return true;
 }
 

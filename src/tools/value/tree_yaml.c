@@ -139,7 +139,7 @@ static void emit_string(yaml_emitter_t *emitter, struct bytes string)
     struct buf text = {0};
     for (size_t at = 0; at < string.size;) {
         uint32_t code_point = 0;
-        size_t size = text_utf8_decode(bytes_of(string.data + at, string.size - at), &code_point);
+        size_t size = text_utf8_decode(bytes_skip(string, at), &code_point);
         text_utf8_encode(&text, size == 0 ? REPLACEMENT : code_point);
         at += size == 0 ? 1 : size;
     }

@@ -97,7 +97,7 @@ static void gunzip_layers(struct value *value)
 static struct bytes without_mark(struct bytes text)
 {
     const struct bytes mark = BYTES_LITERAL("\xef\xbb\xbf");
-    return bytes_starts_with(text, mark) ? bytes_of(text.data + mark.size, text.size - mark.size) : text;
+    return bytes_starts_with(text, mark) ? bytes_skip(text, mark.size) : text;
 }
 
 static bool is_json(struct bytes text)
@@ -107,7 +107,7 @@ static bool is_json(struct bytes text)
     text = json_skip_blanks(text);
     if (text.size == 0 || (text.data[0] != '{' && text.data[0] != '[')) return false;
     return json_scan(&scanner, text, &used) == JSON_SCAN_VALUE &&
-           json_skip_blanks(bytes_of(text.data + used, text.size - used)).size == 0;
+           json_skip_blanks(bytes_skip(text, used)).size == 0;
 }
 
 /* Parses a YAML mapping or list, or returns NULL. A single line such as "note: hello" counts as plain text. */

@@ -1,8 +1,8 @@
 #include "tui/lab/frame/narration.h"
 
-#include <string.h>
+#include "base/array.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#include <string.h>
 
 /* A removed member that still leads or campaigns is shown in that role, because that is how it disturbs the others. */
 bool lab_is_called_outside(const struct lab_member *member)
@@ -67,7 +67,7 @@ const char *lab_rule_name(enum lab_rule rule)
 struct error *lab_no_rule(const char *word, const char *phrase)
 {
     static const char *const settings[] = {"pre-vote", "check-quorum", "timers", "extensions"};
-    for (size_t i = 0; i < COUNT(settings); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
         if (lab_begins_with_name(phrase, settings[i]))
             return lab_error(ERROR_INVALID, SAY_IS_SETTING, settings[i]);
     struct lab_guess guess = {.word = word, .phrase = phrase};
@@ -125,7 +125,7 @@ void lab_violation_text(const struct lab_frame *frame, enum lab_property propert
     if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
     if (text == SAY_STALE_READ && violation->index != 0) text = SAY_APPLIED_TWICE;
     lab_say(out, SAY_BROKEN, lab_property_title(property));
-    lab_fill(out, lab_text(text), values, COUNT(values));
+    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
 }
 
 /* ---- messages ---- */
@@ -171,7 +171,7 @@ static void fill_message(struct buf *out, enum lab_text text, const struct lab_m
         {"voters", LAB_NUMBER(outcome->voters)},
         {"members", lab_text(outcome->has_learners ? SAY_COUNTED_VOTERS : SAY_COUNTED_MEMBERS)},
     };
-    lab_fill(out, lab_text(text), values, COUNT(values));
+    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
 }
 
 static bool is_paper_heartbeat(const struct lab_message *message)
@@ -355,7 +355,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
     if (note->kind == LAB_NOTE_REMOVED && frame->behaviour == LAB_PAPER) text = SAY_NOTE_SHUT_DOWN;
     if (note->kind == LAB_NOTE_SETTING && note->event == 0) text = SAY_NOTE_FIRST_SETTING;
-    lab_fill(out, lab_text(text), values, COUNT(values));
+    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
     buf_deinit(&asked);
     buf_deinit(&answer);
 }

@@ -1,5 +1,6 @@
 #include "tui/lab/frame/typed_state.h"
 
+#include "base/array.h"
 #include "tui/lab/frame/arguments.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/words/words.h"
@@ -9,8 +10,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define SEPARATORS   " ,;|[]{}()"
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define SEPARATORS " ,;|[]{}()"
 
 enum keyword {
     NO_KEYWORD,
@@ -81,7 +81,7 @@ static bool take_word(const char **at, const char *word)
 
 static enum keyword take_keyword(const char **at)
 {
-    for (size_t i = 0; i < COUNT(keywords); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(keywords); i++)
         if (take_word(at, keywords[i].word)) return keywords[i].keyword;
     return NO_KEYWORD;
 }
@@ -205,7 +205,7 @@ static struct error *take_vote(struct reader *reader)
     size_t member = 0;
     reader->state->has_vote = true;
     reader->state->vote = LAB_NOBODY;
-    for (size_t i = 0; i < COUNT(nobody); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(nobody); i++)
         if (take_word(&reader->at, nobody[i])) return NULL;
 
     if (take_word(&reader->at, "self"))
@@ -267,7 +267,7 @@ static void normalise(const char *text, char plain[LAB_LINE_MAX])
                                            {"[]", " -"}, {"–", "-"},  {"∅", "-"}};
     snprintf(plain, LAB_LINE_MAX, "%s", text);
 
-    for (size_t i = 0; i < COUNT(forms); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(forms); i++)
         for (char *at; (at = strstr(plain, forms[i][0])) != NULL;) {
             const char *rest = at + strlen(forms[i][0]);
             bytes_copy(at, bytes_from_string(forms[i][1]));

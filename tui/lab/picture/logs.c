@@ -3,6 +3,8 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/screen/log_cell.h"
 
+#include <sys/param.h>
+
 /* When the logs do not fit, this many of the newest entries still show their content. */
 enum { ALWAYS_WIDE = 3 };
 
@@ -21,23 +23,18 @@ static const struct lab_entry *entry_at(const struct lab_frame *frame, size_t me
                : &none;
 }
 
-static int larger(int a, int b)
-{
-    return a > b ? a : b;
-}
-
 /* Cells grow, up to CELL_WIDE, where an entry would be cut: x=10 must not look like x=11. */
 static int width_of(const struct lab_frame *frame, const struct canvas *canvas, const struct columns *columns,
                     uint64_t index)
 {
-    int width = larger(3, (int)strlen(LAB_NUMBER(index)) + 1);
+    int width = MAX(3, (int)strlen(LAB_NUMBER(index)) + 1);
     for (size_t i = 0; i < frame->members; i++) {
         const struct lab_entry *entry = entry_at(frame, i, index);
         int narrow = (int)strlen(LAB_NUMBER(entry->term)) + 2,
             whole = narrow + canvas_text_width(canvas, bytes_from_string(entry->text));
-        width = larger(width, narrow);
+        width = MAX(width, narrow);
         if (entry->term != 0 && whole > narrow && index >= columns->first_wide)
-            width = larger(larger(width, columns->wide), whole < CELL_WIDE ? whole : CELL_WIDE);
+            width = MAX(MAX(width, columns->wide), whole < CELL_WIDE ? whole : CELL_WIDE);
     }
     return width;
 }
@@ -156,7 +153,7 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
                struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
-    int room = larger(area.width - LOG_LABEL, 0), left = area.x + LOG_LABEL;
+    int room = MAX(area.width - LOG_LABEL, 0), left = area.x + LOG_LABEL;
     const struct columns columns = choose_columns(picture, canvas, room, cell_width);
     places->has_earlier_entries = columns.first > frame->first_entry;
     if (!picture->shows_variables) canvas_text(canvas, area.x, area.y, STYLE_DIM, lab_text(SAY_LOG));

@@ -1,5 +1,6 @@
 #include "tui/lab/program/options.h"
 
+#include "base/cstring.h"
 #include "base/utf8_locale.h"
 #include "tui/lab/picture/paragraph.h"
 #include "tui/lab/session/command.h"
@@ -127,7 +128,7 @@ static struct error *check_options(const struct lab_options *options, const char
         return lab_error(ERROR_INVALID, SAY_FILE_WITHOUT_EFFECT, options->file,
                          options->check ? "--check" : mode);
 
-    const char *slash = strrchr(options->export, '/'), *name = slash != NULL ? slash + 1 : options->export;
+    const char *name = path_base_name(options->export);
     struct stat status;
     bool is_no_file = stat(options->export, &status) == 0 && !S_ISREG(status.st_mode);
     if (options->export[0] != 0 && (is_no_file || *name == 0 || strcmp(name, "-") == 0))

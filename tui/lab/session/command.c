@@ -678,8 +678,7 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
                                           "S6", "S7", "leader", "follower", "down"};
     size_t start = before.size;
     while (start > 0 && before.data[start - 1] != ' ') start--;
-    struct candidates candidates = {.partial = bytes_of(before.data + start, before.size - start),
-                                    .choices = choices};
+    struct candidates candidates = {.partial = bytes_skip(before, start), .choices = choices};
 
     if (start == 0) {
         for (size_t i = 0; i < COMMANDS; i++)

@@ -1,5 +1,6 @@
 #include "tui/lab/session/guard.h"
 
+#include "base/clock.h"
 #include "base/duration.h"
 #include "tui/lab/stage/region.h"
 #include "tui/lab/stage/wrap.h"
@@ -41,13 +42,6 @@ static char failure_message[512];
 static uint64_t budget;
 static bool is_over_budget;
 
-int64_t guard_clock(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * SECOND + now.tv_nsec;
-}
-
 static __attribute__((noreturn)) void abandon(enum error_kind why)
 {
     kind = why;
@@ -69,7 +63,7 @@ void hook_assert_fail(const char *assertion, const char *file, unsigned line, co
 
 void guard_check_timeout(void)
 {
-    if (innermost != NULL && guard_clock() > innermost->deadline) abandon(ERROR_TIMEOUT);
+    if (innermost != NULL && clock_read(CLOCK_MONOTONIC) > innermost->deadline) abandon(ERROR_TIMEOUT);
 }
 
 void guard_set_budget(uint64_t events)
@@ -93,7 +87,7 @@ bool guard_is_over_budget(void)
 
 struct error *guard_run(void (*run)(void *context), void *context, int64_t timeout)
 {
-    struct guard guard = {.deadline = guard_clock() + timeout}, *outer = innermost;
+    struct guard guard = {.deadline = clock_read(CLOCK_MONOTONIC) + timeout}, *outer = innermost;
     kind = ERROR_CORRUPT;
     failure_message[0] = 0;
     innermost = &guard;

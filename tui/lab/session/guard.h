@@ -20,7 +20,5 @@ void guard_check_timeout(void);
 void guard_set_budget(uint64_t events);
 void guard_spend(uint64_t events);
 bool guard_is_over_budget(void);
-/* Returns the monotonic time in nanoseconds. */
-int64_t guard_clock(void);
 
 #endif

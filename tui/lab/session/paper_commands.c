@@ -1,5 +1,6 @@
 #include "tui/lab/session/paper_commands.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/typed_state.h"
@@ -9,8 +10,6 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static struct error *parse_member(struct player *player, const char *name, size_t *member)
 {
@@ -53,7 +52,7 @@ const struct paper_figure *paper_figure_of(const struct journal *journal)
         buf_printf(&logs, "%s%s", i > 0 ? " / " : "", strncmp(line, start, size) == 0 ? line + size : line);
     }
 
-    for (size_t i = 0; i < COUNT(figures); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(figures); i++)
         if (strcmp(buf_string(&logs), figures[i].logs) == 0) figure = &figures[i];
     buf_deinit(&logs);
     return figure;
@@ -179,7 +178,7 @@ struct error *paper_run_spoil(struct player *player, struct lab_words *words)
     const char *name = lab_word(words, 1);
     size_t member, follower, variable;
     uint64_t number;
-    for (size_t i = 0; i < COUNT(in_paper); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(in_paper); i++)
         if (strcasecmp(name, in_paper[i]) == 0) name = names[i];
     TRY(parse_member(player, lab_word(words, 0), &member));
     TRY(lab_parse_choice(name, names, &variable));

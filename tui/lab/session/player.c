@@ -294,9 +294,7 @@ void player_look_ahead(struct player *player)
 static void run_line(void *context)
 {
     struct attempt *attempt = context;
-    struct error *error = lab_command_act(attempt->player, attempt->line);
-    attempt->has_succeeded = error == NULL;
-    error_free(error);
+    attempt->has_succeeded = call_succeeds(lab_command_act(attempt->player, attempt->line));
 }
 
 bool player_would_reach(struct player *player, const char *condition)

@@ -1,6 +1,7 @@
 #include "tui/lab/session/search.h"
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -243,11 +244,11 @@ static bool find(struct search_progress *search, struct player *player, struct s
     play(player, state, search->behaviour, search->rules_off);
     enqueue(search, player, state);
 
-    for (int64_t looked = guard_clock(); search->followed < search->count; search->followed++) {
-        if (search->is_stopped != NULL && guard_clock() > looked + POLL_INTERVAL) {
+    for (int64_t looked = clock_read(CLOCK_MONOTONIC); search->followed < search->count; search->followed++) {
+        if (search->is_stopped != NULL && clock_read(CLOCK_MONOTONIC) > looked + POLL_INTERVAL) {
             search->was_stopped = search->is_stopped(search->context);
             if (search->was_stopped) return false;
-            looked = guard_clock();
+            looked = clock_read(CLOCK_MONOTONIC);
         }
         struct move moves[MOVES_OF_A_STATE_MAX];
         size_t count = list_moves(&search->states[search->followed], moves);

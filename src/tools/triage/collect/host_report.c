@@ -86,7 +86,7 @@ struct model_host *host_report_read(const char *text)
     struct host_report_member *member = NULL;
     host->arena = arena;
 
-    for (const char *at = arena_string(arena, bytes_from_string(text)), *next; *at != 0; at = next) {
+    for (const char *at = arena_strdup(arena, text), *next; *at != 0; at = next) {
         size_t size = strcspn(at, "\n");
         char *line = arena_string(arena, bytes_of(at, size));
         const char *fields[FIELDS];

@@ -20,25 +20,18 @@ static void skip_blanks(struct bytes *rest)
     while (rest->size > 0 && is_blank(rest->data[0])) *rest = bytes_of(rest->data + 1, rest->size - 1);
 }
 
-static struct bytes take(struct bytes *rest, size_t size)
-{
-    struct bytes taken = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    return taken;
-}
-
 static struct bytes take_name(struct bytes *rest)
 {
     size_t size = 0;
     while (size < rest->size && is_name(rest->data[size])) size++;
-    return take(rest, size);
+    return bytes_take(rest, size);
 }
 
 static bool take_byte(struct bytes *rest, char byte)
 {
     skip_blanks(rest);
     if (rest->size == 0 || rest->data[0] != (uint8_t)byte) return false;
-    take(rest, 1);
+    bytes_take(rest, 1);
     return true;
 }
 
@@ -50,8 +43,8 @@ static bool take_quoted(struct bytes *rest, struct bytes *value)
     while (size < rest->size && rest->data[size] != '"')
         size += rest->data[size] == '\\' && size + 1 < rest->size ? 2 : 1;
     if (size >= rest->size) return false;
-    *value = take(rest, size);
-    take(rest, 1);
+    *value = bytes_take(rest, size);
+    bytes_take(rest, 1);
     return true;
 }
 
@@ -78,7 +71,7 @@ static bool take_number(struct bytes *rest, double *value)
     if (size == 0 || size >= sizeof(text)) return false;
     memcpy(text, rest->data, size);
     text[size] = 0;
-    take(rest, size);
+    bytes_take(rest, size);
     char *end;
     *value = strtod(text, &end);
     return *end == 0 && end == text + size;
@@ -94,13 +87,8 @@ static bool read_line(struct bytes rest, struct metrics_line *line)
 
 bool metrics_text_next(struct bytes *text, struct metrics_line *line)
 {
-    while (text->size > 0) {
-        const uint8_t *end = bytes_find_byte(*text, '\n');
-        size_t size = end == NULL ? text->size : (size_t)(end - text->data);
-        struct bytes whole = take(text, size);
-        if (end != NULL) take(text, 1);
-        if (read_line(whole, line)) return true;
-    }
+    while (text->size > 0)
+        if (read_line(bytes_split(text, '\n'), line)) return true;
     return false;
 }
 

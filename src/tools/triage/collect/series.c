@@ -1,5 +1,6 @@
 #include "tools/triage/collect/series.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 
 #include <math.h>
@@ -67,7 +68,7 @@ void series_take(struct series_reader *reader, struct bytes comments, const stru
     if (reader->index == SERIES_MAX) return;
     const struct name *name = &names.rows[reader->index];
     if (!bytes_starts_with(line->name, bytes_of(name->text, name->size))) return;
-    struct bytes rest = bytes_of(line->name.data + name->size, line->name.size - name->size);
+    struct bytes rest = bytes_skip(line->name, name->size);
     double *value = &reader->series->values[reader->index];
     if (bytes_equal(rest, BYTES_LITERAL("_count")))
         reader->series->counts[reader->index] += (float)line->value;
@@ -99,19 +100,12 @@ void series_history_add(struct series_history *history, const struct series *bef
 
 /* ---- Outliers ---- */
 
-static bool has_any(const char *name, const char *const *parts)
-{
-    for (; *parts != NULL; parts++)
-        if (strstr(name, *parts) != NULL) return true;
-    return false;
-}
-
 /* Metrics of failures and waits weigh double. Those that only describe a role or the runtime are ignored. */
 static double weight_of(const char *name)
 {
     static const char *const telling[] = {"fail", "slow", "pending", "seconds", "disconnected", NULL};
     static const char *const idle[] = {"go_", "promhttp_", "_is_le", "virtual_memory", "_version", NULL};
-    return has_any(name, idle) ? 0 : has_any(name, telling) ? 2 : 1;
+    return string_contains_any(name, idle) ? 0 : string_contains_any(name, telling) ? 2 : 1;
 }
 
 size_t series_outliers(const struct series_levels *levels, const struct series_levels *const *usual,

@@ -1,7 +1,7 @@
 /* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
-#include "base/arena_text.h"
+#include "base/cstring.h"
 
 #define CALLS_SLOW  0.5 /* seconds, on average */
 #define SHARE_LARGE 0.4 /* a large share of the calls' total time */
@@ -31,7 +31,7 @@ static bool is_only_far(const struct gathering *on)
     if (isnan(trip)) trip = status_time(on->member);
     bool has_clients =
         on->member->waits.source == WAITS_MEASURED ? on->member->waits.calls > 0.5 : experience->calls > 3;
-    bool is_declared = gather_is_declared(on->model->intent.far, on->member->name);
+    bool is_declared = comma_list_has(on->model->intent.far, on->member->name);
     return experience->reads_failed == 0 && !experience->writes_are_stuck && !experience->calls_fail &&
            experience->read_typical < 3 * trip + EXPERIENCE_SLOW / 2 &&
            (is_declared ||

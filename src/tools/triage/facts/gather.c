@@ -1,3 +1,4 @@
+#include "base/cstring.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #include <stdlib.h>
@@ -111,21 +112,12 @@ bool gather_has_symptoms(const struct gathering *on)
     return (facts_having(on->facts, F_SLOW) | facts_having(on->facts, F_FAILING)) != 0;
 }
 
-bool gather_is_declared(const char *names, const char *name)
-{
-    for (size_t size; names != NULL && *names != 0; names += size + (names[size] != 0)) {
-        size = strcspn(names, ",");
-        if (size == strlen(name) && memcmp(names, name, size) == 0) return true;
-    }
-    return false;
-}
-
 bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
 {
     const char *heartbeat = gather_setting(on, "heartbeat-interval");
     /* The default of 100 ms shows no intent. */
     double interval = heartbeat == NULL ? 0 : strtod(heartbeat, NULL) / 1e3;
-    return gather_is_declared(on->model->intent.far, on->member->name) ||
+    return comma_list_has(on->model->intent.far, on->member->name) ||
            (interval > 0.1 && interval >= round_trip / 2);
 }
 

@@ -1,4 +1,5 @@
 /* Gathers facts by comparing the survey of local members with what they show over the network. */
+#include "base/cstring.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -59,10 +60,8 @@ static bool gather_faults(const struct gathering *on)
          row < host->certificates + host->certificate_count; row++) {
         if (row->member != on->member->serial || !row->is_needed || row->state < CERTIFICATE_ENDS_SOON)
             continue;
-        const char *slash = strrchr(row->path, '/');
         files = gather_join(on, files, ", ",
-                            TEXT("%s (%s)", slash == NULL ? row->path : slash + 1,
-                                 certificate_state_name(row->state)));
+                            TEXT("%s (%s)", path_base_name(row->path), certificate_state_name(row->state)));
         count++;
         if (is_worse(row, worst)) worst = row;
         if (row->state == CERTIFICATE_NOT_YET_VALID)

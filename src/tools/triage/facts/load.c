@@ -2,7 +2,6 @@
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
 #include "accounting/summary.h"
-#include "base/arena_text.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define BLAMED_SHARE     0.4   /* a client with this share of a measure is named */

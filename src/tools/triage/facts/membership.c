@@ -1,4 +1,5 @@
 /* Gathers facts on who the members are: roles, foreign members and duplicates, versions, clocks and certificates. */
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/listening.h"
@@ -54,7 +55,7 @@ void gather_identity(const struct gathering *on)
         ADD_FACT(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
     /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */
     if (member->is_learner && member->lag < LEARNER_CLOSE && member->leader != 0 &&
-        !gather_is_declared(model->intent.standby, member->name))
+        !comma_list_has(model->intent.standby, member->name))
         ADD_FACT(on, LEARNER_READY, .value = member->lag);
 }
 

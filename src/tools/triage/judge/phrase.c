@@ -92,7 +92,7 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
 
     if (!is(name, "n") && !is(name, "others") && !is(name, "text")) {
         size_t skipped = part == '#' || part == '@';
-        enum fact_kind kind = fact_kind_named(bytes_of(name.data + skipped, name.size - skipped));
+        enum fact_kind kind = fact_kind_named(bytes_skip(name, skipped));
         assert(kind != F_NONE);
         fact = facts_get(phrase->facts, phrase->subject, kind);
     }

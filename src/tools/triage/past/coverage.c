@@ -10,9 +10,9 @@
 static void add_gap(struct timeline *timeline, struct timeline_gap gap, int64_t least)
 {
     const struct history *history = timeline->history;
-    gap.span = (struct span){time_max(gap.span.begin, history->wanted.begin),
-                             time_min(gap.span.end, history->wanted.end)};
-    if (span_length(gap.span) - time_max(0, downtime_within(history, gap.member, gap.span, 0)) > least)
+    gap.span = (struct span){max_int64(gap.span.begin, history->wanted.begin),
+                             min_int64(gap.span.end, history->wanted.end)};
+    if (span_length(gap.span) - max_int64(0, downtime_within(history, gap.member, gap.span, 0)) > least)
         ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count, gap);
 }
 
@@ -31,7 +31,7 @@ static void find_gaps(struct timeline *timeline, size_t member)
             least = EDGE_UNSEEN;
     EACH_IN (span, spans) {
         add_gap(timeline, (struct timeline_gap){{reached, span->begin}, member}, least);
-        reached = time_max(reached, span->end);
+        reached = max_int64(reached, span->end);
         least = GAP_UNSEEN;
     }
     add_gap(timeline, (struct timeline_gap){{reached, history->seen.end}, member}, EDGE_UNSEEN);
@@ -43,8 +43,8 @@ void coverage_describe(struct history *history, struct timeline *timeline)
     timeline->history = history;
     timeline->reading = history->reading;
     timeline->seen = history->seen;
-    timeline->span = (struct span){time_max(history->seen.begin, history->wanted.begin),
-                                   time_min(history->seen.end, history->wanted.end)};
+    timeline->span = (struct span){max_int64(history->seen.begin, history->wanted.begin),
+                                   min_int64(history->seen.end, history->wanted.end)};
     timeline->notes = history->notes;
     timeline->note_count = history->note_count;
 
@@ -91,8 +91,8 @@ void timeline_lane(const struct timeline *timeline, size_t member, struct span s
             span_overlap(timed->span, span) < 0)
             continue;
         enum timeline_state state = state_of(&timed->fact);
-        int64_t last = (time_min(timed->span.end, span.end) - span.begin) / width;
-        for (int64_t i = time_max(0, timed->span.begin - span.begin) / width; i <= last; i++)
+        int64_t last = (min_int64(timed->span.end, span.end) - span.begin) / width;
+        for (int64_t i = max_int64(0, timed->span.begin - span.begin) / width; i <= last; i++)
             if (state > cells[i]) cells[i] = state;
     }
 }

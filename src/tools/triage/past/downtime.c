@@ -45,9 +45,10 @@ static const struct event *first_missed(const struct run *run, int64_t begin, in
 static int64_t last_alive(const struct run *run, const struct event *start)
 {
     const struct writers *writers = &run->history->writers;
-    int64_t alive = time_max(run->alive, start->value > 0 ? start->end - (int64_t)(start->value * 1e9) : 0);
+    int64_t alive = max_int64(run->alive, start->value > 0 ? start->end - (int64_t)(start->value * 1e9) : 0);
     for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++)
-        if (writer->member == run->member && writer->last < start->end) alive = time_max(alive, writer->last);
+        if (writer->member == run->member && writer->last < start->end)
+            alive = max_int64(alive, writer->last);
     return run->alive != 0 || writers->members[run->member].first < start->end - 3 * START_BURST ? alive : 0;
 }
 
@@ -78,14 +79,14 @@ static int64_t time_back(const struct history *history, const struct event *star
 static void add_absence(struct history *history, struct absence absence)
 {
     struct absence_list *absences = &history->absences[absence.member];
-    absence.span.end = time_max(absence.span.begin, absence.span.end);
+    absence.span.end = max_int64(absence.span.begin, absence.span.end);
     ARRAY_ADD(absences->items, absences->count, absence);
 }
 
 /* The error that the member has logged just before this time, if it has a sign or `takes_any`; otherwise NULL. */
 static const struct event *final_error(const struct run *run, int64_t time, bool takes_any)
 {
-    int64_t since = time_max(time - START_BURST, run->start != NULL ? run->start->end : 0);
+    int64_t since = max_int64(time - START_BURST, run->start != NULL ? run->start->end : 0);
     const struct event *candidates[] = {
         history_last(run->history, EVENT_ERROR, run->member, ANY_MEMBER, since, time),
         history_last(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time),
@@ -161,9 +162,9 @@ static void end_run(const struct run *run, const struct event *next)
     absence.has_ended |= up != NULL;
     if (!history_is_complete(history, run->member))
         absence.span.end =
-            time_min(absence.span.end,
-                     history_next_sign_of_life(history, run->member,
-                                               (struct span){run->ended + START_BURST, until}));
+            min_int64(absence.span.end,
+                      history_next_sign_of_life(history, run->member,
+                                                (struct span){run->ended + START_BURST, until}));
     add_absence(history, absence);
 }
 
@@ -241,8 +242,8 @@ int64_t downtime_within(const struct history *history, size_t member, struct spa
     for (size_t i = search_lower_bound(&from, absences, count, sizeof(*absences), ends_before);
          i < count && absences[i].span.begin - margin <= span.end; i++) {
         struct span wider = {absences[i].span.begin - margin, absences[i].span.end + margin};
-        sum = time_max(sum, 0) + time_max(0, span_overlap(wider, span));
-        span.begin = time_min(span.end, wider.end);
+        sum = max_int64(sum, 0) + max_int64(0, span_overlap(wider, span));
+        span.begin = min_int64(span.end, wider.end);
     }
     return sum;
 }
@@ -349,7 +350,7 @@ static void conclude(struct history *history, const struct absence *absence, enu
     int64_t begin = absence->span.begin;
     timed->fact.subject = absence->member;
     timed->fact.others = absence->kind == ABSENCE_UNSEEN ? facts_bit(absence->event->member) : 0;
-    timed->fact.value = (double)time_max(absence->silence, span_length(absence->span)) / 1e9;
+    timed->fact.value = (double)max_int64(absence->silence, span_length(absence->span)) / 1e9;
     if (absence->kind == ABSENCE_REMOVED) timed->span.end = begin;
     if (absence->kind != ABSENCE_FAILED) timed->fact.sign = SIGN_NONE;
 

@@ -1,6 +1,5 @@
 #include "tools/triage/past/history_internal.h"
 
-#include "base/arena_text.h"
 #include "base/memory.h"
 #include "base/search.h"
 
@@ -29,8 +28,9 @@ struct history *history_new(struct span wanted)
     struct history *history = mem_zalloc(1, sizeof(*history));
     history->arena = history->writers.arena = arena_new();
     history->classifier = classifier_new();
-    history->wanted = (struct span){wanted.begin > 0 ? time_min(wanted.begin, WALL_LATEST) : -WALL_LATEST / 2,
-                                    time_min(wanted.end, WALL_LATEST)};
+    history->wanted =
+        (struct span){wanted.begin > 0 ? min_int64(wanted.begin, WALL_LATEST) : -WALL_LATEST / 2,
+                      min_int64(wanted.end, WALL_LATEST)};
     return history;
 }
 
@@ -76,7 +76,7 @@ void history_add_summary(struct history *history, const struct log_summary *summ
 void history_expect(struct history *history, uint64_t id, const char *name)
 {
     history->expected_id = id;
-    history->expected_name = name == NULL ? NULL : arena_string(history->arena, bytes_from_string(name));
+    history->expected_name = name == NULL ? NULL : arena_strdup(history->arena, name);
 }
 
 void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran)
@@ -97,7 +97,7 @@ void history_add_member(struct history *history, uint64_t id, const char *name, 
 
 void history_add_end(struct history *history, int64_t time)
 {
-    if (time <= WALL_LATEST) history->collected = time_max(history->collected, time);
+    if (time <= WALL_LATEST) history->collected = max_int64(history->collected, time);
 }
 
 static bool are_alike(const struct event *a, const struct event *b)
@@ -122,12 +122,12 @@ static bool continues(const struct history *history, const struct event *earlier
 
 static void extend(struct event *earlier, const struct event *event, const struct log_line *line)
 {
-    if (event->kind == EVENT_PEER_UP) earlier->end = time_max(earlier->end, event->end);
+    if (event->kind == EVENT_PEER_UP) earlier->end = max_int64(earlier->end, event->end);
     if (event->kind < EVENT_FIRST_REPEATING) return;
     int64_t pause = -span_overlap(span_of(earlier), span_of(event));
     if (pause > JOIN_GAP && event->count == 1) earlier->idle += pause;
-    earlier->begin = time_min(earlier->begin, event->begin);
-    earlier->end = time_max(earlier->end, event->end);
+    earlier->begin = min_int64(earlier->begin, event->begin);
+    earlier->end = max_int64(earlier->end, event->end);
     earlier->count += event->count;
     if (event->value <= earlier->value || event->kind == EVENT_NO_LEADER) return;
 
@@ -311,7 +311,7 @@ static void close_kind(struct history *history, enum event_kind kind)
             history->writers.members[writer->member].has_lines = true;
         struct event *copy = find_copy(events, kept, &events[i]);
         history->longest[kind] =
-            time_max(history->longest[kind], events[i].end - events[i].begin + SAME_MOMENT);
+            max_int64(history->longest[kind], events[i].end - events[i].begin + SAME_MOMENT);
         if (events[i].end > 0)
             history->seen = span_join(history->seen, (struct span){events[i].end, events[i].end});
         if (copy == NULL) {
@@ -371,7 +371,7 @@ void history_close(struct history *history)
         if (member->last != 0)
             history->seen = span_join(history->seen, (struct span){member->first, member->last});
     }
-    history->seen.begin = time_min(history->seen.begin, history->seen.end);
+    history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
     if (history->events_dropped > 0)
         history_add_note(history,
@@ -438,7 +438,7 @@ const struct event *history_last(const struct history *history, enum event_kind 
 struct span history_outage(const struct history *history, const struct event *event)
 {
     if (!event->is_state || !history_is_complete(history, event->member)) return span_of(event);
-    int64_t end = time_max(event->end, history->writers.members[event->member].last);
+    int64_t end = max_int64(event->end, history->writers.members[event->member].last);
     const struct event *start =
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, end);
     if (start != NULL) end = start->end;
@@ -457,8 +457,8 @@ int64_t history_next_sign_of_life(const struct history *history, size_t member, 
     int64_t first = INT64_MAX;
     for (enum event_kind kind = EVENT_LEADER; kind < EVENT_KINDS; kind++) {
         const struct event *event =
-            history_first(history, kind, member, ANY_MEMBER, span.begin, time_min(first, span.end));
-        if (event != NULL) first = time_min(first, time_max(span.begin, event->begin));
+            history_first(history, kind, member, ANY_MEMBER, span.begin, min_int64(first, span.end));
+        if (event != NULL) first = min_int64(first, max_int64(span.begin, event->begin));
     }
     return first;
 }
@@ -479,7 +479,7 @@ bool history_covers(const struct history *history, size_t member, struct span sp
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
                                     struct span span)
 {
-    const struct timed_fact timed = {.span = {span.begin, time_max(span.begin, span.end)},
+    const struct timed_fact timed = {.span = {span.begin, max_int64(span.begin, span.end)},
                                      .event = event,
                                      .fact = {.kind = kind,
                                               .subject = event->member,

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/number.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/past/history.h"
 #include "tools/triage/past/timeline.h"
@@ -88,16 +89,6 @@ struct history {
     size_t ongoing_count;
 };
 
-static inline int64_t time_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline int64_t time_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static inline int64_t span_length(struct span span)
 {
     return span.end - span.begin;
@@ -106,12 +97,12 @@ static inline int64_t span_length(struct span span)
 /* Returns the length of the overlap, which is negative if the spans are apart. */
 static inline int64_t span_overlap(struct span a, struct span b)
 {
-    return time_min(a.end, b.end) - time_max(a.begin, b.begin);
+    return min_int64(a.end, b.end) - max_int64(a.begin, b.begin);
 }
 
 static inline struct span span_join(struct span a, struct span b)
 {
-    return (struct span){time_min(a.begin, b.begin), time_max(a.end, b.end)};
+    return (struct span){min_int64(a.begin, b.begin), max_int64(a.end, b.end)};
 }
 
 static inline struct span span_of(const struct event *event)

@@ -24,7 +24,7 @@ struct complaint_list {
 static bool is_of_absence(const struct history *history, size_t member, struct span span)
 {
     return downtime_within(history, member, span, ECHO) >= 0 &&
-           span_length(span) - time_max(0, downtime_within(history, member, span, 2 * SECOND)) <
+           span_length(span) - max_int64(0, downtime_within(history, member, span, 2 * SECOND)) <
                ECHO - 2 * SECOND;
 }
 
@@ -65,7 +65,7 @@ static void add_complaint(const struct history *history, const struct event *eve
 
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer,
                                            event->end - SECOND, event->end + SAME_FAULT / 2);
-    if (up != NULL) complaint.span.end = time_max(up->end, complaint.span.end);
+    if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
 
     /* While a cluster starts, some names and ports are not there yet. */
     bool is_first_contact =

@@ -30,7 +30,7 @@ static size_t subject_of(const struct step *step, size_t index)
 
 static const char *copy_text(const struct step *step, const char *text)
 {
-    return arena_string(step->history->arena, bytes_from_string(text));
+    return arena_strdup(step->history->arena, text);
 }
 
 /* Copies the texts and numbers of a fact and its finding into `timed`. `finding` is NULL for a symptom. */
@@ -79,7 +79,7 @@ static void record(const struct step *step, const struct fact *fact, const struc
 
     struct timed_fact timed = {.span = step->span, .fact = {.kind = fact->kind, .subject = subject}};
     timed.span.begin =
-        time_min(timed.span.begin, step->span.end - time_min((int64_t)(fact->age * 1e9), 10 * SECOND));
+        min_int64(timed.span.begin, step->span.end - min_int64((int64_t)(fact->age * 1e9), 10 * SECOND));
     describe(step, fact, finding, &timed);
     ARRAY_ADD(history->facts.items, history->facts.count, timed);
     ARRAY_ADD(history->ongoing, history->ongoing_count, count);

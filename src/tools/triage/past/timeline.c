@@ -84,7 +84,7 @@ static const char *say(struct builder *builder, const struct phrase *phrase, con
 {
     char text[MODEL_TEXT * 4];
     phrase_write(text, sizeof(text), phrase, sentence);
-    return arena_string(builder->history->arena, bytes_from_string(text));
+    return arena_strdup(builder->history->arena, text);
 }
 
 /* ---- Which fact explains which ---- */
@@ -222,8 +222,8 @@ static int64_t length_of_union(const struct span_list *spans)
 {
     int64_t sum = 0, reached = INT64_MIN;
     EACH_IN (span, *spans) {
-        sum += time_max(0, span->end - time_max(span->begin, reached));
-        reached = time_max(reached, span->end);
+        sum += max_int64(0, span->end - max_int64(span->begin, reached));
+        reached = max_int64(reached, span->end);
     }
     return sum;
 }
@@ -284,7 +284,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         if (node->cause == NULL && is_better_lead(node, draft.lead)) draft.lead = node;
         if (node->cause == NULL)
             draft.lasted +=
-                time_min(span_length(node->timed->span), span_length(first->causes_span) - draft.lasted);
+                min_int64(span_length(node->timed->span), span_length(first->causes_span) - draft.lasted);
         if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
         if (own > severity) severity = own;
         repeats += fact_of(node)->kind == F_WAS_STOPPED && fact_of(node)->subject == fact_of(first)->subject;

@@ -31,7 +31,7 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
         const struct event *end = history->events[raised].items + history->events[raised].count;
         for (const struct event *next = event;
              disarmed == NULL && next < end && next->begin < lasts_until + 10 * MINUTE; next++)
-            lasts_until = time_max(lasts_until, next->is_state ? history->seen.end : next->end);
+            lasts_until = max_int64(lasts_until, next->is_state ? history->seen.end : next->end);
 
         /* A start replays alarms that were disarmed long ago. */
         if (disarmed != NULL && lasts_until - event->begin < SECOND) continue;

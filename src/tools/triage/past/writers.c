@@ -1,5 +1,6 @@
 #include "tools/triage/past/writers.h"
 
+#include "base/cstring.h"
 #include "base/duration.h"
 
 #include <ctype.h>
@@ -15,7 +16,7 @@ enum { NAME_MAX_SIZE = 63, URL_MAX_SIZE = 255 };
 
 static const char *copy_text(struct writers *writers, const char *text)
 {
-    return arena_string(writers->arena, bytes_from_string(text));
+    return arena_strdup(writers->arena, text);
 }
 
 void writers_add(struct writers *writers, struct writer writer)
@@ -272,8 +273,7 @@ static bool has_word(const char *text, const char *word)
 /* The part of a path that rotation leaves alone: of etcd.log.1, etcd-2026-01-02T03.log, and the kubelet's 7.log. */
 static struct bytes stem_of(const char *path)
 {
-    const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path,
-               *suffix = strstr(name, ".log");
+    const char *name = path_base_name(path), *suffix = strstr(name, ".log");
     size_t size = suffix != NULL ? (size_t)(suffix - name) : strcspn(name, ".");
     const char *date = memmem(name, size, "-20", 3);
     if (date != NULL && strspn(date + 1, "0123456789") >= 4) size = (size_t)(date - name);
