@@ -90,7 +90,7 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end)
     (void)file, (void)end;
 }
 
-struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id)
+struct audit_past audit_file_read_past(struct audit_file *file, const char *folder, uint64_t member_id)
 {
     (void)file, (void)folder, (void)member_id;
     return (struct audit_past){0};
