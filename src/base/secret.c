@@ -6,7 +6,12 @@
 
 enum { NAME_MAX_SIZE = 128 };
 
-enum kind { KIND_PLAIN, KIND_SECRET, KIND_LOGIN /* NAME:PASSWORD */ };
+enum kind {
+    KIND_PLAIN,
+    KIND_SECRET,
+    KIND_LOGIN /* NAME:PASSWORD */,
+    KIND_PROXY /* a URL, whose scheme may be missing */
+};
 
 static bool is_of_name(uint8_t byte)
 {
@@ -84,8 +89,17 @@ static size_t end_of_value(const struct scan *scan)
     return end;
 }
 
+static void take_login_of_url(struct scan *scan)
+{
+    size_t start = scan->at, sign = start;
+    for (size_t at = start; at < scan->text.size && strchr("/\" \n", scan->text.data[at]) == NULL; at++)
+        if (scan->text.data[at] == '@') sign = at;
+    mask(scan, start, sign);
+}
+
 static void take_value(struct scan *scan, enum kind kind)
 {
+    if (kind == KIND_PROXY) take_login_of_url(scan);
     while (kind == KIND_LOGIN && strchr(scan->is_word ? ":" : ":\" \n", peek(scan)) == NULL) scan->at++;
     if (kind == KIND_SECRET || (kind == KIND_LOGIN && take(scan, ":")))
         mask(scan, scan->at, end_of_value(scan));
@@ -103,14 +117,6 @@ static bool take_separator(struct scan *scan, bool is_flag)
     bool is_field = is_listed ? take(scan, "\"variable-value\":") : take(scan, ":");
     skip_spaces(scan);
     return (is_field || (is_listed && is_flag)) && take(scan, "\"");
-}
-
-static void take_login_of_url(struct scan *scan)
-{
-    size_t start = scan->at, sign = start;
-    for (size_t at = start; at < scan->text.size && strchr("/\" \n", scan->text.data[at]) == NULL; at++)
-        if (scan->text.data[at] == '@') sign = at;
-    mask(scan, start, sign);
 }
 
 static void run(struct scan *scan)

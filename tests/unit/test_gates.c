@@ -123,6 +123,8 @@ static void test_what_is_no_secret_stays(void **state)
     }
     assert_string_equal(secret_mask_word(arena, "--discovery-proxy", "http://me:p@ss@host/"),
                         "http://***@host/");
+    assert_string_equal(secret_mask_word(arena, "--discovery-proxy", "me:pw@host"), "***@host");
+    assert_string_equal(masked(arena, "HTTPS_PROXY=me:pw@host:3128"), "HTTPS_PROXY=***@host:3128");
     assert_string_equal(secret_mask_word(arena, "--command", "RESTIC_PASSWORD=x restic"),
                         "RESTIC_PASSWORD=***");
     arena_free(arena);
