@@ -165,10 +165,12 @@ const struct option option_table[] = {
          "Once the budget is used up, requests are refused until it has recovered; snapshots and past events "
          "are throttled. 0: no limit."),
 
-    /* The audit log */
+    /* The flight recorder */
     OURS("flight-recorder", OPTION_BOOL, flight_recorder, "true",
          "Keep a week of this member's metrics, heaviest clients and events for etcdctl diagnose and "
          "etcdtop, in at most 16 MB of the data directory."),
+
+    /* The audit log */
     OURS("audit-log-path", OPTION_STRING, audit_log_path, "",
          "File in which to log one line of JSON for each change requested through this member: time, "
          "revision, user, address, operation and keys, but no values. Set it on every member. Can also be "

@@ -123,7 +123,7 @@ static void account_for_end(struct grpc_call *call, enum grpc_code code, struct 
             end.request = service_auth_request(call);
         else
             service_identify(call, grpc_call_arena(call), &identity);
-        if (method->is_asked_of_node)
+        if (method->is_asked_of_node && grpc_call_context(call) != NULL)
             end.request = ((const struct rpc *)grpc_call_context(call))->request.raw;
     }
     accounting_end_call(call, &end);
