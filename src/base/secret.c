@@ -43,6 +43,7 @@ static enum kind kind_of(struct bytes name)
     if (string_contains_any(words, excepted)) return KIND_PLAIN;
     if (string_contains_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL))
         return KIND_SECRET;
+    if (strstr(words, "-proxy-$") != NULL) return KIND_PROXY;
     return string_contains_any(words, logins) && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
 }
 
