@@ -133,7 +133,8 @@ static void take_summary(void *context, const struct log_summary *summary)
     history_add_summary(incident->history, summary);
 }
 
-/* Selects the files that are no logs: recorders, and a bundle's reports, which would count as unknown lines. */
+/* Selects the files that are not logs: flight recorders and a bundle's reports. If the reports were parsed as logs,
+ * their lines would be counted as unknown. */
 static bool claims(void *context, const char *file, struct bytes head)
 {
     (void)context;
@@ -300,7 +301,8 @@ static void take_lack(void *context, const struct model_member *member, enum fli
             incident->members[i].lack = copy_line(incident, why);
 }
 
-/* A log that cannot be read only matters if the recorder is missing, too. */
+/* Passes a local log's summary to the history. If the log was unreadable, only saves the reason, which matters only
+ * if the recorder is missing too. */
 static void take_local_summary(void *context, const struct log_summary *summary)
 {
     struct incident *incident = context;

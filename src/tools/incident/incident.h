@@ -39,8 +39,8 @@ struct error *incident_read_files(struct incident *incident, const char *const *
  * read becomes a note of the timeline. */
 void incident_read_cluster(struct incident *incident, struct examination *examination,
                            const struct host *host);
-/* incident_read_cluster in two steps, for a caller that has fetched the recorders itself. The first does not block.
- * `lacks` says whose recorders are missing; it may be empty. */
+/* These two split incident_read_cluster for a caller that has fetched the recorders itself. incident_copy_cluster
+ * does not block. `lacks` says whose recorders are missing; it may be empty. */
 void incident_copy_cluster(struct incident *incident, const struct model *model, struct flights *flights,
                            const char *lacks);
 void incident_read_host(struct incident *incident, const struct host *host);

@@ -79,7 +79,7 @@ static void learn_label(struct log_parser *parser, const char *start, const char
         set_name(parser->labels[parser->label_count++ % LOG_LABELS_MAX], bytes_between(start, end));
 }
 
-/* grep writes "FILE:", "FILE:12:" or "12:", and dashes for lines of context. */
+/* Skips grep's prefix: "FILE:", "FILE:12:" or "12:". Context lines have dashes instead of colons. */
 static const char *skip_grep(struct log_parser *parser, const char *text, const char *name_end)
 {
     if (scan_digits(text) == name_end)
@@ -124,7 +124,7 @@ static const char *skip_label(struct log_parser *parser, const char *text)
 
 /* ---- Frames that quote their line ---- */
 
-/* An empty buffer for the line within a frame; NULL: they are nested too deeply. */
+/* Returns an empty buffer for the line that a frame quotes, or NULL if frames are nested too deeply. */
 static struct buf *inner_buffer(struct log_parser *parser)
 {
     if (parser->depth == LOG_QUOTING_MAX) return NULL;
@@ -148,7 +148,7 @@ static void parse_inner(struct log_parser *parser, const char *rest)
     parser->entry.rest = rest;
 }
 
-/* Like parse_inner, but if the text is no log line, restores the entry and returns false. */
+/* Like parse_inner, but restores the entry and returns false if the text is not a log line. */
 static bool try_inner(struct log_parser *parser, const char *rest)
 {
     struct log_entry before = parser->entry;
@@ -176,7 +176,7 @@ static const char *unquote_csv(struct buf *out, const char *at)
     }
 }
 
-/* Tries a string of JSON or CSV. `at` follows its opening quote. */
+/* Tries to parse a JSON or CSV string as a log line. `at` points just past the opening quote. */
 static bool read_quoted(struct log_parser *parser, const char *at, const char *end)
 {
     struct buf *inner = inner_buffer(parser);
@@ -211,7 +211,7 @@ static bool read_piece(struct log_parser *parser, struct loose_value text, bool 
 
 enum part { PART_DOCKER_LINE, PART_LINE, PART_TIME, PART_POD, PART_HOST, PART_PROGRAM, PART_PRIORITY, PARTS };
 
-/* Collects what the objects of Docker, journalctl and log stores say. Nested objects only tell the origin. */
+/* Fills `parts` from a JSON object of Docker, journalctl or a log store. Nested objects supply only the origin. */
 static void find_parts(struct bytes object, size_t depth, struct loose_value parts[PARTS])
 {
     static const struct {
@@ -309,7 +309,7 @@ static bool read_object(struct log_parser *parser, const char *at, const char *e
     return at[1] == '\\' && read_quoted(parser, at, end);
 }
 
-/* k0s quotes each line of its member in a record of its own. */
+/* Unwraps an etcd line that k0s has quoted as the message of its own record. */
 static void unquote_k0s(struct log_parser *parser)
 {
     struct log_entry *entry = &parser->entry;
@@ -350,8 +350,8 @@ static bool read_headless(struct log_parser *parser, const char *text)
 struct walk {
     const char *at, *end;
     const char *body;       /* what follows the known frames */
-    struct log_stamp loose; /* a time within the body: that of an unknown frame, if a record follows */
-    bool is_go_log;         /* the last frame was the time of Go's package log */
+    struct log_stamp loose; /* a timestamp in the body; an unknown frame's, if a record follows */
+    bool is_go_log;         /* the last frame was a timestamp of Go's log package */
 };
 
 /* Skips " HOST PROGRAM[PID]: ". A zone or a facility may stand before the host. */
@@ -411,8 +411,8 @@ static bool pass_time(struct log_parser *parser, struct walk *walk, const struct
     }
     entry->is_framed |= body != NULL;
 
-    /* kubectl --timestamps puts a time first. An epoch there needs a fraction, since many of raft's lines begin with
-     * a member id, which may consist of digits. */
+    /* kubectl --timestamps starts each line with a time. Accept a Unix time there only if it has a fraction, since
+     * many raft lines begin with a member id, which may be all digits. */
     bool is_first = walk->at == start && (stamp->form != LOG_STAMP_EPOCH || walk->at[10] == '.');
     if (body == NULL && is_first && (scan_is_blank(*after) || *after == 0)) body = after + (*after != 0);
     if (body == NULL) {

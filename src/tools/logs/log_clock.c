@@ -23,7 +23,7 @@ static int number_at(const char *at, ptrdiff_t digits)
     return number;
 }
 
-/* Adds digits to the time, of which the first one counts `unit`. */
+/* Adds the digits at `at` to stamp->time, and returns their end. `unit` is the place value of the first digit. */
 static const char *add_digits(const char *at, int64_t unit, struct log_stamp *stamp)
 {
     for (; scan_is_digit(*at); at++, unit /= 10) stamp->time += (*at - '0') * unit;
@@ -140,7 +140,7 @@ static int month_of(const char *name)
     return 0;
 }
 
-/* In Chinese, Japanese and Korean, a month's name begins with its number. */
+/* Reads a syslog timestamp. In Chinese, Japanese and Korean, the month's name begins with its number. */
 static const char *read_syslog(const char *text, struct log_stamp *stamp)
 {
     const char *at = scan_digits(text);
@@ -179,9 +179,9 @@ const char *log_stamp_read(const char *text, struct log_stamp *stamp)
     return end;
 }
 
-/* ---- Completing. A "civil" time is what a clock shows, counted as if its zone were UTC. ---- */
+/* ---- Inferring year and zone. A "civil" time is a local clock reading, counted as if it were UTC. ---- */
 
-/* `months` counts from January of the year 0. */
+/* Returns the stamp's civil time in the given month. `months` counts from January of the year 0. */
 static int64_t civil_in(int months, const struct log_stamp *stamp)
 {
     enum { DAYS_BEFORE_1970 = 719469 };

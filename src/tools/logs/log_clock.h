@@ -41,10 +41,11 @@ struct log_clock {
     int64_t local_quarter, local_offset; /* caches the local zone for a quarter of an hour */
 };
 
-/* Sets wall, lacks_zone and lacks_year from a record's own time and that of its frame. Without either, they stay. */
+/* Sets the line's wall, lacks_zone and lacks_year from the timestamps of the record (`own`) and of its frame. Leaves
+ * these fields unchanged if both timestamps are missing. */
 void log_clock_resolve(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
                        struct log_line *line);
-/* Takes what `clock` does not know yet from one that has seen later lines. */
+/* Fills in what `clock` does not know yet from `later`, a clock that has read further in the file. */
 void log_clock_learn(struct log_clock *clock, const struct log_clock *later);
 
 #endif

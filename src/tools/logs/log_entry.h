@@ -14,7 +14,7 @@ enum { LOG_NAME_SIZE = 128, LOG_QUOTING_MAX = 4, LOG_LABELS_MAX = 16 };
 
 enum log_entry_kind {
     LOG_ENTRY_UNKNOWN,
-    LOG_ENTRY_BARE,  /* no record, but recognized, such as a stack trace */
+    LOG_ENTRY_BARE,  /* not a record, but recognized, such as a stack trace */
     LOG_ENTRY_PIECE, /* a container runtime has split a line, and `message` is not its last part */
     LOG_ENTRY_RECORD,
 };
@@ -35,7 +35,7 @@ struct log_entry {
     bool ends_pieces; /* the entry includes the parser's `pieces` */
 };
 
-/* The parser's state for one file. Zero-initialised is ready. */
+/* The parser's state for one file. Initialize it with zeros. */
 struct log_parser {
     struct log_entry entry;
     char origin[LOG_NAME_SIZE], program[LOG_NAME_SIZE];
@@ -43,9 +43,9 @@ struct log_parser {
 
     struct buf unquoted[LOG_QUOTING_MAX], fields, value;
     size_t depth;        /* how many of `unquoted` are in use */
-    size_t failures;     /* objects in this line that were no record */
-    bool keeps_newlines; /* the file's JSON frames end whole lines with \n, so others are pieces */
-    char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown frames that have stood before records */
+    size_t failures;     /* objects in this line that failed to parse as records */
+    bool keeps_newlines; /* the JSON frames keep each line's \n, so a text without it is a piece */
+    char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown prefixes seen before records */
     size_t label_count;
 };
 

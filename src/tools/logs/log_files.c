@@ -34,7 +34,7 @@ struct reading {
     bool has_pipe, is_stopped;
 };
 
-/* A file, or one within an archive. */
+/* A file on disk or inside an archive. */
 struct item {
     const char *name;
     int64_t modified;
@@ -61,7 +61,7 @@ static int64_t time_of(uint64_t seconds)
     return seconds <= UINT32_MAX ? (int64_t)seconds * SECOND : 0;
 }
 
-/* Reads a file of an archive to its end, and frees `input`. Returns false if the archive cannot go on after it. */
+/* Reads one file of an archive, and frees `input`. Returns false if the rest of the archive is unreadable. */
 static bool read_entry(struct reading *reading, struct item archive, const char *path,
                        struct log_input *input)
 {
@@ -99,7 +99,8 @@ static uint64_t tar_number(const char field[12])
     return strtoull(digits, NULL, 8);
 }
 
-/* A long path comes in an entry before its file: alone (GNU), or as "SIZE path=PATH\n" (POSIX). */
+/* Reads a long path, which tar stores in an extra entry before the file: bare (GNU), or as "SIZE path=PATH\n"
+ * (POSIX). */
 static void read_long_path(struct log_input *input, char type, uint64_t size, struct buf *path)
 {
     struct bytes text = log_input_peek(input, NAME_MAX_SIZE), key = BYTES_LITERAL(" path=");
@@ -140,7 +141,8 @@ static bool read_tar_entry(struct reading *reading, struct item archive, struct 
     return is_whole && log_input_skip(input, padding);
 }
 
-/* Blocks of zeros end an archive, and another one may follow them. Returns a problem or NULL. */
+/* Reads all files of a tar archive. Skips the zero blocks at its end, since another archive may follow. Returns what
+ * went wrong, or NULL. */
 static const char *read_tar(struct reading *reading, struct item archive, struct log_input *input)
 {
     struct buf path = {0};
@@ -155,7 +157,7 @@ static const char *read_tar(struct reading *reading, struct item archive, struct
     return is_whole ? log_input_problem(input) : BROKEN_ARCHIVE;
 }
 
-/* ---- zip, by the headers before its files, because a pipe cannot seek to the directory at its end ---- */
+/* ---- zip. Uses the local file headers, because a pipe cannot seek to the central directory. ---- */
 
 #define ZIP_FILE      "PK\3\4"
 #define ZIP_DIRECTORY "PK\1\2"
@@ -353,7 +355,7 @@ static void keep_node(void *node)
 
 static void find(struct reading *reading, const char *path, int depth);
 
-/* Adds all that is below a folder. Returns what went wrong, or NULL. */
+/* Adds a folder's files recursively. Returns what went wrong, or NULL. */
 static const char *find_in_folder(struct reading *reading, const char *path, int depth)
 {
     struct dirent **entries;
@@ -392,7 +394,7 @@ static void find(struct reading *reading, const char *path, int depth)
     } else if (tfind(status, &reading->seen, compare_identity) != NULL) {
         return;
     } else if (S_ISDIR(status->st_mode) && depth > 0 && is_link(path)) {
-        /* In a copy of another host's files, a link may lead anywhere on this host. */
+        /* Do not follow the link: if it was copied from another host, it may lead anywhere on this one. */
         found->problem = "it is a link to a folder: name it directly to have it read";
     } else if (S_ISDIR(status->st_mode)) {
         (void)tsearch(status, &reading->seen, compare_identity);
@@ -404,7 +406,7 @@ static void find(struct reading *reading, const char *path, int depth)
         reading->has_pipe |= !S_ISREG(status->st_mode);
         reading->total += (uint64_t)status->st_size;
         if (depth > 0 && status->st_size == 0)
-            found->problem = "it is empty"; /* or in /proc, where a read may block */
+            found->problem = "it is empty"; /* also skips /proc files, whose reads may block */
     } else {
         found->problem = "it is a device, pipe or socket";
     }

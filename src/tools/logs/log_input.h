@@ -23,7 +23,8 @@ struct log_input *log_input_of_part(struct log_input *outer, uint64_t size);
 struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing);
 void log_input_free(struct log_input *input);
 
-/* The next bytes: at least `least` (up to LOG_INPUT_WINDOW) unless the stream ends. Valid until the next peek or skip. */
+/* Returns the next bytes without consuming them: at least `least` (up to LOG_INPUT_WINDOW), unless the stream ends.
+ * They are valid until the next peek or skip. */
 struct bytes log_input_peek(struct log_input *input, size_t least);
 /* Consumes `size` bytes. Returns false if the stream ends first. */
 bool log_input_skip(struct log_input *input, uint64_t size);

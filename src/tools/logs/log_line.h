@@ -54,12 +54,13 @@ struct log_sink {
     void *context;
     void (*on_line)(void *context, const struct log_line *line);
     void (*on_end)(void *context, const struct log_summary *summary); /* after the last line of each file */
-    /* Sees the first bytes of each unpacked file. If it returns true, the file is no log, and goes to on_file whole. */
+    /* Receives the first bytes of each unpacked file. Returning true passes the whole file to on_file instead of
+     * parsing it as a log. */
     bool (*claims)(void *context, const char *file, struct bytes head);
     void (*on_file)(void *context, const char *file, struct bytes content);
     /* Reports progress in bytes before decompression; `total` is 0 for a pipe. Returns false to stop. */
     bool (*on_progress)(void *context, uint64_t done, uint64_t total);
-    /* Sees each path that is found in a folder. If it returns true, that is left out with all below it. */
+    /* Called for each path found in a folder. Returning true skips the path and everything below it. */
     bool (*skips)(void *context, const char *path);
 };
 

@@ -39,7 +39,7 @@ struct log_reader {
     bool follows_return; /* the last row has ended with \r */
     bool is_overlong;    /* the rest of this row is dropped */
 
-    struct buf held, joined; /* an unfinished JSON object: its zero-terminated rows, and these as one line */
+    struct buf held, joined; /* an unfinished JSON object: as zero-terminated rows, and as one line */
     uint64_t held_number;
     size_t held_count;
     bool is_pretty;
@@ -89,7 +89,7 @@ static void emit(struct log_reader *reader, uint64_t number)
     line->is_bare = entry->kind != LOG_ENTRY_RECORD;
     if (line->is_bare && line->message[0] == 0) return;
 
-    /* The journal indents the further lines of a message, and gives them no frame. */
+    /* The journal indents a message's continuation lines, and gives them no frame. */
     bool goes_on = line->is_bare && !entry->is_framed && parser->origin[0] == 0 && line->message[0] == ' ';
     bool keeps_author = goes_on && (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL);
     bool keeps_origin = goes_on || (parser->origin[0] == 0 && number == line->number);
@@ -208,7 +208,7 @@ static bool continues_held(struct log_reader *reader, const char *row)
            strstr(row, "{\"level\"") == NULL;
 }
 
-/* Returns false if the row is no part of an object that has begun before it. */
+/* Adds the row to the unfinished JSON object. Returns false if there is none, or the row does not continue it. */
 static bool add_to_held(struct log_reader *reader, const char *row)
 {
     if (reader->held_count == 0) return false;
@@ -275,7 +275,7 @@ static bool add_to_journal(struct log_reader *reader, const char *row)
 
 /* ---- Rows ---- */
 
-/* Skips the marks of a quotation. Markdown's fences, grep's separators and the brackets of an array become empty. */
+/* Skips e-mail quote marks (">"). Returns "" for a Markdown fence, a grep separator or a lone array bracket. */
 static const char *skip_markup(const char *row, bool is_in_object)
 {
     while (row[0] == '>' && (!is_in_object || row[1] == ' ' || row[1] == '>')) row += 1 + (row[1] == ' ');
@@ -331,7 +331,8 @@ static void add_to_row(struct log_reader *reader, const char *text, size_t size)
     }
 }
 
-/* A zero byte ends a row, too. Zeros appear where an open file was truncated, or a crash lost some data. */
+/* Finishes the current row. `ending` is a line break or a zero byte. Zeros appear where an open file was truncated,
+ * or a crash lost some data. */
 static void end_row(struct log_reader *reader, char ending)
 {
     bool is_empty = reader->row.size == 0 && !reader->is_overlong;
@@ -364,7 +365,7 @@ static enum encoding encoding_of(struct bytes head)
 
 bool log_reader_takes(struct bytes head)
 {
-    enum { BYTES_PER_CONTROL = 25 }; /* random data has a control byte in every 10 */
+    enum { BYTES_PER_CONTROL = 25 }; /* in random data, one byte in 10 is a control byte */
     if (encoding_of(head) != ENCODING_BYTES) return true;
 
     size_t controls = 0, seen = 0;

@@ -23,7 +23,7 @@ const uint8_t *loose_json_find_quote(const uint8_t *at, const uint8_t *end)
     return end;
 }
 
-/* Whether the next member, or the object's end, comes here. */
+/* Whether the text at `at` starts the object's next member, or ends the object. */
 static bool ends_member(const uint8_t *at, const uint8_t *end)
 {
     at = skip_blanks(at, end);
@@ -109,7 +109,7 @@ static bool read_unit(const uint8_t *at, const uint8_t *end, uint32_t *unit)
     return true;
 }
 
-/* Returns the end of the escape that begins at `at`. */
+/* Decodes the escape sequence at `at` into `out`, and returns the sequence's end. */
 static const uint8_t *append_escape(struct buf *out, const uint8_t *at, const uint8_t *end)
 {
     static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',

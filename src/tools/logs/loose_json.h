@@ -26,7 +26,7 @@ struct loose_json {
     struct loose_value value;
 };
 
-/* The text begins with the object's brace, and may go on after the object. Any other text has no members. */
+/* Starts reading the object at the start of `text`; more text may follow it. A non-object yields no members. */
 struct loose_json loose_json_open(struct bytes text);
 /* Sets `key` and `value`. Returns false after the last member. */
 bool loose_json_next(struct loose_json *json);

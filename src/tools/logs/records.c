@@ -53,7 +53,8 @@ static bool take(struct log_entry *entry, const struct log_stamp *stamp, const c
 
 /* ---- zap ---- */
 
-/* etcd's client library logs in the same formats, from within API servers and etcdctl. */
+/* Tells a member's records from those of etcd's client library, which uses the same formats inside API servers and
+ * etcdctl. */
 static enum log_author author_of(struct bytes logger, struct bytes caller)
 {
     bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) || IS(logger, "client") ||
@@ -105,7 +106,8 @@ static bool is_caller(const char *word)
            (scan_over(number - 4, ".go:") != NULL || scan_over(number - 3, ".c:") != NULL);
 }
 
-/* Cuts the fields off the message. Unlike JSON within a message, they follow a tab or have a space after their colons. */
+/* Splits the JSON fields off a console message. The fields follow a tab or have a space after each colon, which
+ * distinguishes them from JSON inside the message. */
 static void split_console(struct log_entry *entry, const char *message)
 {
     for (const char *at = message; (at = strstr(at, "{\"")) != NULL; at++) {
@@ -156,7 +158,7 @@ static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp
     if (*level == 0 || scan_over(level + 1, " |") == NULL || strchr("CEWNIDT", *level) == NULL) return false;
     const char *message = scan_blanks(level + 3);
 
-    /* A paste may have lost its line breaks. */
+    /* Look for another record in this line, since pasted text may have lost its line breaks. */
     for (const char *bar = message; entry->rest == NULL && (bar = strstr(bar, " | ")) != NULL; bar++)
         if ((size_t)(bar - message) >= sizeof(next) && scan_over(bar - sizeof(next), next) != NULL)
             entry->rest = bar - sizeof(next);

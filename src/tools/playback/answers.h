@@ -14,7 +14,7 @@ struct answers {
     const Cetcdpb__FlightSample *sample;
 };
 
-/* Whether the report is from the first seconds of a process, in which it is normal not to serve. */
+/* Whether the report is from a process's first seconds, when the member is not expected to serve yet. */
 bool answers_is_starting(const Cetcdpb__Report *report);
 
 /* Applies the member's report and those that it had from its peers. The sample is `age` nanoseconds old at `now`. */

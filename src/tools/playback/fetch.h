@@ -16,7 +16,7 @@ enum flight_lack {
     FLIGHT_REFUSED,     /* the user is not root */
     FLIGHT_UNREACHABLE,
     FLIGHT_OFF,     /* --flight-recorder=false */
-    FLIGHT_PARTIAL, /* its disk hangs, or a file is damaged. The rest has been added */
+    FLIGHT_PARTIAL, /* a hung disk or a damaged file; the readable part was added */
 };
 
 /* Either function may be NULL. */

@@ -32,8 +32,8 @@ void flights_free(struct flights *flights);
 
 /* Whether a file with these first bytes is a recording, of any version. It needs 16 bytes. */
 bool flight_is_file(struct bytes head);
-/* Adds a copy of a recorder's file. What is intact is added even if there is an error, which names the file and the
- * place: ERROR_CORRUPT for damage, ERROR_INVALID for a later format. */
+/* Adds a copy of a recorder's file. The intact part is added even on an error. The error names the file and the
+ * position, and is ERROR_CORRUPT for damage or ERROR_INVALID for a newer format. */
 struct error *flights_add_file(struct flights *flights, const char *name, struct bytes content)
     __attribute__((warn_unused_result));
 /* Adds all recorder files of a data directory, whether its member runs or not. ERROR_NOT_FOUND if there are none. */
@@ -48,8 +48,8 @@ struct flight_span flights_span(struct flights *flights);
 /* Appends all that is known of one member, as one file for flights_add_file. */
 void flights_export(struct flights *flights, size_t index, struct buf *out);
 
-/* Calls on_line for the events of one member after the other, the oldest first. `file` is "recorder of NAME", and the
- * fields include local-member-id. If the member has left out repetitions before an event, "repeated" counts them. */
+/* Calls on_line for each event, member by member, oldest first. The line's `file` is "recorder of NAME", and its
+ * fields include local-member-id. The field "repeated" counts the repetitions omitted before the event. */
 void flights_emit_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink);
 
 #endif

@@ -10,7 +10,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* Members take a sample at each full second. The model is refreshed this much later, which is called a tick. */
+/* Members take a sample at each full second. A "tick" is the model's refresh, which comes this much later. */
 #define TICK_DELAY (250 * MILLISECOND)
 #define OVERDUE    (2 * SECOND) /* as long as a collector waits for an answer */
 #define LEAD_IN    (MODEL_WINDOW * SECOND)
@@ -157,10 +157,11 @@ static struct player *player_of(const struct playback *playback, const struct mo
 /* What the recorded members' connections show about another member. */
 struct peer_view {
     bool is_reached, is_new;
-    struct model_failure failure; /* `why` is NULL if they prove no failure */
+    struct model_failure failure; /* `why` is NULL if the connections prove no failure */
 };
 
-/* A peer without a leader may be cut off itself, so its view counts only if its connection was refused. */
+/* Combines the peers' reports about `member`. A peer without a leader may be cut off itself, so its view counts only
+ * if its connection was refused. */
 static struct peer_view peer_view_of(const struct playback *playback, const struct model_member *member)
 {
     struct peer_view view = {.is_reached = false};
@@ -201,7 +202,7 @@ static struct model_failure failure_of(const struct playback *playback, struct m
     if (presence >= HELD && player->goes_on) return (struct model_failure){0};
 
     const struct peer_view view = peer_view_of(playback, member);
-    /* Without its own recorder, a host that has gone cannot be told from a cut link. */
+    /* Without the member's own recorder, a dead host looks the same as a cut link. */
     bool is_proved =
         view.failure.why != NULL && (player != NULL || view.failure.trouble != MODEL_UNREACHABLE);
     if (is_proved && !view.is_reached && !view.is_new && presence != SAMPLED) return view.failure;
@@ -253,7 +254,7 @@ static void give_answers(struct playback *playback, struct model_member *member,
         answers_give_status(&answers, (is_held ? ahead : player->sample)->status,
                             is_held ? playback->tick : player->point->record.wall);
 
-    /* No rate is right across a step of the clock. */
+    /* Drop the earlier scrapes if the clock has jumped, since rates across the jump would be wrong. */
     if (player->given != NULL &&
         player->given->chunk->head->clock_steps != player->point->chunk->head->clock_steps)
         member->scrape_count = 0;
@@ -284,8 +285,8 @@ static bool advance(struct playback *playback, int64_t tick)
 
 /* ---- Replaying a span ---- */
 
-/* The next tick at which this member has something to show; INT64_MAX: never. Steps end at multiples of their length,
- * so that those of all members fall together. */
+/* Returns the next tick to replay for this member, or INT64_MAX if there is none. Steps end at multiples of their
+ * length, so that all members' ticks coincide. */
 static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t calm_step)
 {
     const struct track_point *point = track_after(track, tick);
@@ -322,7 +323,7 @@ static int64_t calm_step_of(struct flight_span span)
     return SECOND;
 }
 
-/* For how long before the tick some member is known to have run, up to `most`. */
+/* Returns how long before the tick at least one member is known to have been running, up to `most`. */
 static int64_t covered(const struct playback *playback, int64_t most)
 {
     int64_t longest = SECOND;
@@ -426,7 +427,7 @@ static void fill_ring(struct ring *ring, const struct ring *recorded)
 
 #define FILL(name) fill_ring(&to->name##_history, &from->name##_history)
 
-/* The round trips are not filled in, because the live diagnosis reads them. */
+/* Fills the gaps in a member's charts. Skips the round trips, because the live diagnosis reads that chart. */
 static void fill_member(struct model_member *to, const struct model_member *from)
 {
     FILL(fsync), FILL(commit), FILL(read), FILL(write), FILL(lag), FILL(db), FILL(in_use);

@@ -20,8 +20,8 @@ typedef bool playback_fn(void *context, const struct model *model, int64_t step)
 void playback_run(struct flights *flights, struct flight_span span, const struct model_intent *intent,
                   playback_fn *take, void *context);
 
-/* Returns a new model that has watched until this time, with full charts of one value for each `step`. With steps of
- * more than ten seconds, the charts of latencies show the peak of each. */
+/* Returns a new model, as if it had been watching the cluster until `wall`. Its charts are full, with one value per
+ * `step`. If `step` exceeds ten seconds, the latency charts show each step's peak. */
 struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
                           const struct model_intent *intent)
     __attribute__((returns_nonnull, warn_unused_result));

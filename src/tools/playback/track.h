@@ -44,10 +44,10 @@ struct track {
 void track_deinit(struct track *track);
 /* Copies the chunk, and borrows its head. */
 void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__FlightHead *head);
-/* Builds the points and spans. If a clock was set back and passed a time twice, the pass that ran later counts. */
+/* Builds the points and spans. If the clock was set back and a period was recorded twice, the later pass wins. */
 void track_index(struct track *track);
 
-/* Return the last point at or before `wall`, and the first point after it; NULL if there is none. */
+/* track_until returns the last point at or before `wall`, track_after the first point after it; NULL if none. */
 const struct track_point *track_until(const struct track *track, int64_t wall);
 const struct track_point *track_after(const struct track *track, int64_t wall);
 /* Whether `later` is the very next sample that the member took after `earlier`. */

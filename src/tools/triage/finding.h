@@ -28,7 +28,7 @@ enum model_answer { MODEL_NOT_KNOWN, MODEL_YES, MODEL_NO };
 struct model_verdict {
     enum model_health health;
     enum model_answer writes, reads; /* reads: linearizable ones */
-    int spare;                       /* how many more voters may fail, whichever; negative: unknown */
+    int spare;                       /* how many more voters may fail in the worst case; negative: unknown */
     const char *why;                 /* why the health is MODEL_UNKNOWN, in a few words; otherwise "" */
 };
 
@@ -41,8 +41,8 @@ struct model_finding {
     enum sign sign;   /* the class of the underlying error */
     enum model_severity severity;
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the facts do not decide */
-    uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
-    uint64_t subject;           /* tells findings with one code apart */
+    uint64_t member;            /* the serial of the member at fault; 0: none or several */
+    uint64_t subject;           /* distinguishes findings with the same code */
     bool hurts;                 /* clients are affected */
     bool is_guess;              /* `cause` only lists candidates */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
@@ -58,7 +58,7 @@ struct model_finding {
     unsigned command_effects;
     /* Short texts that keep the rest of a report consistent with the finding; NULL leaves the default. */
     const char *brief; /* for the top line, while the health is unknown */
-    const char *state; /* for the row of the member at fault, while that does not answer */
+    const char *state; /* for the faulty member's row, while the member does not answer */
 };
 
 /* "HEALTHY" and so on. */

@@ -28,7 +28,7 @@ enum answer_kind {
 struct answer {
     enum answer_kind kind;
     uint64_t serial;                 /* the model's serial of the member asked; 0: any member */
-    struct model_failure failure;    /* failure.why is NULL if the question was answered */
+    struct model_failure failure;    /* failure.why is NULL if the request succeeded */
     const ProtobufCMessage *message; /* of the kind's type; NULL for ANSWER_METRICS */
     struct bytes page;               /* the metrics page; only for ANSWER_METRICS */
     int64_t round_trip;              /* ns */

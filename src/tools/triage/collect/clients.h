@@ -16,7 +16,7 @@ struct model_member;
 struct model_clients {
     const Cetcdpb__ClientListResponse *now, *before; /* the sums at the last two refreshes */
     struct arena *now_arena, *before_arena;
-    const Cetcdpb__Client *most_connected; /* points into `now`; NULL if no client has many */
+    const Cetcdpb__Client *most_connected; /* points into `now`; NULL if none has many connections */
     uint8_t gains; /* bit i: that client gained connections i refreshes ago; a loss clears all */
 };
 

@@ -6,7 +6,7 @@
 
 #include <math.h>
 
-/* The least time between two attempts to learn the user's access, and after one that has failed. */
+/* The minimum pause between two queries of the user's permissions. It is longer after a failed query. */
 #define LEARN_PAUSE        (2 * SECOND)
 #define LEARN_FAILED_PAUSE (5 * SECOND)
 
@@ -31,7 +31,8 @@ static void on_learnt(void *context, const struct access *learnt)
     collector_release_reads(collector);
 }
 
-/* A member that answers, if only with a refusal, and preferably one that knows a leader. NULL: there is none. */
+/* Picks the member to ask for the user's permissions, or NULL. The member must answer, if only with a refusal. One
+ * that knows a leader is preferred. */
 static const struct model_member *member_to_learn_from(const struct model *model)
 {
     const struct model_member *best = NULL;
@@ -44,8 +45,8 @@ static const struct model_member *member_to_learn_from(const struct model *model
     return best;
 }
 
-/* Whether to avoid sending a refused password again, since members report repeated failures. It is retried only
- * once, and not in response to the very change that made it wrong. */
+/* Whether to avoid resending a refused password, since members report repeated login failures. The password is
+ * retried only once, and not in response to the auth change that invalidated it. */
 static bool holds_back_password(struct collector *collector)
 {
     struct learning *learning = &collector->learning;
@@ -54,7 +55,8 @@ static bool holds_back_password(struct collector *collector)
     return learning->has_resent_password;
 }
 
-/* The query may write to the raft log, so it needs a reason. It is periodic only if no metrics show auth changes. */
+/* The permission query may write to the raft log, so it runs only when needed. It runs periodically only if the
+ * metrics do not show auth changes. */
 void collector_learn_access(struct collector *collector)
 {
     struct model *model = collector->model;

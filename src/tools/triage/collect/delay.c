@@ -10,7 +10,7 @@
 #define TIMER_SLOP (5 * MILLISECOND)
 #define NOTICEABLE (100 * MILLISECOND)
 
-/* How often the program must get to run for one answer: to connect, for TLS and HTTP/2, to log in, to ask and to read. */
+/* How often this process must be scheduled to get one answer: connect, TLS, HTTP/2, login, request and response. */
 enum { TURNS = 6 };
 
 /* schedstat has the time on a CPU, the time in the run queue, and a count. */
@@ -63,7 +63,7 @@ struct delay delay_recent(const struct delay_meter *meter)
     return (struct delay){recent[0].sum + recent[1].sum, MAX(recent[0].longest, recent[1].longest)};
 }
 
-/* A single stall, as after Control-Z, does not predict more of them. */
+/* The allowance is 0 after a single stall, such as Control-Z, which does not predict further stalls. */
 int64_t delay_allowance(const struct delay_meter *meter)
 {
     const struct delay recent = delay_recent(meter);

@@ -19,7 +19,7 @@ struct delay {
     int64_t sum, longest;
 };
 
-/* Zero-initialised is ready. */
+/* Initialize it with zeros. */
 struct delay_meter {
     int64_t sampled, queued; /* the arguments of the last sample; `sampled` is 0 while idle */
     int64_t total;
@@ -38,7 +38,7 @@ struct delay delay_recent(const struct delay_meter *meter);
 
 /* Returns how much to extend timeouts by, given the recent delays. */
 int64_t delay_allowance(const struct delay_meter *meter);
-/* Whether a question may have timed out only because of this delay. `timeout` is what a member is granted. */
+/* Whether our own delay may be the only reason why a request timed out. `timeout` is the time a member is allowed. */
 bool delay_explains_timeout(struct delay delay, int64_t took, int64_t timeout);
 
 #endif

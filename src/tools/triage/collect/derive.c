@@ -78,7 +78,7 @@ const char *model_member_state(const struct model *model, const struct model_mem
 
     if (member->endpoint[0] == 0) return "unstarted";
     if (model_member_waits(member)) return "waits";
-    /* Another member answers at its address, which is that of a load balancer. */
+    /* The member's address belongs to a load balancer, where another member has answered. */
     if (member->is_connected && member->advertised.good) return "away";
     return troubles[member->trouble];
 }
@@ -88,7 +88,7 @@ static enum model_trouble trouble_of(const struct model_member *member)
 {
     if (member->is_fresh || member->is_foreign || !member->status.asked) return MODEL_ANSWERS;
     if (member->status.good) return MODEL_HANGS; /* it answered once and has been silent since */
-    /* If the page of metrics, which needs no login, does not come either, the login is not to blame. */
+    /* The metrics page needs no login. If it fails too, the whole member hangs, not just the login. */
     if (member->status.trouble == MODEL_LOGIN_SLOW && !member->metrics.good) return MODEL_HANGS;
     return member->status.trouble;
 }
@@ -203,7 +203,8 @@ static void add_change_events(struct model *model, struct model_member *member)
     member->was_slow = is_slow;
 }
 
-/* The growth in the last scrapes, if it is steady: a short burst does not predict when the quota is reached. */
+/* Computes the database's growth over the last scrapes, but only if it is steady: a short burst does not predict
+ * when the quota will be reached. */
 static void derive_recent_growth(struct model_member *member)
 {
     size_t steps = 0, pauses = 0, oldest = 0;
@@ -221,7 +222,7 @@ static void derive_recent_growth(struct model_member *member)
     member->growth_span = now->at - first->at;
 }
 
-/* The growth since the database last shrank, or the recent one if that is much faster. */
+/* Computes the database's growth since it last shrank. Uses the recent growth instead if that is much faster. */
 static void derive_growth(struct model *model, struct model_member *member)
 {
     if (!member->is_fresh) return;
@@ -237,7 +238,7 @@ static void derive_growth(struct model *model, struct model_member *member)
     derive_recent_growth(member);
 }
 
-/* Decides whether the last report is current. One relayed by a peer may be a second older, which is allowed for. */
+/* Decides whether the last report is current. The limit allows an extra second for reports relayed by a peer. */
 static void derive_report(const struct model *model, struct model_member *member)
 {
     int64_t limit = model->interval + (FRESH_SLACK_SECONDS + 1) * SECOND +
@@ -254,7 +255,7 @@ static void derive_experience(const struct model *model, struct model_member *me
 {
     struct experience *experience = &member->experience;
     const struct scrape *scrapes[MODEL_WINDOW];
-    /* The member counts our own refused logins among the calls that fail. */
+    /* Ignore the metrics while our login is refused: they count our own attempts as failed calls. */
     bool counts = member->has_metrics && !member->is_foreign && member->trouble != MODEL_LOGIN_REFUSED;
     size_t count = counts ? member->scrape_count : 0;
     for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
@@ -354,7 +355,7 @@ static void derive_leader(struct model *model)
     model->leaderless_since = 0;
 }
 
-/* A lagging member never lowers the cluster's revision. The leader can, after a restore. */
+/* Updates the cluster's revision. Only the leader can lower it, as after a restore; a lagging member cannot. */
 static void derive_revision(struct model *model)
 {
     const struct model_member *leader = model_find(model, model->leader);

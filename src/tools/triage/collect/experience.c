@@ -55,8 +55,8 @@ bool experience_has_read_since(const struct experience *experience, int64_t sinc
     return last != NULL && !last->has_failed && last->at - last->took >= since;
 }
 
-/* A member gets one read at a time, so a slow one stands for all that clients have begun meanwhile. That is
- * why the time spent in bad reads counts, and not only their number. */
+/* Evaluates the recent test reads, by the time spent in bad reads as well as by their number. Test reads run one at
+ * a time, so one slow read represents all the reads that clients began meanwhile. */
 static void derive_reads(struct experience *experience, int64_t now, int64_t interval)
 {
     double times[EXPERIENCE_READS_MAX];
@@ -102,7 +102,7 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
 
 /* ---- Writes and calls ---- */
 
-/* The newest scrape that is at least `span` older than the first one; the oldest if there is none. */
+/* Returns the newest scrape that is at least `span` older than scrapes[0], or else the oldest scrape. */
 static const struct scrape *scrape_before(const struct scrape *const *scrapes, size_t count, int64_t span)
 {
     size_t age = 1;
@@ -176,8 +176,8 @@ static bool fail_repeatedly(const struct scrape *const *scrapes, size_t count)
     return times > 1;
 }
 
-/* A few refusals may be a person's typing errors, and one burst the calls that were under way when a permission was
- * revoked. So they count only if they go on, or are many and come again. */
+/* Decides whether the clients' calls fail. Refusals count only if they persist, or are many and recur. A few may be
+ * typos, and a single burst may be the calls in flight when a permission was revoked. */
 static void derive_calls(struct experience *experience, const struct scrape *const *scrapes, size_t count)
 {
     const struct scrape *first = scrape_before(scrapes, count, RECENT);

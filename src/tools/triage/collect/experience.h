@@ -23,7 +23,7 @@ struct experience_read {
 struct experience {
     struct experience_read ring[EXPERIENCE_READS_MAX];
     size_t ring_count;       /* all reads added since experience_forget */
-    uint64_t asked, refused; /* our reads, and failed reads, in the member's own counters */
+    uint64_t asked, refused; /* our reads, and our failed reads, that the member's metrics include */
     char read_error[100];    /* the error of the last failed read */
 
     /* experience_derive computes the remaining fields from about the last ten seconds. */
@@ -54,7 +54,7 @@ void experience_derive(struct experience *experience, const struct scrape *const
                        int64_t now, int64_t interval);
 /* Whether the last read began at this time or later, and has succeeded. */
 bool experience_has_read_since(const struct experience *experience, int64_t since);
-/* Whether calls take too long, and are not only refused. */
+/* Whether calls are slow, as opposed to merely refused. */
 bool experience_has_waits(const struct experience *experience);
 /* Appends what is bad, such as "reads at m3 take up to 2.0s and 30% fail". */
 void experience_describe(struct buf *out, const struct experience *experience, const char *member);

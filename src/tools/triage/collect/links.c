@@ -115,8 +115,8 @@ static double keepalive_rate(const struct model_member *member)
     return scrape_rate(before->received, after->received, now->at - first->at);
 }
 
-/* Followers exchange only keepalives, and etcd counts them without their sender. So all that shows is that a
- * member gets fewer than another. */
+/* Whether the member receives fewer keepalives than another member. This is the only sign of a cut between
+ * followers: they exchange only keepalives, which etcd does not count per sender. */
 static bool misses_keepalives(const struct model *model, const struct model_member *member)
 {
     double most = 0, senders = -1;
@@ -130,7 +130,8 @@ static bool misses_keepalives(const struct model *model, const struct model_memb
     return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 
-/* etcd notes the round trip to a peer every 30 seconds, but every 5 while its probes of that peer fail. */
+/* Infers failing probes of a peer from their frequency. etcd records the round trip every 30 seconds, but every 5
+ * while the probes fail. */
 static bool probes_fail(const struct model *model, const struct model_member *from,
                         const struct scrape_peer *now, const struct scrape_peer *first)
 {
@@ -139,8 +140,8 @@ static bool probes_fail(const struct model *model, const struct model_member *fr
     return first != NULL && leader != NULL && now->probes > first->probes && now->probes > leader->probes;
 }
 
-/* A follower that has a leader ignores requests for votes. So its silence proves no cut, as long as it gets those
- * requests and the candidate gets keepalives. */
+/* Whether a silent follower is merely ignoring the candidate's vote requests, as it does while it has a leader. The
+ * link is intact if the follower receives those requests and the candidate receives keepalives. */
 static bool is_only_ignored(const struct model *model, const struct model_member *candidate,
                             const struct model_member *follower)
 {
@@ -153,8 +154,8 @@ bool link_has_traffic(const struct model_member *from, const struct model_member
     return to->has_metrics && hears(to, from->id, 0) == MODEL_YES;
 }
 
-/* Some releases take minutes to give up a dead connection. But a leader and its followers talk all the time,
- * and a member that knows no leader asks all others for votes. */
+/* Derives a link's state from metrics. It also checks for traffic, since some releases take minutes to drop a dead
+ * connection. Traffic is expected between leader and followers, and from a leaderless member that asks for votes. */
 static enum link_state scraped_state(const struct model *model, const struct model_member *from,
                                      const struct model_member *to)
 {

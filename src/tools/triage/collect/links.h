@@ -31,7 +31,7 @@ struct link {
 /* The link as `from` sees it. */
 struct link link_of(const struct model *model, const struct model_member *from,
                     const struct model_member *to);
-/* Whether `to` has received messages from the other between its last two pages of metrics. */
+/* Whether `to` has received messages from `from` between its last two scrapes. */
 bool link_has_traffic(const struct model_member *from, const struct model_member *to);
 /* Whether messages pass, however badly. */
 bool link_carries(enum link_state state);

@@ -22,7 +22,8 @@ static _Thread_local struct {
 
 /* ---- Reading ---- */
 
-/* Pages list their metrics in the same order, so the search begins behind the previous one. */
+/* Finds or adds a metric name, and returns its index, or SERIES_MAX if it cannot be stored. The search starts after
+ * `previous`, since all pages list their metrics in the same order. */
 static size_t index_of(struct bytes name, enum kind kind, size_t previous)
 {
     for (size_t step = 1; step <= names.count; step++) {

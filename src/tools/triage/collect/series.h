@@ -10,7 +10,7 @@
 
 enum { SERIES_MAX = 320 }; /* further names are ignored */
 
-/* The numbers of one page, by the index of their name. NAN: it has no such metric. */
+/* The values of one metrics page, indexed like the table of names. NAN if the page lacks that metric. */
 struct series {
     double values[SERIES_MAX];
     float counts[SERIES_MAX]; /* the number of observations, for histograms */

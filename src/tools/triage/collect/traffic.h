@@ -26,7 +26,7 @@ struct traffic {
     size_t key_count, prefix_count;
 };
 
-/* Counts a write to the key and to its prefix, which ends at the key's last '/'. A key without one is its own. */
+/* Counts a write to the key and to its prefix, which ends at the last '/'. A key without '/' is its own prefix. */
 void traffic_add(struct traffic *traffic, struct bytes key, size_t value_size);
 /* Like traffic_add, for many writes. Unless `is_whole`, `key` is only a prefix and counts only as such. */
 void traffic_add_sum(struct traffic *traffic, struct bytes key, bool is_whole, double writes, double bytes);

@@ -22,7 +22,8 @@ static double status_time(const struct model_member *member)
     return isnan(second) ? slowest : second;
 }
 
-/* Whether intended distance explains slow reads, which take a round trip to the member and one to the leader. */
+/* Whether reads are slow only because the member is deliberately far away. A read takes one round trip to the member
+ * and one to the leader. */
 static bool is_only_far(const struct gathering *on)
 {
     const struct experience *experience = &on->member->experience;
@@ -67,7 +68,7 @@ static void gather_symptoms(const struct gathering *on)
         ADD_FACT(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);
 }
 
-/* Whether writes that clients have sent here have been committed since the metrics before the last. */
+/* Whether clients' writes through this member have been committed between its last two scrapes. */
 static bool commits_writes(const struct gathering *on)
 {
     if (on->now == NULL || on->member->scrape_count < 2) return false;
@@ -147,7 +148,7 @@ static void gather_outlier(const struct gathering *on)
                               count > 0 ? "elsewhere" : "a minute ago"));
 }
 
-/* Every call passes the leader, so it is the suspect if clients wait at most members. */
+/* If clients wait at most of the members, the leader is the suspect, since every call goes through it. */
 void gather_shared_slowness(const struct gathering *on)
 {
     const struct gathering *leader = gather_by_id(on, on->model->leader);

@@ -51,7 +51,8 @@ static size_t character_start(const char *text, size_t at)
     return at;
 }
 
-/* A long text ends after the last sentence that fits, unless that would leave half of the room unused. */
+/* Returns the length at which to cut a long text: after the last sentence that fits in TEXT_MAX. Returns the full
+ * length if that cut would keep less than half of TEXT_MAX. */
 static size_t size_to_keep(const char *text)
 {
     size_t size = strlen(text);

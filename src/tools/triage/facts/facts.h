@@ -113,8 +113,9 @@ enum fact_kind fact_kind_named(struct bytes name);
 
 /* The facts and their texts live as long as the arena. */
 struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
-/* Replaces the subject's fact of that kind. Texts may be NULL. Each is copied as one line, and loses its middle if it
- * is long, since an error ends with its cause. The caller may change the numbers and the sign of the result. */
+/* Adds a fact, replacing the subject's fact of that kind. Texts may be NULL. Each is copied as one line; a long one
+ * is cut in the middle, since an error ends with its cause. The caller may change the result's numbers and
+ * `sign`. */
 struct fact *facts_add(struct facts *facts, struct fact fact) __attribute__((returns_nonnull));
 /* The subject's own fact; NULL: there is none. */
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind);
@@ -125,8 +126,8 @@ uint64_t facts_having(const struct facts *facts, enum fact_kind kind);
 /* One more than the highest index of a member. */
 size_t facts_member_count(const struct facts *facts);
 
-/* A line for each fact, with tabs between: subject ("*" for the cluster), kind, value, sign, others in hexadecimal,
- * degree, age, text, and the three of the client. Kinds and signs are written by name. */
+/* Writes one line per fact, with tab-separated fields: subject ("*" for the cluster), kind, value, sign, others in
+ * hexadecimal, degree, age, text, and the client's three fields. Kinds and signs are written by name. */
 void facts_write(const struct facts *facts, struct buf *out);
 /* Adds the facts in the output of facts_write, and skips other lines. Unless `subject` is FACTS_SUBJECTS, it
  * replaces the subject of every fact. Safe with any input. */

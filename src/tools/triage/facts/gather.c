@@ -115,7 +115,7 @@ bool gather_has_symptoms(const struct gathering *on)
 bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
 {
     const char *heartbeat = gather_setting(on, "heartbeat-interval");
-    /* The default of 100 ms shows no intent. */
+    /* Only a heartbeat above the default of 100 ms shows that the operator expects a long round trip. */
     double interval = heartbeat == NULL ? 0 : strtod(heartbeat, NULL) / 1e3;
     return comma_list_has(on->model->intent.far, on->member->name) ||
            (interval > 0.1 && interval >= round_trip / 2);
@@ -123,7 +123,7 @@ bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
 
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least)
 {
-    enum { FULL = 16 }; /* a member keeps only this many, which may not cover the window */
+    enum { FULL = 16 }; /* a member keeps only this many occurrences, which may not cover the window */
     struct tally tally = {.count = 0};
     double covered = 0;
     for (size_t i = 0; i < count && recent[i]->age / 1e3 <= window; i++) {

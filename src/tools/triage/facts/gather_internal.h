@@ -56,7 +56,7 @@ const char *gather_join(const struct gathering *on, const char *list, const char
 const char *gather_setting(const struct gathering *on, const char *name);
 /* Classifies a member's warning by its kind or, for earlier releases that send no kind, by its message. */
 enum sign gather_sign(const Cetcdpb__Condition *condition);
-/* The newest message with this sign that the member has logged in the last seconds; NULL: there is none. */
+/* Returns the newest warning with this sign that the member logged within `seconds`, or NULL. */
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
 /* Whether clients suffer at any member. */
 bool gather_has_symptoms(const struct gathering *on);

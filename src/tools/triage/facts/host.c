@@ -142,7 +142,8 @@ static const struct gathering *listed_row(const struct gathering *on)
     return NULL;
 }
 
-/* The member list and the host's files tell how far a replacement has come, so the advice has only the steps that remain. */
+/* Gathers the remaining steps of replacing this member. The member list and the host's files show which steps are
+ * already done. */
 static void gather_replacement(const struct gathering *on)
 {
     static const enum fact_kind steps[] = {F_HOST_STOP,      F_HOST_REPLACE, F_HOST_SETTINGS_IN,

@@ -153,7 +153,7 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 {
     double errors = measure_of(kind->load, MEASURE_ERRORS),
            share = errors / measure_of(kind->load, MEASURE_CALLS);
-    /* Two failures are normal: tools retry membership changes, and health checks accept a denied read. */
+    /* Ignore two normal kinds of failure: tools retry membership changes, and health checks accept a denied read. */
     if (kind->load->total->errors < SEVERAL || strncmp(kind->method, "Member", strlen("Member")) == 0 ||
         (kind->exact_key && strcmp(kind->prefix, "health") == 0))
         return false;
@@ -199,7 +199,7 @@ static void gather_watchers(const struct gathering *on)
                  .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
 
-/* Gathers kinds of heavy load that count only while calls are slow. A member that copes may be as busy as it likes. */
+/* Gathers the kinds of heavy load that are reported only while calls are slow, and are harmless otherwise. */
 static void gather_heavy_load(const struct gathering *on)
 {
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
@@ -250,7 +250,8 @@ void gather_member_load(const struct gathering *on)
 
 /* ---- In the cluster ---- */
 
-/* Whether the client's slow watchers fail to catch up. One that asked for old revisions lags, too, but gains. */
+/* Whether the client's slow watchers fail to catch up. A watcher that asked for old revisions also lags, but its
+ * backlog shrinks. */
 static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
     EACH_CLIENT (before, clients->before)
@@ -291,7 +292,7 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
         time += measure_of(kind->load, MEASURE_TIME);
     }
 
-    /* One list, as before a watch, is no fault. */
+    /* Require repeated reads: a single large list, as before a watch, is normal. */
     if ((bytes >= READ_HIGH || time >= BUSY_SHARE) && calls >= 0.6)
         blame(on, client, MEASURE_OUT,
               (struct fact){.kind = F_LARGE_READS,
@@ -322,7 +323,8 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
     else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME)
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 
-    /* A member may be behind its client for a moment, so the revision must have been awaited at the last refresh. */
+    /* Report a watch on a future revision only if it was already waiting at the last refresh, since a member may
+     * briefly lag behind its client. */
     if (load->awaited_revision > (uint64_t)on->model->revision + 1 && clients->before != NULL &&
         load->awaited_revision == clients->before->load->awaited_revision)
         blame(on, client, MEASURE_WATCHERS,
@@ -373,7 +375,8 @@ static void gather_sums(const struct gathering *on)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
 }
 
-/* Detects frequent compactions: two seen, or one plus a high average since the start. One alone may be hourly. */
+/* Detects frequent compactions. It takes two observed compactions, or one plus a high average rate since the member
+ * started. A single compaction may just be the hourly one. */
 static void gather_compactions(const struct gathering *on)
 {
     double seen = 0, seconds = 0, usual = 0;
@@ -442,7 +445,7 @@ static void gather_hot_key(const struct gathering *on)
 void gather_client_load(const struct gathering *on)
 {
     const Cetcdpb__ClientListResponse *now = on->model->clients.now, *before = on->model->clients.before;
-    /* A load that has just begun takes seconds to show in rates, and to fill the buffers of a watcher. */
+    /* Keep watching if the load has just risen: it takes seconds to show in rates and to fill a watcher's buffers. */
     if (now != NULL && before != NULL &&
         ((double)now->load->total->bytes_out - (double)before->load->total->bytes_out > READ_HIGH / 4 ||
          (double)now->load->total->lease_grants - (double)before->load->total->lease_grants >

@@ -11,7 +11,7 @@ enum {
     REPEATED = 3,
     BURSTS_APART = 3,      /* closer repetitions may be the retries of one command */
     BACKOFF_LONGEST = 150, /* the longest backoff of a gRPC client, with jitter */
-    FILES_MISSED = 35,     /* a member that misses its files stops within this time */
+    FILES_MISSED = 35,     /* a member whose files are gone stops within this time */
 };
 
 static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
@@ -75,7 +75,7 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     if (sign == SIGN_PEER_CERTIFICATE_REFUSED) return F_PEERS_WILL_REFUSE;
     if (sign == SIGN_LOG_DROPS) return is_news ? F_LOG_DROPS : F_LOGGED;
 
-    /* A port scanner or a health check causes the same words as a client with wrong settings. */
+    /* A port scanner or a health check triggers the same message as a misconfigured client. */
     bool may_be_stranger =
         resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
     if (goes_on(condition)) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
@@ -95,7 +95,7 @@ static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Cond
     return sign == SIGN_RESTORED_APART || sign == SIGN_STARTED_EMPTY;
 }
 
-/* A rejection says nothing about certificates that were written after it. */
+/* Whether a TLS rejection is outdated, because the certificates were renewed after it. */
 static bool predates_renewal(const struct gathering *on, enum sign sign, double age)
 {
     const struct fact *renewed = facts_own(on->facts, on->subject, F_HOST_RENEWED);
@@ -226,7 +226,7 @@ static bool coincides(const struct gathering *on, enum sign sign, const struct p
     return 2 * fitting > count;
 }
 
-/* Every member applies a write. If most took long over it, the request is the reason, and not a member's host. */
+/* Blames a slow request, and not a host, if most members were slow to apply it. Every member applies each write. */
 static bool gather_long_request(const struct gathering *on, enum sign sign)
 {
     enum { CURRENT = 30 };

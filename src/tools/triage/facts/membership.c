@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#define CLOCK_OFF      2.0           /* seconds; the Date header has only whole ones */
+#define CLOCK_OFF      2.0           /* seconds; the Date header has a resolution of one second */
 #define AFTER_ELECTION (15 * SECOND) /* for this long, any member's fault may have affected all clients */
 #define SUCCESSOR_NEWS (10 * MINUTE)
 enum { LEARNER_CLOSE = 1000 };
@@ -114,8 +114,8 @@ static void gather_foreign_members(const struct gathering *on)
     }
 }
 
-/* Detects a split brain. A read that began after the leader was known, and succeeded without it, proves a second
- * quorum. A leader that is merely deposed answers none. */
+/* Detects a split brain. A second quorum is proved by a read that began after the leader was known and succeeded
+ * without that leader. A merely deposed leader cannot answer such a read. */
 static void gather_split(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -174,7 +174,7 @@ static void gather_versions(const struct gathering *on)
     if (strcmp(oldest, newest) != 0)
         ADD_FACT(on, VERSIONS_MIXED, .text = TEXT("%s and %s", oldest, newest), .others = behind);
 
-    /* This program keeps the version of a cluster that it has taken over, so that etcd can take it back. */
+    /* cetcd keeps the cluster version after taking over from etcd, so that a return to etcd stays possible. */
     bool is_on_purpose = has_ours && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
     if (is_whole && cluster != 0 && cluster < minor_of(oldest) && !is_on_purpose)
         ADD_FACT(on, VERSION_HELD, .text = TEXT("%d.%d", cluster / 1000, cluster % 1000));
@@ -186,7 +186,7 @@ static const char *offset_text(const struct gathering *on, double ahead)
                 ahead > 0 ? "ahead of" : "behind");
 }
 
-/* If all members' clocks are off alike, it is this machine's that is wrong. */
+/* Reports clock offsets. If all members have about the same offset, it blames this machine's clock. */
 static void gather_clocks(const struct gathering *on)
 {
     size_t known = 0;

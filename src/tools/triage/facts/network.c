@@ -63,7 +63,7 @@ void gather_replication(const struct gathering *on)
     if (model_member_is_original(member) && model->voters > 2)
         ADD_FACT(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
 
-    /* Only an isolated etcd's next vote requests show which of its links still work. */
+    /* Keep watching an isolated etcd: only its next vote requests show which of its links still work. */
     if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
         ADD_FACT(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
     double nearest = NAN;
@@ -74,7 +74,7 @@ void gather_replication(const struct gathering *on)
             model_uptime(model, member) < CONNECTING + 1 && link.state != LINK_WHOLE)
             ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
-    /* A candidate starts over when its timeout ends, so the votes must be back well before. */
+    /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. */
     const char *timeout = gather_setting(on, "election-timeout");
     if (timeout != NULL && strtod(timeout, NULL) / 1e3 < 3 * nearest &&
         (model->leader == 0 || gather_has_symptoms(on)))
@@ -103,7 +103,7 @@ static struct complaint complaint_of(const struct gathering *from, const struct 
     return (struct complaint){to, from, complaint.link, told};
 }
 
-/* A member without a leader cannot check a new login, so it may serve us only its metrics. */
+/* Whether the member responds, if only with metrics. Without a leader it cannot check our login. */
 static bool answers(const struct gathering *on)
 {
     return model_member_is_witness(on->member) || HAS(on, KNOWS_NO_LEADER);
@@ -358,8 +358,9 @@ static double count_restarts(const struct gathering *on)
     return count;
 }
 
-/* Detects frequent elections, from those seen here or from a recently started member's counter. That counter
- * includes its first leader and reconnections to the same one, so a second member must confirm it. */
+/* Detects frequent elections, from those we observed or from a recently started member's leader-change counter. A
+ * second member must confirm that counter, which also counts the first leader and reconnections to the same
+ * leader. */
 static void gather_elections(const struct gathering *on)
 {
     const struct model *model = on->model;

@@ -33,7 +33,8 @@ static enum sign sign_of_end(const char *words)
 
 /* ---- Ends and starts ---- */
 
-/* A fatal error that the member sent to its peers explains closed ports. If they are open, the error is outdated. */
+/* Reports the fatal error that the member sent to its peers. If its ports are open, the error is normally outdated
+ * and is ignored. */
 static void gather_last_words(const struct gathering *on, const char *words, double age)
 {
     const struct fact *dead = facts_own(on->facts, on->subject, F_DEAD);
@@ -85,7 +86,8 @@ static struct restarts told_restarts(const Cetcdpb__Report *report, double uptim
     return restarts;
 }
 
-/* The first start that was seen is a restart, too, if another member had been running by then. */
+/* Counts restarts from the start times that we have observed. The earliest start also counts as a restart if another
+ * member was already running then. */
 static struct restarts seen_restarts(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -175,7 +177,7 @@ static bool is_starved(const struct gathering *on)
     const struct tally stalls = stalls_of(on, STALLS_WINDOW, 0);
     double others = 0, longest = stalls_of(on, FREEZES_WINDOW, 0).longest;
     if (HAS(on, THROTTLED) && !member->disk_hangs && (stalls.count >= 2 || HAS(on, SLOW))) return true;
-    /* Short stalls do not make a sync or a read take much longer than they do. */
+    /* Stalls cannot explain a sync or a read that takes much longer than the longest stall. */
     if (model_log_wait(member) > 2 * longest || member->fsync_typical > longest ||
         member->experience.read_typical > 4 * longest)
         return false;
@@ -270,7 +272,8 @@ void gather_settings(const struct gathering *on)
         if (values != NULL) ADD_FACT(each, SETTING_VALUES, .text = values);
     }
 
-    /* Tests and throwaway clusters do without syncs on all members. On only some, it is a leftover. */
+    /* Raise the severity if only some members have fsync off, which suggests a forgotten setting. Test clusters turn
+     * it off on all members. */
     if ((size_t)__builtin_popcountll(facts_having(on->facts, F_SYNCS_OFF)) >= on->model->voters_up) return;
     EACH_MEMBER (each, on)
         if (HAS(each, SYNCS_OFF)) ADD_FACT(each, SYNCS_OFF, .degree = 1);

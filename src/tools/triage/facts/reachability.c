@@ -38,7 +38,7 @@ static bool is_heard(const struct gathering *on, const struct peer_view *said)
     return said->is_reached && model_member_reports(member) && !on->report->is_stopping;
 }
 
-/* Members behind a load balancer all advertise its address, where any of them may answer. */
+/* Whether the member is behind a load balancer: several members advertise one URL, where any of them may answer. */
 static bool is_balanced(const struct gathering *on)
 {
     bool is_shared = false, leads_to_one = false;
@@ -94,7 +94,8 @@ static void gather_advertised(const struct gathering *on, const struct model_fet
         ADD_FACT(on, URL_ERROR, .text = fetch->why);
         gather_listeners(on, member->client_url, fetch->trouble);
     }
-    /* A member publishes its flag before it serves, so another URL in the list comes from another process. */
+    /* A member publishes its --advertise-client-urls before it serves. So a different URL in the member list was
+     * published by another process. */
     const char *flag = on->report != NULL && on->report->is_serving ? on->report->advertise_client_urls : "";
     if (flag[0] != 0 && strcasestr(flag, member->client_url) == NULL) ADD_FACT(on, URL_OF_COPY, .text = flag);
 }
@@ -120,7 +121,7 @@ static void gather_refusal(const struct gathering *on, const char *what, const s
         ADD_FACT(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
 }
 
-/* The connection for metrics is reopened periodically, so it shows whether new clients can connect. */
+/* Checks whether new clients can connect, using the metrics connection, which is reopened periodically. */
 static void gather_new_connections(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -162,7 +163,7 @@ static void gather_answering(const struct gathering *on)
     if (member->listed && member->advertised.asked &&
         !(member->advertised.good && member->advertised_id == member->id) && !is_balanced(on))
         gather_advertised(on, &member->advertised);
-    /* Rates need two pages. Behind a load balancer, pages are those of any member. */
+    /* Wait for two scrapes, which rates need. Behind a load balancer, a scrape may reach any member. */
     if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
         ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 }
@@ -192,7 +193,7 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
         ADD_FACT(on, NO_ANSWER, .text = words, .age = age);
     }
 
-    /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
+    /* Keep watching: peers take a moment to notice an exit, and a hung disk takes a moment to detect. */
     if (trouble == MODEL_HANGS
             ? member->metrics.good && !member->disk_hangs
             : member->is_connected && (member->down_since != 0 || trouble == MODEL_REFUSED))
@@ -291,7 +292,7 @@ void gather_reachability(const struct gathering *on)
         return;
     }
     gather_silence(on);
-    /* Skip the postmortem of a removed member: it does not know the member list, and would advise a start. */
+    /* Skip the postmortem of a removed member. It ignores the member list, and would advise starting the member. */
     if (member->listed || !model_has_witness(on->model)) take_postmortem(on, member->local);
 }
 
@@ -313,7 +314,7 @@ static void gather_login(const struct gathering *on, const struct model_fetch *f
         ADD_FACT(on, LOGIN_NEEDED, .text = text, .degree = degree);
 }
 
-/* Releases before 3.6 tell their status without a login, but nothing else. */
+/* Reports login failures. It also checks the key read, since releases before 3.6 answer Status without a login. */
 static void gather_logins(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -331,7 +332,8 @@ static void gather_logins(const struct gathering *on)
         ADD_FACT(on, LOGIN_BLOCKED, .others = UINT64_MAX);
 }
 
-/* A removed member calls the others once more, which refuse it and log its address. */
+/* Whether the peers' logs show that this endpoint's member was removed. A removed member calls its peers once more,
+ * and they refuse it and log its address. */
 static bool was_removed(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {

@@ -98,7 +98,7 @@ static void gather_room(const struct gathering *on)
         ADD_FACT(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
     else if (inodes < INODES_LAST || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
         ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
-    /* The first releases tell only the fuller of a member's two disks. */
+    /* Prefer the free space of the database's disk. Early releases report only the fuller of the two disks. */
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
     if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
         ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = TEXT("%s", LABEL(on->member)));
@@ -159,8 +159,8 @@ static const struct gathering *alarm_of(const struct gathering *on, int kind)
     return NULL;
 }
 
-/* Whether two members have the same data. A hash is taken at a revision that both have, so it misses lost writes
- * behind that. But the same entries must lead to the same revision. */
+/* Whether two members have the same data. The hash is taken at a revision that both have, so it misses writes lost
+ * after that revision. Those show as different revisions at the same applied index. */
 static enum model_answer have_same_data(const struct model_member *a, const struct model_member *b)
 {
     bool lacks_writes = a->applied == b->applied && a->revision != b->revision;
@@ -271,7 +271,7 @@ static void gather_remedies(const struct gathering *on, double goal)
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
     if (compaction_frees(model, history, in_use, room))
         ADD_FACT(on, HISTORY_FILLS, .value = history, .text = TEXT("%s", units_count(model->keys).text));
-    /* Pages that a compaction has freed count as free only after the next write, and that may be refused. */
+    /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
     else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
         ADD_FACT(on, PAGES_MAYBE_FREE);
     if (history == 0) ADD_FACT(on, HISTORY_SHORT);
@@ -296,7 +296,7 @@ static void gather_largest(const struct gathering *on)
                  .text = traffic_row_text(prefix, text));
 }
 
-/* Gathers the facts about the quota. `on` is the member that has used most of it. */
+/* Gathers the facts about the quota. `on` is the member that is closest to its quota. */
 static void gather_quota(const struct gathering *on, bool is_refusing)
 {
     const struct model *model = on->model;
@@ -323,7 +323,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         if (is_soon)
             ADD_FACT(on, FILLS, .value = (double)left / 1e9,
                      .text = TEXT("%s", units_bytes(member->growth * 60).text));
-        /* While the database grows, a step helps only if it frees a good part of the database. */
+        /* While the database grows, a remedy helps only if it frees a large part of the database. */
         gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
     } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
                used * (1 - free_part(member)) >= HISTORY_LARGE) {
@@ -333,7 +333,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     }
 
     if (left != 0 || on->now == NULL) return;
-    /* A writer may pause for longer than the first look takes, so the average since the start counts, too. */
+    /* Also check the average growth since the start: a writer may be idle during our first scrapes. */
     double fast = (quota_of(member) - (double)member->db_size) / FULL_SOON;
     if (on->now->db_size > on->first->db_size && RATE(on, db_size) > fast)
         ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
@@ -378,7 +378,8 @@ static void gather_space(const struct gathering *on)
 
 /* ---- Backups ---- */
 
-/* Only one member makes each backup, so the newest of all counts. The first is due one interval after the start. */
+/* Checks the newest backup of any member, since only one member makes each backup. The first backup is due one
+ * interval after the start. */
 static void gather_backups(const struct gathering *on)
 {
     const struct gathering *at = on;

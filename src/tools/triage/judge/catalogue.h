@@ -30,7 +30,7 @@ struct next_entry {
 
 enum row_trait {
     GUESS = 1 << 0,  /* the cause only lists candidates, and the advice tells them apart */
-    APART = 1 << 1,  /* each member gets a finding of its own; otherwise those that are alike share one */
+    APART = 1 << 1,  /* one finding per member; otherwise similar findings are merged */
     COVERS = 1 << 2, /* the row also explains symptoms at the `others` of its lead fact */
 };
 
@@ -38,11 +38,11 @@ struct row {
     const char *code; /* "member-down.killed"; stable. The part before the dot is the finding's id */
     enum model_severity severity;        /* the lead fact's degree is added to this */
     Cetcdpb__Resource resource;          /* overridden if the key fact's sign names a resource */
-    enum fact_kind needs[ROW_NEEDS_MAX]; /* the last is its key fact, which the placeholders are about */
+    enum fact_kind needs[ROW_NEEDS_MAX]; /* the last is the key fact, which fills the placeholders */
     enum fact_kind unless[ROW_UNLESS_MAX];
     enum fact_kind shows[ROW_SHOWS_MAX]; /* further evidence, if it is there */
     int odds;           /* among competing rows the highest wins, then the one that needs more facts */
-    unsigned explains;  /* the layers of the facts that this cause explains; all after its lead's */
+    unsigned explains;  /* the layers that this cause explains; all come after the lead fact's layer */
     enum sign provokes; /* the only refusal, besides overload, that this client load explains */
     unsigned traits;
     /* Sentences with the placeholders of phrase.h. */

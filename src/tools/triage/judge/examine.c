@@ -41,7 +41,7 @@ struct error *examine_open(const struct client_options *options, int64_t interva
     /* Silence the client's warnings, since the findings cover them. */
     struct client_options quiet = *options;
     if (quiet.logger != NULL && !log_wants(quiet.logger, LOG_DEBUG)) quiet.logger = NULL;
-    /* Lets members and triage leave out these calls. */
+    /* The user agent lets members and triage exclude our own calls from the load. */
     quiet.user_agent = "etcdctl-diagnose/" PACKAGE_VERSION;
     struct error *error = client_new(examination->loop, &quiet, &examination->client);
     if (error != NULL) {
@@ -87,7 +87,7 @@ struct model *examine_model(const struct examination *examination)
     return examination->model;
 }
 
-/* Waits for the next round, and keeps making test reads: a few would miss a member that fails only some. */
+/* Waits for the next round, making test reads meanwhile. Many reads are needed to catch intermittent failures. */
 static void pause_until(struct examination *examination, int64_t end)
 {
     for (int64_t now = clock_monotonic(), read_at = now + READ_INTERVAL; now < end; now = clock_monotonic()) {
@@ -140,7 +140,8 @@ static bool is_enough(const struct examination *examination, unsigned informed, 
     return informed > 0 && !collector_awaits(examination->collector, first, model->is_decided);
 }
 
-/* A member that has neither answered nor failed gets all the time that the user has granted. */
+/* Returns how long the examination may take. The limit grows with the user's timeout while a member has neither
+ * answered nor failed. */
 static int64_t time_limit(const struct examination *examination, unsigned informed, int64_t lost)
 {
     const struct model *model = examination->model;

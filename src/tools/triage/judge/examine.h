@@ -21,8 +21,7 @@ struct examine_hooks {
     void *context;
     /* Called before each refresh to add evidence. Returns how long it waited for other programs or hosts. */
     int64_t (*explain)(void *context, struct model *model);
-    void (*tell)(void *context,
-                 const char *awaited); /* called once if the look takes more than two seconds */
+    void (*tell)(void *context, const char *awaited); /* called once if examine_look takes over two seconds */
 };
 
 void examine_look(struct examination *examination, const struct examine_hooks *hooks);

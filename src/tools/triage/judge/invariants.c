@@ -20,7 +20,7 @@ static bool hides_trouble(const struct facts *facts, struct judgement *judgement
     return true;
 }
 
-/* "can write: no" while writes commit needs a reason that is newer than those: an alarm, or members that are gone. */
+/* If writes have just committed, "can write: no" needs a more recent reason: an alarm, no leader or dead members. */
 static bool denies_writes(const struct facts *facts, struct judgement *judgement)
 {
     if (judgement->verdict.writes != MODEL_NO || (HAVING(WRITES_COMMIT) & HAVING(ANSWERS)) == 0 ||

@@ -112,7 +112,8 @@ static void complete(const struct facts *facts, struct match *match)
 
 /* ---- Linking causes to effects ---- */
 
-/* Whether any member's fault may affect all clients. A follower's does not, while the others form a quorum. */
+/* Whether a fault at any member may affect all clients. Normally a follower's fault cannot, because the other
+ * members form a quorum. */
 static bool is_shaky(const struct judge_state *state)
 {
     const struct facts *facts = state->facts;
@@ -225,7 +226,8 @@ static bool is_guess(const struct match *match)
     return (match->row->traits & GUESS) != 0 && match->subject != FACTS_CLUSTER;
 }
 
-/* However grave a guess is, it does not get ahead of a proved cause that clients feel. */
+/* Returns the severity used for ranking. A guess that affects clients ranks as a warning, so that it cannot outrank
+ * a proven cause that affects them. */
 static double urgency_of(const struct match *match)
 {
     return is_guess(match) && match->hurts ? MODEL_WARNING : match->severity;

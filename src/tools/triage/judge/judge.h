@@ -15,7 +15,8 @@
 
 struct judgement {
     struct model_verdict verdict;
-    /* The most important first. `member` is the index of the subject plus one, `since` is minus the age. */
+    /* Sorted with the most important first. Here `member` is the subject's index plus one, and `since` is the
+     * negated age; refresh.c converts both. */
     struct model_finding findings[MODEL_FINDINGS_MAX];
     size_t finding_count;
     bool is_decided;          /* the first finding explains why clients suffer, so watching can stop */
@@ -39,7 +40,7 @@ struct judge_roles {
 /* Returns the likeliest row of the catalogue for a fact, which must not be mere context. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
-/* Whether `cause`, read as this row, can have led to `effect`. */
+/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
                     const struct fact *effect);
 

@@ -65,8 +65,8 @@ static void count_episode(struct model *model, struct model_finding *finding)
     if (episode->times >= EPISODES_MANY) mark_intermittent(finding, episode, model->wall);
 }
 
-/* Shows an intermittent finding that is absent now, after the warnings. It is skipped if one of those has the same
- * member and resource, since one fault can show in several ways: a lossy link looks cut at times. */
+/* Inserts a currently absent intermittent finding after the warnings. Skips it if a warning has the same member and
+ * resource, since one fault can show in several ways: a lossy link looks cut at times. */
 static void recall(struct model *model, const struct model_episode *episode)
 {
     size_t at = 0;

@@ -24,8 +24,8 @@ static uint64_t others_of(const struct facts *facts, size_t member, enum fact_ki
     return fact == NULL ? 0 : fact->others;
 }
 
-/* The size of a set of members that all reach each other reliably: leaves out the one with the most bad links, until
- * none are left. */
+/* Returns the size of a subset of `among` whose members all reach each other reliably. It repeatedly drops the
+ * member with the most bad links, until no bad link remains. */
 static int count_meshed(const struct facts *facts, uint64_t among, bool trusts_unknown)
 {
     for (;;) {
@@ -71,8 +71,8 @@ static bool is_surely_down(const struct facts *facts, int quorum)
            (HOLDS(MEMBERS_KNOWN) && count(voters & ~(HAVING(REFUSES) | HAVING(WAITING))) < quorum);
 }
 
-/* Decides whether reads and writes work. Dead voters count even while there is a leader, since it steps down only
- * later. A write that has just been committed outweighs any sign that writes are stuck. */
+/* Decides whether reads and writes work. Dead voters can break the quorum even while there is a leader, since the
+ * leader steps down only later. A freshly committed write outweighs any sign that writes are stuck. */
 static void judge_service(const struct facts *facts, int quorum, struct model_verdict *verdict)
 {
     uint64_t voters = HAVING(VOTER), alive = voters & ~(HAVING(DEAD) & HAVING(REFUSES)),
@@ -88,7 +88,8 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
     if (HOLDS(MEMBERS_KNOWN)) verdict->spare = count_spare(facts, quorum);
 }
 
-/* Adds the facts about a lost quorum. A member that waits or is refused by its peers runs, so it needs no start. */
+/* Adds the facts about a lost quorum. Members that wait, or that their peers refuse, are already running, so they
+ * are not listed as members to start. */
 static void conclude_quorum(struct facts *facts, int quorum)
 {
     uint64_t voters = HAVING(VOTER), silent = voters & ~HAVING(ANSWERS), refusing = 0;

@@ -26,7 +26,7 @@ static void show(struct model_finding *finding, const struct facts *facts, const
     add_evidence(finding, line);
 }
 
-/* Adds as evidence the facts of this kind about the finding's members, or about any member for the cluster. */
+/* Adds the facts of this kind as evidence: those of the finding's members or, for a cluster finding, of any member. */
 static void show_all(struct model_finding *finding, const struct facts *facts, const struct match *match,
                      enum fact_kind kind)
 {
@@ -80,7 +80,8 @@ static bool lacks_room(const struct facts *facts, enum next next)
     return (catalogue_next(next)->effects & NEEDS_ROOM) != 0 && HOLDS(NO_ROOM_FOR_COPY);
 }
 
-/* Advice that is not safe or not possible now gets a condition, and has no effects until that is met. */
+/* Writes the advice. If it is unsafe or impossible now, it gets a precondition, and its effects do not count until
+ * the precondition is met. */
 static void write_advice(const struct phrase *phrase, const struct model_verdict *verdict,
                          const struct row *row, struct model_finding *finding)
 {

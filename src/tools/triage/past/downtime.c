@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#define START_BURST  (3 * SECOND)  /* a start logs several lines that look like its first */
+#define START_BURST  (3 * SECOND)  /* a start logs several start messages within this time */
 #define START_USUAL  MINUTE        /* a member that takes longer to serve is waiting for something */
 #define RESTART_GAP  (15 * MINUTE) /* in a rolling restart: the longest downtime, and the longest pause */
 #define PROBE_PERIOD (35 * SECOND) /* the longest gap between complaints about a member that is down */
@@ -22,7 +22,7 @@ struct run {
     bool has_served;
 };
 
-/* The first complaint of another member after which the member did not come back; NULL: there is none. */
+/* Returns a peer's first complaint about the member since the member was last seen up, or NULL. */
 static const struct event *first_missed(const struct run *run, int64_t begin, int64_t end)
 {
     const struct history *history = run->history;
@@ -33,7 +33,7 @@ static const struct event *first_missed(const struct run *run, int64_t begin, in
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         const struct event *event = history_first(history, kinds[i], ANY_MEMBER, member, begin, end);
         if (event == NULL || event->begin < begin - START_BURST) continue;
-        /* A member that could never be reached since its start may well have run. */
+        /* Ignore failures that date from the member's start: it may have been running but unreachable. */
         if (event->kind == EVENT_PEER_CLOSES || run->start == NULL ||
             event->begin > run->start->end + START_BURST)
             return event;
@@ -52,7 +52,8 @@ static int64_t last_alive(const struct run *run, const struct event *start)
     return run->alive != 0 || writers->members[run->member].first < start->end - 3 * START_BURST ? alive : 0;
 }
 
-/* A recorder has a sample every second, so its last one dates the end of the run. */
+/* Whether a flight recording of the member ends near `time`. Samples come every second, so the last one dates the
+ * end of the run. */
 static bool has_sample_at(const struct run *run, int64_t time)
 {
     const struct writers *writers = &run->history->writers;
@@ -83,7 +84,8 @@ static void add_absence(struct history *history, struct absence absence)
     ARRAY_ADD(absences->items, absences->count, absence);
 }
 
-/* The error that the member has logged just before this time, if it has a sign or `takes_any`; otherwise NULL. */
+/* Returns the error that the member logged just before `time`, or NULL. Unless `takes_any` is set, the error must
+ * have a known sign. */
 static const struct event *final_error(const struct run *run, int64_t time, bool takes_any)
 {
     int64_t since = max_int64(time - START_BURST, run->start != NULL ? run->start->end : 0);
@@ -114,7 +116,7 @@ static void end_run(const struct run *run, const struct event *next)
     struct absence absence = {
         {run->ended, until}, run->member, ABSENCE_FAILED, .has_ended = next != NULL, .event = end};
 
-    /* The kernel and systemd may speak of another etcd on the host. */
+    /* Ignore an exit if the member kept logging: the kernel or systemd may mean another etcd on the host. */
     int64_t last_line =
         next != NULL ? next->end - (int64_t)(next->value * 1e9) : history->writers.members[run->member].last;
     if (end != NULL && end->kind == EVENT_EXITS && history_is_complete(history, run->member) &&
@@ -260,7 +262,7 @@ static void note_missing(const struct history *history, const struct event *even
     if (is_removed_at(history, event->peer_id, span.begin)) return;
 
     span = history_outage(history, event);
-    /* The members of a cluster do not start at the same instant. */
+    /* Ignore failed connections just after a start, since members do not all start at the same instant. */
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
                                            span.end + PROBE_PERIOD);
     if (up != NULL && event->kind != EVENT_PEER_CLOSES && up->end > span.end - PROBE_PERIOD &&
@@ -304,7 +306,7 @@ static void find_unseen(struct history *history)
 
 /* ---- Facts ---- */
 
-/* Whether a downtime looks planned. One that follows a failed health check was probably caused by that. */
+/* Whether a downtime looks planned. A stop after a failed health check does not: the check probably caused it. */
 static bool may_be_planned(const struct history *history, const struct absence *absence)
 {
     int64_t stopped = absence->span.begin;
@@ -326,7 +328,7 @@ static void mark_shared(struct absence_list *absences)
     }
 }
 
-/* How many absences, up to the last one, are a rolling restart: of different members, and one after the other. */
+/* Counts the absences at the end of the array that form a rolling restart: different members, one after another. */
 static size_t count_rolling(const struct history *history, const struct absence *absences, size_t count)
 {
     uint64_t members = 0;

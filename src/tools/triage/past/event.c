@@ -73,7 +73,8 @@ static bool has(const char *text, const char *patterns)
     return false;
 }
 
-/* FNV-1a. It leaves out numbers of more than three digits, such as ports and revisions, which no pattern has. */
+/* Hashes the text with FNV-1a. Skips numbers of more than three digits, such as ports and revisions, since no
+ * pattern contains them. */
 static uint64_t key_of(const char *text, unsigned salt)
 {
     uint64_t key = UINT64_C(0xcbf29ce484222325) + ((uint64_t)salt << 32), before_number = key;
@@ -108,7 +109,7 @@ static enum sign find_sign(struct classifier *classifier, unsigned places, const
     return (enum sign)cached->result;
 }
 
-/* ---- The parts of a line. Before 3.5, etcd has them in the message. ---- */
+/* ---- The fields of a line. Before 3.5, etcd embeds them in the message. ---- */
 
 uint64_t event_next_id(const char **text)
 {
@@ -144,7 +145,7 @@ static uint64_t peer_of(struct classifier *classifier, const struct log_line *li
     return event_next_id(&text);
 }
 
-/* What follows a request that is quoted in the message. */
+/* Returns the part of the message after the quoted request, or the whole message if it quotes none. */
 static const char *after_request(const char *message)
 {
     const char *result = strstr(message, "\" with res");
@@ -245,7 +246,7 @@ static void read_peer_failure(struct classifier *classifier, const char *error, 
     }
 }
 
-/* The error is more exact than the message, which only says what the member was doing. */
+/* Classifies a fatal line. Tries the error first, since the message only says what the member was doing. */
 static enum sign sign_of_end(struct classifier *classifier, const struct log_line *line, const char *error)
 {
     enum sign sign = find_sign(classifier, AT_SYSTEM | AT_END, error);
@@ -260,7 +261,7 @@ static void read_leader(const struct log_line *line, struct event *event)
     event->value = number_after(line->message, " at term ");
 }
 
-/* A release that logs when an alarm is raised also logs when it is disarmed. */
+/* Classifies an alarm line. A "raised" alarm holds until it is disarmed, since releases that log one log both. */
 static void read_alarm(struct classifier *classifier, const struct log_line *line, struct event *event)
 {
     bool is_corrupt = event->kind == EVENT_CORRUPT || has(FIELD(line->message, "alarm"), "CORRUPT");
@@ -329,7 +330,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     case EVENT_CLOCK_DRIFT:
         event->value = longest_duration(FIELD(line->message, "clock-drift"));
         event->peer_id = peer_of(classifier, line);
-        /* A probe that was held up looks like a clock that is off. */
+        /* Ignore a drift that the round trip explains: a delayed probe looks like a clock offset. */
         if (event->value < 2 * longest_duration(FIELD("", "rtt"))) event->kind = EVENT_NONE;
         break;
     case EVENT_PEER_UP:
@@ -349,7 +350,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
 
 /* ---- Lines by their author ---- */
 
-/* A warning of any kind counts if its error shows that the host lacks something. */
+/* Turns any warning into an EVENT_ERROR if its error shows that the host lacks a resource. */
 static void read_shortage(struct classifier *classifier, const char *error, struct event *event)
 {
     enum sign sign = find_sign(classifier, AT_SYSTEM, error);
@@ -358,8 +359,8 @@ static void read_shortage(struct classifier *classifier, const char *error, stru
     event->sign = sign;
 }
 
-/* The level is missing in the journal and in lines that are cut off, and etcd 3.4 logs some fatal errors as information. So
- * the words decide whether a line is an error. */
+/* Classifies an unknown message. Its words can mark it as an error, because the level is unreliable: journal lines
+ * and truncated lines lack it, and etcd 3.4 logs some fatal errors at info level. */
 static void read_unknown(struct classifier *classifier, const struct log_line *line, const char *error,
                          struct event *event)
 {
@@ -388,7 +389,7 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
         field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
     (event->kind == EVENT_NONE ? read_unknown : read_details)(classifier, line, error, event);
     if (event->kind == EVENT_SNAPSHOT_FAILS) read_shortage(classifier, error, event);
-    /* A flight recorder leaves out repetitions, and counts them. */
+    /* Add the repetitions that a flight recorder has counted but not stored. */
     if (line->number == 0) event->count += (uint32_t)strtoul(FIELD("0", "repeated"), NULL, 10);
     return message != NULL ? message->clue : CLUE_NONE;
 }

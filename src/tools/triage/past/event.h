@@ -31,7 +31,7 @@ enum event_kind {
     EVENT_DIAL_FAILS,   /* connecting to the peer fails */
     EVENT_PROXY_FAILS,  /* connecting to the proxy for a peer fails */
     EVENT_PEER_SILENT,  /* the peer does not answer in time */
-    EVENT_PEER_REFUSES, /* TLS fails, or the peer is another one than expected */
+    EVENT_PEER_REFUSES, /* TLS fails, or the peer is not the expected one */
     EVENT_REJECTS,      /* TLS fails with a caller; `peer` is the member on the caller's host, if any */
     EVENT_REJECTS_PEER,
     EVENT_REJECTS_CLIENT,
@@ -57,7 +57,7 @@ enum event_kind {
 struct event {
     enum event_kind kind;
     enum sign sign;     /* the class of the line's error */
-    bool is_mild;       /* a delay that is too short to make a call fail or a leader fall */
+    bool is_mild;       /* a delay too short to fail a call or to cause an election */
     bool is_state;      /* logged once, but holds until the peer is up or the alarm is disarmed */
     bool is_loose;      /* its line has no known format, so it may be prose */
     bool names_writer;  /* its line has the ID of the member that wrote it */
@@ -67,7 +67,7 @@ struct event {
     uint64_t count;     /* the number of lines merged into the event */
     uint64_t peer_id;   /* the peer that the event is about, or 0 */
     uint64_t line;      /* the number of the line with the longest delay, or else of the first */
-    char *quote;        /* its message and error */
+    char *quote;        /* the message and error of that line */
     uint32_t writer;
     uint8_t member, peer; /* member indexes, set by history_close; FACTS_CLUSTER if none or unknown */
 };

@@ -107,7 +107,7 @@ static bool are_alike(const struct event *a, const struct event *b)
            (a->kind != EVENT_LEADER || a->value == b->value);
 }
 
-/* Whether the line continues an earlier event. An event spans at most thirty gaps, which keeps searches short. */
+/* Whether the line continues an earlier event. An event lasts at most 30 times `gap`, which keeps searches short. */
 static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
 {
     size_t doublings = history->events[event->kind].count / EVENTS_EXACT;
@@ -158,7 +158,8 @@ static void add_event(struct history *history, struct event *event, const struct
     }
 }
 
-/* People paste messages without their time and level. Such lines count only if there are no proper ones. */
+/* Classifies a line in no known format as a member's message, since people paste messages without time and level.
+ * Such events count only if there are no proper log lines. */
 static void read_loose(struct history *history, const struct log_line *line, struct event *event)
 {
     struct log_line bare = *line;
@@ -192,12 +193,12 @@ void history_add_line(struct history *history, const struct log_line *line)
     history->lacks_year |= line->lacks_year;
 
     int64_t margin = line->lacks_zone ? ZONES_APART : HISTORY_LEAD_IN;
-    /* A state may begin long before the wanted span, and end long after it. */
+    /* Keep state changes outside the wanted span too: a state may begin long before it, and end long after. */
     bool is_edge = (event.kind < EVENT_FIRST_REPEATING || event.is_state) &&
                    history->events[event.kind].count < EVENTS_OF_KIND_MAX / 4;
     bool is_wanted = is_edge || span_overlap(span_of(&event), history->wanted) >= -margin;
     if (event.kind == EVENT_NONE || !is_wanted) return;
-    /* In etcd 3.4, raft's lines have whole seconds, and stand between lines that are exact. */
+    /* etcd 3.4 logs raft's lines in whole seconds, so borrow the fraction from the preceding line. */
     if (line->wall % SECOND == 0 && writer->last / SECOND == line->wall / SECOND) {
         event.begin += writer->last - line->wall;
         event.end = writer->last;
@@ -220,8 +221,8 @@ static int compare_terms(const void *first, const void *second)
                                   : (a->begin > b->begin) - (a->begin < b->begin);
 }
 
-/* etcd 3.4 logs local times without a zone. But all members log an election within seconds, so one that they have in
- * common shows how far their zones are apart. `events` are those of one term. */
+/* Infers the time zone offsets between logs, since etcd 3.4 logs local times without a zone. It compares the times
+ * of one election, which all members log within seconds. `events` all belong to one term. */
 static void compare_zones(struct history *history, const struct event *events, size_t count, bool *is_placed)
 {
     struct writer *writers = history->writers.all;
@@ -285,7 +286,7 @@ static void close_kind(struct history *history, enum event_kind kind)
     size_t count = history->events[kind].count, kept = 0;
     for (size_t i = 0; i < count; i++) {
         const struct writer *writer = &history->writers.all[events[i].writer];
-        /* A start replays the additions and removals of members that are long gone. */
+        /* At its start, a member logs old membership changes again. Do not create members from their IDs. */
         bool may_be_gone = kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED ||
                            (events[i].is_loose && history->has_member_lines);
         int64_t shift = events[i].end == 0 ? writer->first : writer->shift;
@@ -327,7 +328,7 @@ static void close_kind(struct history *history, enum event_kind kind)
     history->events[kind].count = kept;
 }
 
-/* A fatal line does not name its member, but the others name the one that they lose at that moment. */
+/* Attributes each fatal line of an unknown member to the peer whose connection the others lost at that moment. */
 static void attribute_ends(struct history *history)
 {
     for (enum event_kind kind = EVENT_FAILS; kind <= EVENT_PANICS; kind++)

@@ -28,17 +28,18 @@ void history_free(struct history *history);
 
 void history_add_line(struct history *history, const struct log_line *line);
 void history_add_summary(struct history *history, const struct log_summary *summary);
-/* Attributes the next lines to this member, even if they do not name it. `id` may be 0. A NULL name ends that. */
+/* Attributes the next lines to this member, even if they do not name it, until a call with a NULL name. `id` may be
+ * 0. */
 void history_expect(struct history *history, uint64_t id, const char *name);
 /* Adds a member, and a span in which it is known to have run, or all zeros. */
 void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran);
-/* Says that the sources were collected at this time, so a trouble whose lines end earlier was over. */
+/* Records when the sources were collected. A problem whose lines stop before then counts as over. */
 void history_add_end(struct history *history, int64_t time);
 /* Adds a note for the report on what could not be seen, or what was assumed. */
 void history_add_note(struct history *history, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Takes a judged model that stands for the `step` nanoseconds before its refresh. Call it with rising times, after the
- * last line and member. */
+/* Adds a diagnosed model that covers the `step` nanoseconds before its refresh. Add models in time order, after all
+ * lines and members. */
 void history_add_model(struct history *history, const struct model *model, int64_t step);
 
 #endif

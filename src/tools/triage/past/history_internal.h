@@ -30,7 +30,7 @@ struct span_list {
 struct timed_fact {
     struct span span;
     struct fact fact;
-    enum fact_kind context;    /* another fact of its subject, which chooses among the rows; or F_NONE */
+    enum fact_kind context;    /* a second fact, which selects the catalogue's row; or F_NONE */
     const struct event *event; /* the event that shows the fact; NULL for a fact from a recorder */
     /* For a fact from a recorder: the row and the texts of its finding at that time. */
     const struct row *row;
@@ -127,7 +127,8 @@ bool history_is_complete(const struct history *history, size_t member);
 int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span);
 /* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
 bool history_covers(const struct history *history, size_t member, struct span span);
-/* Adds a fact about the event's member, with its numbers and its quote. The caller may change it until the next one. */
+/* Adds a fact about the event's member, with the event's numbers and quote. The caller may change the result until
+ * the next fact is added. */
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
                                     struct span span) __attribute__((returns_nonnull));
 
@@ -140,8 +141,8 @@ void warnings_conclude(struct history *history);
 /* Fills in all of the timeline but its episodes. */
 void coverage_describe(struct history *history, struct timeline *timeline);
 
-/* For how much of the span the member was absent, if each absence is taken to be longer by `margin` at both ends.
- * Negative if none touches it. */
+/* Returns how long the member was down within the span, with each absence widened by `margin` at both ends. Negative
+ * if no absence touches the span. */
 int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool links_is_of_peer(const struct history *history, const struct event *rejection);

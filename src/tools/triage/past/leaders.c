@@ -44,7 +44,8 @@ static void conclude_elections(struct history *history)
                 history_conclude(history, is_transfer(history, event->end) ? F_HANDED_OVER : F_WAS_ELECTION,
                                  event, span_of(event));
             timed->fact.subject = former != NULL ? former->peer : FACTS_CLUSTER;
-            /* Only the winner, and a member that has just missed a leader, log an election when it happens. */
+            /* Say "by then" if the line may be late. Only the winner, and a member that had just lost its leader,
+             * log an election when it happens. */
             timed->fact.text = event->member == event->peer || (lost != NULL && !is_first) ? "" : "by then,";
         }
         former = event;

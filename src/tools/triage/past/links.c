@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#define ECHO       (8 * SECOND) /* for so long after a member is back, the others may still log their old errors */
+#define ECHO       (8 * SECOND)  /* how long peers may still log old errors after a member is back */
 #define SAME_FAULT (35 * SECOND) /* the longest gap between two complaints about one fault */
 #define LASTING    (3 * SECOND)
 
@@ -20,7 +20,7 @@ struct complaint_list {
     size_t count;
 };
 
-/* Whether the complaint says no more than that the member was down. */
+/* Whether the member's downtime explains a complaint with this span. */
 static bool is_of_absence(const struct history *history, size_t member, struct span span)
 {
     return downtime_within(history, member, span, ECHO) >= 0 &&
@@ -53,7 +53,7 @@ static void add_complaint(const struct history *history, const struct event *eve
     }
     if (event->is_mild && event->peer == FACTS_CLUSTER) return;
 
-    /* Only a process that runs can refuse a certificate or a cluster ID, or tell its time. */
+    /* Downtime cannot explain a refused certificate or cluster ID, or a clock offset: they need a running peer. */
     bool needs_both = complaint.kind != F_WAS_FOREIGN && complaint.kind != F_PEER_TLS_FAILED &&
                       complaint.kind != F_CLOCKS_DIFFERED;
     if (needs_both && (is_of_absence(history, event->peer, complaint.span) ||
@@ -67,7 +67,7 @@ static void add_complaint(const struct history *history, const struct event *eve
                                            event->end - SECOND, event->end + SAME_FAULT / 2);
     if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
 
-    /* While a cluster starts, some names and ports are not there yet. */
+    /* Ignore errors while the cluster starts, when some names do not resolve and some ports are not open yet. */
     bool is_first_contact =
         needs_both && up != NULL && event->peer != FACTS_CLUSTER && event->member != FACTS_CLUSTER &&
         history_first(history, EVENT_PEER_UP, event->member, event->peer, event->begin - MINUTE,
@@ -77,7 +77,8 @@ static void add_complaint(const struct history *history, const struct event *eve
     if (!is_first_contact) ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
-/* A member that campaigns while the leader stays in office does not hear that leader. etcd 3.6 logs little else. */
+/* Infers a bad link to the leader if a member campaigns while the leader stays the same. etcd 3.6 logs little else
+ * about such a link. */
 static void add_campaign(const struct history *history, const struct event *event,
                          struct complaint_list *complaints)
 {
@@ -155,7 +156,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     for (size_t i = 0; i < history->writers.member_count; i++)
         if (blame_of(group, i) > (blamed == FACTS_CLUSTER ? 0 : blame_of(group, blamed))) blamed = i;
 
-    /* If all ports refuse one caller, and nobody else, the fault is on its way to them. */
+    /* If the ports refuse only this one caller, blame its network path and not the ports. */
     if (kind == F_PORT_REFUSED && group->accusers[blamed] == 0) kind = F_LINK_FAILED;
 
     /* The network is at fault only if both ends are known to have run. */

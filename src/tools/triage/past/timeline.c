@@ -134,7 +134,8 @@ static bool is_closer(const struct node *a, const struct node *b, const struct n
            span_overlap(b->timed->span, effect->timed->span);
 }
 
-/* Goes through the facts by their beginning, and compares each with those that have not ended long before. */
+/* Links each fact to its cause. Visits the facts in order of start time, and compares each with those that are
+ * ongoing or have just ended. */
 static void find_causes(struct builder *builder)
 {
     struct node *open[CANDIDATES_MAX];
@@ -173,7 +174,7 @@ static bool is_same_episode(const struct node *first, const struct node *node)
     if (first->row == node->row && a->sign == b->sign)
         return is_known_member || is_guess(node) ? pause < RECURS : pause < AFTERMATH;
 
-    /* A log and a recorder see one fault in different ways. */
+    /* Merge different facts about one member or link: a log and a recorder describe one fault differently. */
     bool is_same_link = (a->others & facts_bit(b->subject)) != 0 && (b->others & facts_bit(a->subject)) != 0;
     return (is_known_member || is_same_link) && pause < AFTERMATH && layer_of(first) == layer_of(node) &&
            resource_of(first) == resource_of(node);
@@ -201,7 +202,7 @@ static void find_episodes(struct builder *builder)
 
     for (struct node *node = builder->nodes; node < end; node++) {
         struct node *root = node;
-        while (root->cause != NULL) root = root->cause; /* ends, because a cause is of an earlier layer */
+        while (root->cause != NULL) root = root->cause; /* terminates: a cause is in an earlier layer */
         struct node *first = node->first = root->first;
         *(first->last == NULL ? &first->head : &first->last->next) = node;
         first->last = node;
@@ -293,7 +294,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         add_harm(episode, node, &failures);
     }
 
-    /* Any restart cuts off the calls of its member, and may cost an election. */
+    /* Brief failures during a restart are routine: any restart aborts calls, and may cause an election. */
     episode->failed_for = length_of_union(&failures);
     bool is_routine = first->row->severity == MODEL_NOTE && episode->absent != 0 &&
                       episode->failed_for < NOTICED_LATE && repeats < 3;

@@ -51,7 +51,7 @@ struct timeline_member {
     bool has_lines;
 };
 
-/* A time of which a member's log and recorder are missing, although others were seen. */
+/* A period that one member's log and recorder do not cover, although other members' sources do. */
 struct timeline_gap {
     struct span span;
     size_t member;
@@ -64,11 +64,11 @@ struct timeline_reading {
 
 struct timeline {
     const struct history *history;
-    struct span span; /* the wanted span, clipped to `seen`; it ends before it begins if they are apart */
+    struct span span; /* the wanted span, clipped to `seen`; end < begin if they do not overlap */
     struct span seen;
     bool has_seen; /* the sources cover some of the wanted span; if not, an empty timeline proves nothing */
     const struct episode *episodes;       /* the worst first */
-    size_t episode_count, incident_count; /* the second also counts those beyond TIMELINE_EPISODES_MAX */
+    size_t episode_count, incident_count; /* incident_count is not limited to TIMELINE_EPISODES_MAX */
     int64_t failed_for;                   /* the total time during which calls failed */
     struct timeline_member members[MODEL_MEMBERS_MAX];
     size_t member_count;

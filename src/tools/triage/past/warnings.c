@@ -33,7 +33,7 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
              disarmed == NULL && next < end && next->begin < lasts_until + 10 * MINUTE; next++)
             lasts_until = max_int64(lasts_until, next->is_state ? history->seen.end : next->end);
 
-        /* A start replays alarms that were disarmed long ago. */
+        /* Skip an alarm that is disarmed at once: a starting member replays old alarms. */
         if (disarmed != NULL && lasts_until - event->begin < SECOND) continue;
         history_conclude(history, kind, event, (struct span){event->begin, lasts_until})->fact.subject =
             FACTS_CLUSTER;
@@ -55,7 +55,7 @@ static void conclude_rejection(struct history *history, const struct event *even
                (event->count < REPEATED && timed->context != F_DATES_WRONG && has_passed(history, event)));
 }
 
-/* Ignores the old membership changes that a member logs again when it starts or joins. */
+/* Adds a fact for a membership change. Skips the old changes that a member logs again when it starts or joins. */
 static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
 {
     const struct event *start = history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end);

@@ -40,7 +40,8 @@ static bool is_from(const struct writer *writer, const struct log_line *line)
     return strcmp(writer->origin, line->origin) == 0 && strcmp(writer->file, line->file) == 0;
 }
 
-/* Finds or adds the line's writer; an `id` of 0 matches any. Files are read in turn, so only the last can match. */
+/* Finds or adds the line's writer; an `id` of 0 matches any. Files are read one after another, so only the writers
+ * at the end of the list can match. */
 static struct writer *find_writer(struct writers *writers, const struct log_line *line, uint64_t id)
 {
     for (size_t i = writers->count; i-- > 0 && strcmp(writers->all[i].file, line->file) == 0;)
@@ -62,7 +63,7 @@ static struct peer_url *find_url(struct writers *writers, const char *text)
     return &writers->urls[writers->url_count++];
 }
 
-/* What follows the first of these labels that the text has, up to one of `ends`. */
+/* Returns the text after the first label that occurs in `text`, up to any character of `ends`. */
 static struct bytes text_after(const char *text, const char *const *labels, const char *ends)
 {
     for (; *labels != NULL; labels++) {
@@ -129,7 +130,7 @@ static struct writer *learn_id(struct writers *writers, struct writer *writer, c
     event->names_writer = id != 0;
     if (id == 0) return writer;
 
-    /* A member that comes up with a new ID was wiped or replaced. To its operator it is still the same. */
+    /* A member that starts with a new ID was wiped or replaced, but its operator sees it as the same member. */
     struct writer *former = writer;
     if (writer->id != 0 && writer->id != id) writer = find_writer(writers, line, id);
     if (writer == NULL) return NULL;
@@ -270,7 +271,8 @@ static bool has_word(const char *text, const char *word)
     return false;
 }
 
-/* The part of a path that rotation leaves alone: of etcd.log.1, etcd-2026-01-02T03.log, and the kubelet's 7.log. */
+/* Returns the part of a path that log rotation does not change. Handles names like etcd.log.1,
+ * etcd-2026-01-02T03.log and the kubelet's 7.log. */
 static struct bytes stem_of(const char *path)
 {
     const char *name = path_base_name(path), *suffix = strstr(name, ".log");
@@ -342,7 +344,7 @@ static void match(struct writers *writers, struct writer *writer)
     writer->is_left_out = has_etcd && writer->has_lines && !writer->is_etcd && writer->name[0] == 0;
     if (writer->is_left_out) return;
 
-    /* Lines of the kernel or of a client in a file of their own belong to no member, unless there is only one. */
+    /* A file with only kernel or client lines belongs to no member, unless there is only one member. */
     if (writer->has_lines || writer->name[0] != 0 || writers->member_count == 0)
         writer->member = add_member(writers, writer->id, label_writer(writers, writer, is_alone));
     else if (writers->member_count == 1)

@@ -65,7 +65,7 @@ bool manual_explain(const char *code, struct buf *out)
     return out->size > start;
 }
 
-/* The row that stands for an id: the one without a variant, or else the first by its code. */
+/* Whether this row represents its id: it is the row without a variant, or else the first in order of codes. */
 static bool is_foremost(const struct row *row)
 {
     for (size_t i = 0; i < catalogue_size(); i++)

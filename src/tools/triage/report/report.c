@@ -42,7 +42,7 @@ static void unset_variables(struct buf *out, const char *line)
     }
 }
 
-/* Removes the first of two --user options, which has no effect and would only confuse. A quoted name stays. */
+/* Removes the first of two --user options, since the second overrides it. Does nothing if the first is quoted. */
 static void drop_first_user(struct buf *line)
 {
     char *first = strstr((char *)(uintptr_t)buf_string(line), " --user=");
@@ -73,7 +73,7 @@ void report_command(const struct model_finding *finding, const struct report_pro
     buf_deinit(&line);
 }
 
-/* The text of such a fact about any member; NULL: there is none. */
+/* Returns the text of the first member's fact of this kind, or NULL if no member has one. */
 static const char *text_of_any(const struct model *model, enum fact_kind kind)
 {
     for (size_t i = 0; model->facts != NULL && i < model->member_count; i++) {
@@ -172,7 +172,7 @@ static void say_occasion(const struct model *model, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
-/* Returns how often the message was logged, if this is its newest condition; otherwise 0. */
+/* Returns how often the message of condition `at` was logged, or 0 if a newer condition has the same message. */
 static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
 {
     const Cetcdpb__Condition *condition = report->conditions[at];
@@ -187,7 +187,7 @@ static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
     return count;
 }
 
-/* Lists all that members have logged lately, whether a finding has it or not. */
+/* Lists the members' recent warnings, including those that no finding mentions. */
 static void say_logged(const struct model *model, struct buf *out)
 {
     const char *heading = "\nlogged in the last ten minutes\n";
@@ -238,7 +238,7 @@ static void say_member(const struct model *model, const struct model_member *mem
 
     for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, member, model->members[i]).state;
-        /* Of a member that is silent to all, "cut" would wrongly point to the network. */
+        /* Skip links to a member that nobody reaches: "cut" would wrongly point to the network. */
         if (!model->members[i]->is_up && !model->members[i]->is_connected &&
             !model_member_waits(model->members[i]))
             continue;

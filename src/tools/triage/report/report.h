@@ -13,25 +13,26 @@ struct report_program {
     const char *option;    /* a shorthand for all these options, such as "--local"; or NULL */
 };
 
-/* Appends the finding's command as a line for a shell. etcdctl refuses a flag whose variable is set, so the line
- * unsets those of this process's environment. `program` may be NULL. */
+/* Appends the finding's command as a shell line. etcdctl refuses a flag whose environment variable is also set, so
+ * the line unsets any such variable that this process has. `program` may be NULL. */
 void report_command(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out);
 /* What cannot be known about this cluster, one sentence for each index; NULL past the end. */
 const char *report_limit(const struct model *model, size_t index);
-/* The heading of the table of certificates, and one of its lines, without a newline. Returns where the path begins. */
+/* The heading of the table of certificates. */
 #define REPORT_CERTIFICATES "certificates on this host, and when they end"
 struct model_certificate;
+/* Appends one line of that table, without a newline. Returns the offset in `out` at which the path begins. */
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out);
-/* Appends a sentence if this program got too little time to run. */
+/* Appends a sentence if this program itself was stalled or starved of CPU. */
 void report_own_delay(const struct model *model, struct buf *out);
-/* Appends what takes ten seconds to read: the verdict, and the first finding with two facts and its next step. */
+/* Appends a short report: the verdict, and the first finding with two facts and its next step. */
 void report_brief(const struct model *model, const struct report_program *program, struct buf *out);
 /* Appends the verdict, and all findings, members and events. */
 void report_text(const struct model *model, const struct report_program *program, struct buf *out);
 /* Appends one object; unknown values are null. */
 void report_json(const struct model *model, struct buf *out);
-/* report_json in two steps, so that a caller can add to the object. report_json_write releases it. */
+/* report_json in two steps, so that a caller can add to the object. report_json_write frees the object. */
 struct json_t *report_json_object(const struct model *model)
     __attribute__((returns_nonnull, warn_unused_result));
 void report_json_write(struct json_t *root, struct buf *out);

@@ -174,7 +174,7 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     return out;
 }
 
-/* A certificate may end later than nanoseconds can count. */
+/* Takes seconds, because a certificate's expiry can overflow 64-bit nanoseconds. */
 static json_t *date_json(int64_t seconds)
 {
     return seconds == 0 ? json_null() : json_string(iso_time_of_seconds(seconds, 0, ISO_UTC).text);

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 
-/* Logs may hold bytes that are not UTF-8, which JSON cannot. An empty text is null. */
+/* Returns the text as a JSON string with invalid UTF-8 escaped, or JSON null if it is empty. */
 static json_t *text_of(const char *text)
 {
     struct buf valid = {0};
