@@ -32,7 +32,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
 int frontend_run(struct frontend *frontend);
 /* Call this after frontend_run, and before the loop is freed. */
 void frontend_close(struct frontend *frontend);
-/* Draws a frame of the terminal's size. terminal_show shows it. */
+/* Draws a frame into the canvas, at the terminal's size. Call terminal_show to display it. */
 void frontend_draw(struct frontend *frontend, struct canvas *canvas);
 
 #endif

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 struct replay {
-    struct frontend frontend; /* must be first: callbacks get its address as that of the replay */
+    struct frontend frontend; /* must be first: callbacks cast its address to struct replay */
     struct recording *recording;
     struct loop_timer play_timer;
     size_t at; /* index of the present refresh */
@@ -122,7 +122,7 @@ static void edge_pause(void *context, bool paused)
 {
     struct replay *replay = context;
     replay->is_paused = paused;
-    /* At the end, playing starts from the beginning. */
+    /* Resuming at the end of the recording restarts it from the beginning. */
     if (!paused && replay->at + 1 == recording_refreshes(replay->recording))
         go(replay, -(long)recording_refreshes(replay->recording));
     show(replay);
@@ -152,7 +152,7 @@ struct error *replay_run(struct options *options, int *status)
     struct loop *loop = loop_new();
     struct error *error = frontend_open(&replay.frontend, options, loop, model, &edges, draw, NULL);
     if (error == NULL) {
-        /* Start at the first refresh that shows something. */
+        /* Skip ahead to the first refresh in which a member is up. */
         do go(&replay, 1);
         while (model->members_up == 0 && replay.at + 1 < recording_refreshes(replay.recording));
         draw(&replay);

@@ -11,7 +11,7 @@
 
 #define MARGIN HOUR /* extra time that is fetched on each side, so that nearby steps need no fetch */
 
-/* The most refreshes that the charts wait to learn which kind of etcd each member runs. */
+/* Filling the charts waits at most this many refreshes to learn which kind of etcd each member runs. */
 enum { LEARNING_REFRESHES = 4 };
 
 struct rewind {
@@ -47,7 +47,7 @@ static void show(struct rewind *rewind, struct model *model)
     rewind->shown = model;
 }
 
-/* Gives the members of a past model their serials in `known`, because views identify members by serial. */
+/* Gives each member of a past model the serial that it has in `known`, because views identify members by serial. */
 static void adopt_serials(struct model *model, const struct model *known)
 {
     uint64_t serials[MODEL_MEMBERS_MAX] = {0};
@@ -174,7 +174,8 @@ static void proceed(struct rewind *rewind)
 
     struct flight_span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
     if (rewind->wall == 0 || !ensure_fetched(rewind, span, MARGIN)) return;
-    /* If the time is before all known records, fetch up to them, to be able to say where the records begin. */
+    /* If the requested time is before the oldest fetched record, also fetch the span in between. The user can then
+     * be told where the records really begin. */
     span.until = flights_span(flights).since;
     if (span.until > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
     show_time(rewind, rewind->wall, rewind->step);

@@ -13,17 +13,18 @@ struct rewind;
 struct rewind *rewind_of_cluster(struct app *app, struct client *client, struct model *present,
                                  void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Borrows what the history points to, and goes to the last recorded second. */
+/* Uses a history that was read from files, and goes to its last recorded second. The history's data is borrowed. */
 struct rewind *rewind_of_files(struct app *app, const struct app_history *history)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Returns the app to the present. Accepts NULL. */
+/* Frees the rewind, and returns the app to the present. Accepts NULL. */
 void rewind_free(struct rewind *rewind);
 
 /* Call this after each refresh. Once the members are known, it fills the charts with data from before etcdtop
  * started. */
 void rewind_fill_charts(struct rewind *rewind);
-/* These two implement app_edges.go_back and app_edges.history. */
+/* Implements app_edges.go_back. */
 void rewind_go(struct rewind *rewind, int64_t wall, int64_t step);
+/* Implements app_edges.history. */
 const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
     __attribute__((returns_nonnull));
 

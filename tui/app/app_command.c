@@ -94,7 +94,7 @@ void app_remember_command(struct app *app, const char *line)
         return;
     }
 
-    /* The password may stand in an earlier line, as the value of a variable. */
+    /* Remove the earlier lines that set a variable from which this line takes its password. */
     struct buf secret = {0};
     buf_append_string(&secret, line);
     for (size_t i = history->count; i-- > 0;) {
@@ -130,7 +130,7 @@ static void enter_contexts(struct app *app, const char *name)
     app_switch(app, &view_contexts);
 }
 
-/* The commands of the : line that etcdctl's shell does not have. */
+/* The commands of the `:` prompt that etcdtop handles itself, because etcdctl's shell does not have them. */
 static const struct own_command {
     const char *name;
     void (*enter)(struct app *app, const char *rest);
@@ -190,7 +190,7 @@ bool app_command_watches(struct app *app, const struct words *words)
     return true;
 }
 
-/* A form or a stream opens at once, so that keys which were typed ahead reach it. */
+/* The transaction form and watch streams open immediately, so that they receive any keys typed ahead. */
 void app_enter_line(struct app *app, const char *line)
 {
     struct arena *arena = arena_new();
@@ -231,7 +231,7 @@ static bool may_ask(struct app *app)
     return false;
 }
 
-/* Shows what the command has printed, because its question is about that. */
+/* Opens the pager on the command's output so far, because the command's question refers to that output. */
 static void borrow_page(struct app *app)
 {
     struct run *run = &app->run;
@@ -320,7 +320,7 @@ static void end_page(struct app *app, const struct app_outcome *outcome)
     buf_deinit(&text);
 }
 
-/* Joins the lines that are not empty. Returns false if they are too much for the status line. */
+/* Joins the non-empty lines into one. Returns false if the text is too long for the status line. */
 static bool join_lines(struct bytes text, struct buf *out)
 {
     size_t lines = 0;

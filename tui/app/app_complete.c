@@ -60,8 +60,8 @@ static void offer_choices(struct candidates *candidates, struct arena *arena, co
     }
 }
 
-/* Offers the subcommands of a command. At the beginning of a line, offers the views, too, unless a command
- * begins in the same way. */
+/* Offers the subcommands of a command. For the first word of a line, if no command matches, offers the names of
+ * views and etcdtop's own commands instead. */
 static void offer_names(struct candidates *candidates, const struct command *command)
 {
     for (size_t i = 0; command->children != NULL && command->children[i] != NULL; i++)
@@ -198,7 +198,7 @@ bool app_complete_request(struct app *app, struct key_request *request)
     return true;
 }
 
-/* A name that needs quotes is not offered. */
+/* Offers the name as a completion, unless it would need quotes. */
 static void offer_plain(struct candidates *candidates, struct bytes name)
 {
     struct buf word = {0};

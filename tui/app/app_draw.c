@@ -6,8 +6,9 @@
 
 /* ---- The bar of views ---- */
 
-/* How compactly the bar of views is drawn. Names are never abbreviated. On a narrow screen a view's key replaces the
- * first letter of its name if they match, and after that the last views show only their keys. */
+/* How compactly the bar of views is drawn. Names are never abbreviated. On a narrow screen, a shortcut is first
+ * merged with a name that starts with the same letter. If that is not enough, the last views show only their
+ * shortcuts. */
 struct bar_form {
     bool joins_keys; /* "Keys" and "W:clients"; otherwise "K keys" and "W clients" */
     int gap;
@@ -80,7 +81,7 @@ static void draw_bar(const struct app *app, struct canvas *canvas)
 
 enum { BUTTON_GAP = 2 }; /* wider than the blank between a key and its label */
 
-/* The key that stands for a binding. In a view that takes text, this is a key that is not a character. */
+/* Returns the key to show in a binding's hint. Skips a character key if the view takes text input. */
 static struct bytes shown_key(const struct view *view, const struct binding *binding)
 {
     struct bytes shown = bytes_from_string(binding->shown);
@@ -269,7 +270,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
     if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)
         canvas_copy(&app->before, canvas);
-    /* Changed values are highlighted only between two refreshes in a row, because a key may have moved the rows. */
+    /* Highlight changed values only if the previous frame was also a refresh: a key press may move the rows. */
     app->marks_are_valid = app->refreshed;
     app->refreshed = false;
 }

@@ -1,4 +1,4 @@
-/* Dispatches input: keys to their bindings, and entered lines to whoever has asked for them. */
+/* Dispatches input: runs the bindings of keys, and passes entered lines to the code that opened the prompt. */
 #include "tui/app/app_internal.h"
 
 #include "base/memory.h"
@@ -138,7 +138,7 @@ static void enter_number(struct app *app)
         app_message(app, MODEL_NOTE, "not done: the number was %s", units_grouped(app->question_number).text);
 }
 
-/* Clears the password, so that no part of it stays in memory that is used again. */
+/* Passes the password to the running command, and then wipes it from the prompt's buffer. */
 static void enter_secret(struct app *app)
 {
     struct buf *text = &app->prompt.text;
@@ -367,7 +367,7 @@ void app_handle(struct app *app, const struct input *input)
     struct view *view = app_current(app);
     uint32_t key = input->key;
     app->message[0] = 0;
-    /* The previous key may have changed the rows, and no frame was drawn since. */
+    /* Redo the layout, because the previous key may have changed the rows since the last frame. */
     if (app->width > 0 && app->mode == MODE_VIEW) app_layout(app);
     if (key == INPUT_PASTE)
         handle_paste(app, input->pasted);

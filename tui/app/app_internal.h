@@ -7,7 +7,7 @@
 #include "tui/app/app.h"
 #include "tui/app/settings.h"
 
-/* A key in the bottom line, or a view in the bar. Both can be clicked. */
+/* A button is a clickable key hint in the bottom line, or a tab in the bar of views. */
 enum { BUTTONS_MAX = 64, BAR_ROW = 1 };
 struct button {
     int x, end;
@@ -78,7 +78,7 @@ struct completion {
 struct app {
     const struct model *model; /* the model on the screen: `present`, or one of the past */
     const struct model *present;
-    int64_t past_step; /* the length of a step in the past, as set by the user; 0: automatic */
+    int64_t past_step; /* how far one step back in time goes, as set by the user; 0: automatic */
     struct app_edges edges;
     struct settings *settings;
     char *sought; /* the last searched text, for n and N; or NULL */
@@ -110,7 +110,7 @@ struct app {
     char question[MODEL_TEXT * 2];
     void (*question_yes)(struct view *view, struct app *app);
     bool question_is_command;
-    int64_t question_number; /* the number that the user must type */
+    int64_t question_number; /* the number that the user must type to confirm */
     struct run run;
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
@@ -142,8 +142,8 @@ bool app_can_show(const struct app *app, const struct view_type *type);
 /* The view whose tab is highlighted in the bar. */
 const struct view_type *app_current_tab(const struct app *app);
 
-/* The key bindings that all views share. A view's own bindings override them, and they override keys that open
- * views. */
+/* Returns the key bindings that all views share. A key is looked up in the view's own bindings first, then in
+ * these, and last among the shortcuts that open views. */
 const struct binding *app_common_bindings(size_t *count);
 /* Returns the binding of the key, or NULL if it has none. */
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key);
@@ -165,7 +165,7 @@ bool app_is_own_line(const char *line);
 const char *app_login_advice(const struct app *app);
 /* Runs what the user has typed after the colon. */
 void app_enter_line(struct app *app, const char *line);
-/* The user has answered the running command's question, or has refused to. */
+/* Call this when the user has answered the running command's question. `goes_on` is false if the user declined. */
 void app_command_answered(struct app *app, bool goes_on);
 
 bool app_is_past(const struct app *app);
@@ -177,7 +177,7 @@ void app_ask_for_time(struct view *view, struct app *app);
 /* Draws "PAST" and the shown time at the start of the top line. */
 void app_draw_past(const struct app *app, struct canvas *canvas);
 
-/* Fills the menu with what matches the command line. */
+/* Fills the menu with the views, actions and commands that match the text at the `:` prompt. */
 void app_menu_match(struct app *app);
 /* Handles the keys that move in the menu. Returns false for others. */
 bool app_menu_move(struct app *app, uint32_t key);
@@ -185,7 +185,7 @@ void app_menu_choose(struct app *app);
 /* Draws the menu above row y. */
 void app_menu_draw(const struct app *app, struct canvas *canvas, int y);
 
-/* Tells the user, once, of each stream that can no longer be saved. */
+/* Reports each write error that has stopped the saving of a stream, once. */
 void app_tell_file_errors(struct app *app);
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);

@@ -356,7 +356,7 @@ static void append_bindings(const struct app *app, const struct binding *binding
                             struct buf *out)
 {
     for (size_t i = 0; i < count; i++) {
-        /* Keys that move are the same in all views, so they are listed once. */
+        /* Skip the movement keys. They are the same in all views, so the help lists them only once. */
         if (app_only_moves(&bindings[i]) || bindings[i].help == NULL) continue;
         if (bindings[i].shown != NULL)
             buf_printf(out, "  %-*s", HELP_INDENT - 2, bindings[i].shown);

@@ -1,5 +1,5 @@
-/* The app's two menus. That of the : line finds any view or action by a part of its name, and the edit menu lists the
- * ways to change the selected row. Enter runs the highlighted item. */
+/* The app's two menus. The menu of the `:` prompt finds any view or action by a part of its name. The edit menu
+ * lists the ways to change the selected row. Enter runs the highlighted item. */
 #include "tui/app/app_internal.h"
 
 #include "tui/screen/panel.h"
@@ -11,7 +11,7 @@
 enum rank {
     RANK_VIEW_BEGINS,
     RANK_COMMAND,
-    RANK_NAME, /* the name of an action matches; those of the visible view come first */
+    RANK_NAME, /* an action's name matches; actions of other views get the next rank */
     RANK_NAME_ELSEWHERE,
     RANK_VIEW_CONTAINS,
     RANK_HELP,
@@ -47,7 +47,7 @@ static bool begins_a_word(const char *text, const char *part, size_t size)
     return false;
 }
 
-/* Whether each typed word begins a word of the text. */
+/* Whether each typed word is a prefix of some word in the text. */
 static bool has_words(const char *text, const char *typed)
 {
     for (size_t size; *typed != 0; typed += size + strspn(typed + size, " ")) {

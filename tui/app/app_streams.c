@@ -47,7 +47,7 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
     return NULL;
 }
 
-/* Opens a stream for the range. If it is to start now and such a stream is already open, shows that one. */
+/* Opens a stream for the range. If `wanted` has no start revision or time, reuses an open stream of that range. */
 static struct stream *open_range(struct app *app, const struct stream *wanted, struct access_range range)
 {
     bool is_from_present = wanted->start_revision == 0 && wanted->start_time == 0;

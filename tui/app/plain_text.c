@@ -42,7 +42,7 @@ static struct error *read_lines(struct text_file *file, struct buf *text)
 struct error *plain_text_read(const char *path, struct buf *text)
 {
     struct text_file file;
-    /* Standard input is the keyboard, so "-" is an ordinary name. */
+    /* Treat "-" as an ordinary file name, because standard input is the keyboard. */
     TRY(text_file_open(&file, strcmp(path, "-") == 0 ? "./-" : path, BYTES_EMPTY));
     struct error *error = read_lines(&file, text);
     text_file_close(&file);

@@ -5,8 +5,8 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Appends the file as UTF-8 without a byte order mark. Lines end in LF with no blank before it, and tabs and
- * no-break spaces become blanks. Fails if the file is no plain text or has more than a MiB. */
+/* Appends the file to `text` as UTF-8, without a byte order mark. Converts line endings to LF, turns tabs and
+ * no-break spaces into spaces, and strips trailing spaces. Fails if the file is not plain text or exceeds 1 MiB. */
 struct error *plain_text_read(const char *path, struct buf *text) __attribute__((warn_unused_result));
 
 #endif

@@ -137,7 +137,7 @@ static void send_range(struct requester *requester, const struct key_request *re
     range.revision = request->revision;
     range.keys_only = request->kind == KEY_REQUEST_LIST && !request->with_values;
     range.count_only = request->kind == KEY_REQUEST_COUNT;
-    /* Without a leader, the member's own data is the best available. */
+    /* Without a leader a linearizable read would fail, so read the member's local data. */
     range.serializable = requester->model->leader == 0;
     call(pending_new(requester, request), CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
 }

@@ -63,7 +63,7 @@ void settings_complain(struct settings *settings, const char *format, ...)
     settings->problem = (char *)buf_take(&text, NULL);
 }
 
-/* Strips a trailing comment from a value, and quotes as in TOML or a shell. */
+/* Strips the surrounding quotes or a trailing # comment from a value. */
 static struct bytes bare_value(struct bytes value)
 {
     bool is_quoted = value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'');

@@ -21,7 +21,7 @@ struct settings {
     char *problem; /* the first mistake in the file, to be shown at the start; or NULL */
 };
 
-/* Reads the file that the environment names. */
+/* Reads the settings file from the path described above. */
 void settings_load(struct settings *settings);
 void settings_deinit(struct settings *settings);
 /* Returns the setting's value, or NULL if it is not set. It is valid until the setting changes. */

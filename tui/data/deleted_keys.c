@@ -23,7 +23,7 @@ struct deleted_scan {
     struct part *parts;
     uint64_t access_generation;
     int64_t from, depth, compacted;
-    /* NULL, unless the list has overflowed: then the scan is repeated, and stores only keys that pass this filter. */
+    /* Normally NULL. After the list overflows, the scan is repeated and stores only the keys that pass this filter. */
     struct filter *filter;
     uint64_t filter_number;
 

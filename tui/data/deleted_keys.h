@@ -42,7 +42,7 @@ void deleted_keys_close(struct deleted_keys *keys);
 void deleted_keys_update(struct deleted_keys *keys, const char *filter, int64_t revision);
 /* How complete the list was at the last deleted_keys_update. */
 struct completeness deleted_keys_completeness(const struct deleted_keys *keys);
-/* The revision before which the history is compacted; 0: the scans have not met it. */
+/* Returns the compact revision, or 0 if no scan has run into a compaction. */
 int64_t deleted_keys_compacted(const struct deleted_keys *keys);
 
 #endif

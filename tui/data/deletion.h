@@ -14,7 +14,7 @@ struct deletion_range {
     int64_t revision; /* when the range was counted; keys created later must not be deleted */
 };
 
-/* The ranges to delete, and how far their counting is. Zero-initialised is empty. */
+/* The ranges to delete, and the progress of counting their keys. Zero-initialised is empty. */
 struct deletion {
     struct deletion_range ranges[DELETION_RANGES_MAX];
     size_t count, asked, answered;
@@ -29,7 +29,8 @@ void deletion_clear(struct deletion *deletion);
 void deletion_add(struct deletion *deletion, struct bytes key, bool is_prefix);
 bool deletion_next(struct deletion *deletion, struct key_request *request);
 enum deletion_state deletion_answer(struct deletion *deletion, const struct key_answer *answer);
-/* Writes the transaction, as `txn` reads it. It deletes nothing if a key has been created since it was counted. */
+/* Writes the deletion as input for `etcdctl txn`. The transaction deletes nothing if a key was created in one of
+ * the ranges after the count. */
 void deletion_write(const struct deletion *deletion, struct buf *out);
 
 #endif

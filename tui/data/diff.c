@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-/* Treats everything beyond ASCII as letters, so that no character is cut. */
+/* Whether the byte belongs to a word. All non-ASCII bytes do, so that no UTF-8 character is split. */
 static bool is_word(uint8_t byte)
 {
     return isalnum(byte) || byte >= 0x80;
@@ -40,7 +40,7 @@ static size_t word_size(struct bytes text)
     return size == 0 && text.size > 0 ? 1 : size;
 }
 
-/* Both texts have the same number of words and the same text between them; only words differ. */
+/* Whether both texts have the same number of words, with identical separators between them. */
 static bool are_built_alike(struct bytes before, struct bytes after)
 {
     if (before.size > WORDWISE_MAX || after.size > WORDWISE_MAX) return false;

@@ -4,14 +4,14 @@
 
 #include "base/buf.h"
 
-/* What both texts have in common, followed by what differs in each. Words are never split. */
+/* One change: a run of unchanged text, then the old and the new text that follow it. Words are never split. */
 struct diff_change {
     struct bytes same, before, after;
 };
 
-/* Takes the next change off the beginning of both texts. Texts with the same structure, such as most pairs of
- * JSON values, are compared word by word; of others, everything between the common ends is one change. At the
- * end only `same` is left. */
+/* Returns the next change, and advances both texts past it. Texts with the same structure, such as most pairs of
+ * JSON values, are compared word by word. Otherwise everything between the common prefix and suffix is one change.
+ * After the last change, the result has only `same` set. */
 struct diff_change diff_next(struct bytes *before, struct bytes *after);
 
 /* The length of the common beginning and of the common end, in bytes. Words are never split. */

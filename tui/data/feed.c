@@ -81,8 +81,8 @@ void feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, i
         if (feed->stops != stops) return;
     }
 
-    /* In a response with events, etcd's header has the store's revision, so only the events tell the watch's
-     * progress. */
+    /* Advance the feed's position. If the response has events, use the last event's revision: the header has the
+     * store's revision, which the watch may not have reached. */
     if (response->created) {
         feed->present = revision;
         feed->sent = (struct position){0, 0};

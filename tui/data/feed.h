@@ -22,7 +22,7 @@ static inline bool position_is_before(struct position a, struct position b)
 
 struct feed;
 
-/* Opens and closes the watches of feeds. Neither function may deliver events before it has returned. */
+/* The callbacks that open and close a feed's watch. Neither may deliver events synchronously. */
 struct feed_source {
     void *context;
     /* Starts a watch and sets feed->watch, or calls feed_end if it cannot. */
@@ -35,7 +35,7 @@ struct feed_source {
  * free it. */
 struct feed_reader {
     void (*on_event)(struct feed *feed, struct position at, const Mvccpb__Event *event, int64_t wall);
-    /* The events from this position to feed->next were compacted. Optional. */
+    /* Called when the events between `from` and feed->next were lost to a compaction. Optional. */
     void (*on_gap)(struct feed *feed, struct position from);
     /* Called after each response. Optional. */
     void (*on_progress)(struct feed *feed);
@@ -54,7 +54,7 @@ enum feed_state {
 };
 
 struct feed {
-    /* The reader sets these first fields, whose memory is borrowed, and zeroes the others. */
+    /* The reader sets this first group of fields and zeroes the rest. The feed borrows what they point to. */
     struct bytes key, range_end;
     const struct feed_reader *reader;
     const struct feed_source *source;
@@ -67,7 +67,8 @@ struct feed {
     int64_t present;      /* the cluster's revision when that watch was created */
     int64_t seen;         /* the highest revision that a member has reported */
     int64_t compacted;    /* the revision after the last gap; 0: there was none */
-    /* The position of the current watch. A watch starts at a whole revision, so this may be before `next`. */
+    /* How far the current watch has got. A watch can only start at the beginning of a revision, so this may be
+     * before `next`. */
     struct position sent;
     uint64_t stops;
     void *watch; /* the source's own state for this feed */
@@ -84,10 +85,10 @@ struct completeness feed_completeness(const struct feed *feed);
 
 /* ---- For the source ---- */
 
-/* Takes a response or a fragment of a watch from feed->next.revision, the first being `created`. A response without
- * events means that the watch has caught up. */
+/* Processes one watch response or fragment. The watch must start at feed->next.revision, and its `created` response
+ * must come first. A later response without events means that the watch has caught up. */
 void feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall);
-/* The watch has ended, and the source will make a new one. */
+/* Tells the feed that its watch has broken, and that the source will open a new one. */
 void feed_break(struct feed *feed);
 /* Like feed_break, for a watch that a compaction has ended. The feed skips to `revision`, and reports the gap. */
 void feed_skip(struct feed *feed, int64_t revision);

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-/* Events may take this much of each period. The rest is for the keyboard and the screen. */
+/* Handling events may take BUDGET out of each PERIOD. The remaining time is for the keyboard and the screen. */
 #define BUDGET (8 * MILLISECOND)
 #define PERIOD (25 * MILLISECOND)
 /* The delay before a broken watch is opened again. */
@@ -16,7 +16,8 @@
 /* A feed that is catching up counts as unconfirmed after this long without a response. */
 #define SILENCE (10 * SECOND)
 
-/* A member that reports an older revision may just lag. After this many in a row, the cluster counts as restored. */
+/* After this many watches in a row report an older revision than the feed has seen, the cluster is assumed to have
+ * been restored. A single such watch may only mean that its member lags. */
 enum { LAGS_MAX = 6 };
 
 /* The watch of one feed. After the feed is dropped, this lives on until the client has released the watch. */
@@ -24,7 +25,7 @@ struct subscription {
     struct feed_client *feeds;
     struct feed *feed;          /* NULL once the feed has been dropped */
     struct client_watch *watch; /* NULL while waiting to start the next watch */
-    bool asks_for_start;        /* a call of RevisionTimes is under way */
+    bool asks_for_start;        /* a RevisionTimes call is looking up the start revision */
     bool is_canceled;           /* the server has canceled the watch */
     int64_t compacted;          /* the compact revision, if a compaction canceled the watch */
     unsigned lags; /* watches in a row that were given up because the member was behind the feed */
@@ -205,7 +206,7 @@ static struct error *open_client(const struct feed_client *feeds, const struct r
     return client_new(feeds->loop, &options, client);
 }
 
-/* A watch stays on its connection even if the member hangs or is cut off, so the whole client is replaced. */
+/* Replaces the whole client, because a watch stays on its connection even if the member hangs or is cut off. */
 void feed_client_set_route(struct feed_client *feeds, const struct route *route)
 {
     struct client *client;

@@ -13,15 +13,16 @@
 
 struct feed_client;
 
-/* The options are borrowed. on_change is called often, whenever feeds have changed. */
+/* `options` is borrowed. `on_change` is called whenever a feed has changed, which can be very often. */
 struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
                                     void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Ends all watches; no feed changes afterwards. Accepts NULL. */
 void feed_client_free(struct feed_client *feeds);
 
-/* These two start and stop a feed's watch, for a feed_source. The feed is borrowed until it is dropped. */
+/* Starts the feed's watch, for feed_source.start. The feed is borrowed until feed_client_drop. */
 void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route);
+/* Stops the feed's watch, for feed_source.stop. */
 void feed_client_drop(struct feed *feed);
 /* Moves all watches to the endpoints of this route. */
 void feed_client_set_route(struct feed_client *feeds, const struct route *route);

@@ -1,7 +1,7 @@
 /* fetched: works out the completeness (completeness.h) of lists that are fetched whole at each refresh.
  *
- * It goes by the outcome of the last request and by which members answer. All views share these rules, so that the same
- * situation has the same words everywhere. `what` names the list, as in "the leases". */
+ * The result depends on the outcome of the last request and on which members answer. All views use these functions,
+ * so that they word the same situation alike. `what` names the list, as in "the leases". */
 #ifndef TUI_DATA_FETCHED_H
 #define TUI_DATA_FETCHED_H
 
@@ -20,9 +20,9 @@ struct completeness fetched_refusal(const struct model *model, const char *what)
 struct completeness fetched_replicated(const struct model *model, struct completeness list);
 struct completeness fetched_leases(const struct model *model);
 
-/* fetched_from_each gives the state of a list to which each member adds a part. This callback returns the outcome of a
- * member's request, or NULL if the member does not support it. */
+/* Returns the outcome of the request to one member, or NULL if the member does not support the request. */
 typedef const struct model_fetch *fetched_part_fn(const void *context, const struct model_member *member);
+/* Returns the state of a list to which each member contributes a part. */
 struct completeness fetched_from_each(const struct model *model, fetched_part_fn *fetch_of,
                                       const void *context, const char *what);
 

@@ -9,16 +9,16 @@
 
 enum {
     LONG_TEXT = 1024,       /* a text with more bytes is bisected before regexec locates a match */
-    NEAR = LONG_TEXT / 4,   /* bytes by which each half of a bisected text reaches into the other */
-    REPETITIONS_MAX = 1000, /* regcomp copies a part once for each repetition that {n} asks for */
+    NEAR = LONG_TEXT / 4,   /* bytes by which each half of a bisected text overlaps the other */
+    REPETITIONS_MAX = 1000, /* limits {n}, because regcomp makes n copies of the repeated part */
 };
 
 struct word {
     struct buf text;
     bool is_negated, has_capitals, is_regex;
     regex_t regex;
-    /* The same expression after "any text", which tells in one pass whether there is a match. With `regex`, regexec
-     * tries every start anew, which takes quadratic time in a long line. */
+    /* `regex` with a prefix that matches any text, to test for a match in one pass. With plain `regex`, regexec
+     * retries at every offset, which takes quadratic time in a long line. */
     regex_t anywhere;
 };
 
@@ -29,7 +29,7 @@ struct filter {
 
 /* ---- Parsing ---- */
 
-/* Returns the character at *at and moves past it. A byte that is not UTF-8 gets a code of its own. */
+/* Returns the character at *at and moves past it. An invalid UTF-8 byte maps to a code above the Unicode range. */
 static uint32_t next_character(struct bytes text, size_t *at)
 {
     enum { BEYOND_UNICODE = 0x110000 };
@@ -46,7 +46,8 @@ static uint32_t lower(uint32_t code)
     return code >= 'A' && code <= 'Z' ? code - 'A' + 'a' : code;
 }
 
-/* Writes the expression as regcomp reads it. Refuses what would take unbounded time or memory. */
+/* Translates the expression into regcomp's syntax. Returns false for back-references and large repetition counts,
+ * which could take unbounded time or memory. */
 static bool translate(const char *text, struct buf *out)
 {
     unsigned long repetitions = 1;
@@ -121,7 +122,7 @@ struct filter *filter_new(const char *text)
     for (text += strspn(text, " "); *text != 0; text += strspn(text, " ")) {
         bool is_negated = *text == '!';
         text += is_negated;
-        /* In "name":1 the quotes are a part of the word. */
+        /* Quotes count only if they enclose a whole word. In "name":1 they are ordinary characters. */
         const char *closing = *text == '"' ? strchr(text + 1, '"') : NULL;
         bool is_quoted = closing != NULL && closing > text + 1 && (closing[1] == ' ' || closing[1] == 0);
         size_t size = is_quoted ? (size_t)(closing + 1 - text) : strcspn(text, " ");
@@ -162,7 +163,7 @@ static bool find_literal(const struct word *word, struct bytes text, size_t from
 {
     struct bytes sought = buf_bytes(&word->text);
     for (size_t start = from; start < until; start++) {
-        /* The cases of an ASCII letter differ in one bit. */
+        /* Skip quickly if the first byte differs. Bit 0x20 is ignored, because it is the case of an ASCII letter. */
         if (sought.data[0] < 0x80 && ((text.data[start] ^ sought.data[0]) & ~0x20) != 0) continue;
 
         size_t at = start, same = 0;
@@ -192,8 +193,8 @@ static size_t character_start(const struct buf *text, size_t at)
     return at;
 }
 
-/* Halves a span that has a match, until it is short. Returns false if the match is too long for that; the span is
- * then a part of it. */
+/* Bisects a span that contains a match, down to LONG_TEXT bytes. Returns false if the match fits into neither half;
+ * *span is then a part of the match. */
 static bool narrow(const struct word *word, const struct buf *text, struct filter_match *span)
 {
     while (span->end - span->start > LONG_TEXT) {
@@ -279,8 +280,8 @@ static bool find_first(const struct filter *filter, struct bytes text, size_t fr
     return match->start < text.size;
 }
 
-/* Each search costs time for its whole text. Searching pieces of growing size keeps many matches from being
- * quadratic. */
+/* Searches pieces of growing size. A search takes time in proportion to its text, so searching the whole rest for
+ * each of many matches would be quadratic. */
 bool filter_find(const struct filter *filter, struct bytes text, size_t from, struct filter_match *match)
 {
     if (filter == NULL || from >= text.size) return false;

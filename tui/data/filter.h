@@ -5,9 +5,9 @@
  *     "two words"     this text with its blanks; never a regular expression
  *     web-[0-9]+$     an extended regular expression (regex(7)), with \d for a digit
  *
- * A word matches where it stands as it was typed. If it has one of ^ $ * + ? [ ( { | \ and is a valid regular
- * expression, it also matches as that. So no input is an error, and a pasted name finds itself. A word without
- * capitals ignores case. */
+ * Every word is matched as literal text. If it has one of ^ $ * + ? [ ( { | \ and is a valid regular expression, it
+ * is also matched as one. So every input is valid, and a pasted name always matches itself. A word without capitals
+ * ignores case. */
 #ifndef TUI_DATA_FILTER_H
 #define TUI_DATA_FILTER_H
 
@@ -17,7 +17,7 @@ struct filter;
 
 /* Parses a filter. Returns NULL if the text has no word; all functions take NULL as a filter that passes everything. */
 struct filter *filter_new(const char *text) __attribute__((warn_unused_result));
-/* Takes the whole text as one word, as grep and less do. */
+/* Like filter_new, but treats the whole text as one pattern, as grep and less do. */
 struct filter *filter_new_phrase(const char *text) __attribute__((warn_unused_result));
 void filter_free(struct filter *filter);
 

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-/* The number of members that have the same data as this one. */
+/* Counts the members whose hash equals hashes[with], including that member itself. */
 static size_t agreeing(const struct endpoint_hash *hashes, size_t count, size_t with)
 {
     size_t same = 0;

@@ -12,7 +12,8 @@
 
 #define LOG_PERIOD  (2 * SECOND)
 #define DOWN_PERIOD (4 * SECOND)
-/* The host is scanned even while all is well: a member that was started by hand leaves no trace once it has died. */
+/* How often the host is scanned while all members are up. A member that was started by hand must be found while it
+ * runs, because it leaves no trace once it has died. */
 #define SCAN_PERIOD   MINUTE
 #define SURVEY_PERIOD (10 * SECOND)
 #define RESCAN_LEAST  (10 * SECOND)

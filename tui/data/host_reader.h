@@ -25,12 +25,12 @@ struct host_reader_handler {
     /* Delivers a report on why a member is down (tools/host/postmortem.h) or, with the serial 0, on the host itself
      * (tools/host/survey.h). The text is empty if nothing was found. */
     void (*on_report)(void *context, uint64_t serial, struct bytes text);
-    /* Delivers the wanted log. The handler may move its content out, and leave it empty. */
+    /* Delivers the requested log. The handler may take ownership of the content, and must then leave the log empty. */
     void (*on_log)(void *context, struct local_log *log);
 };
 
-/* `root` and `obstacle` are as for host_init and postmortem_write. They are copied. `is_found`: the endpoint
- * was taken from this host. */
+/* `root` is passed to host_init and `obstacle` to postmortem_write; both are copied. `is_found` says that the
+ * endpoint was discovered on this host instead of given by the user. */
 struct host_reader *host_reader_new(struct loop *loop, const char *root, const char *obstacle, bool is_found,
                                     const struct host_reader_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));

@@ -30,7 +30,7 @@ struct key_sizes {
     bool is_upstream;
     struct access access; /* the user's permissions at the last refresh */
 
-    /* The work under way. */
+    /* The state of the request in progress. */
     struct buf prefix;
     bool is_wanted, may_read_pages;
     uint64_t id, next_id; /* `id` is that of the pending request; 0: none */
@@ -57,8 +57,8 @@ enum key_sizes_listing {
     KEY_SIZES_CHILDREN, /* the direct children of the directory */
     KEY_SIZES_KEYS,     /* the keys at any depth */
 };
-/* Rows of a directory of the last result, the largest first. The caller frees the array. *rest is what the
- * directory has besides them. */
+/* Returns a directory's rows from the last result, the largest first. The caller frees the array. *rest gets the
+ * directory's usage that these rows do not account for. */
 const struct size_row **key_sizes_list(const struct key_sizes *sizes, const struct size_row *directory,
                                        enum key_sizes_listing listing, size_t *count, struct usage *rest);
 

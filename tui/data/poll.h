@@ -28,9 +28,10 @@ struct poll {
 void poll_clear(struct poll *poll);
 /* Schedules a new request to each member that is up, and forgets the other members. */
 void poll_refresh(struct poll *poll, const struct model *model);
-/* These two implement a view's next_request and answer. Each member has at most one request pending. */
+/* Implements a view's `next_request` callback. Each member has at most one request pending. */
 bool poll_next(struct poll *poll, enum api_method_id method, const ProtobufCMessage *message,
                struct key_request *request);
+/* Implements a view's `answer` callback. */
 void poll_answer(struct poll *poll, const struct key_answer *answer);
 /* Collects the members' responses, and returns their number. They are valid until the poll changes. */
 size_t poll_responses(const struct poll *poll, void *responses[MODEL_MEMBERS_MAX]);

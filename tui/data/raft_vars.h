@@ -1,5 +1,5 @@
-/* raft_vars: what a member's /debug/vars says about raft: the progress of each member as the leader knows it,
- * and the end of the log if the server shows it. It does no I/O and accepts any bytes. */
+/* raft_vars: parses the raft state in a member's /debug/vars page: the leader's view of each member's progress, and
+ * the last log entries if the server reports them. It does no I/O and tolerates any input. */
 #ifndef TUI_DATA_RAFT_VARS_H
 #define TUI_DATA_RAFT_VARS_H
 

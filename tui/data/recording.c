@@ -62,7 +62,7 @@ static void pages_deinit(struct pages *pages)
     for (size_t i = 0; i < pages->count; i++) buf_deinit(&pages->items[i].text);
 }
 
-/* The next line with its newline. Empty at the end. */
+/* Removes the first line from *text and returns it with its newline. Returns empty bytes at the end. */
 static struct bytes next_line(struct bytes *text)
 {
     const uint8_t *end = bytes_find_byte(*text, '\n');
@@ -136,7 +136,7 @@ static void write_page(struct recorder *recorder, uint64_t serial, struct bytes 
     buf_append_bytes(last, page);
 }
 
-/* Packs a client list without its kinds of requests. They name key prefixes, which a recording must not contain. */
+/* Packs a client list without its request statistics. Those contain key prefixes, which must not be recorded. */
 static void pack_without_keys(struct buf *out, const ProtobufCMessage *message)
 {
     struct arena *arena = arena_new();
@@ -200,7 +200,7 @@ struct error *recorder_close(struct recorder *recorder)
 struct step {
     bool is_refresh;
     struct answer answer;         /* a refresh uses only its `now` and `wall` */
-    const struct scrape *metrics; /* parsed once, because going back applies it again */
+    const struct scrape *metrics; /* stored parsed, because each rewind applies the step again */
 };
 
 struct recording {
@@ -227,7 +227,7 @@ static void read_begin(struct recording *recording, struct bytes record)
     }
 }
 
-/* Rebuilds a page from the one before and the changes. */
+/* The state for rebuilding a metrics page from the previous page and the recorded changes. */
 struct change_reader {
     struct bytes before;
     struct buf page;
@@ -408,7 +408,7 @@ void recording_go(struct recording *recording, size_t refresh)
     assert(refresh < recording->refresh_count);
     size_t end = recording->refreshes[refresh] + 1;
     if (end < recording->at) {
-        /* Views keep a pointer to the model, so its content is replaced. */
+        /* To go back, replay from the start. Reset the model in place, because the views keep a pointer to it. */
         struct model *fresh = fresh_model(recording), old = *recording->model;
         *recording->model = *fresh;
         *fresh = old;

@@ -23,7 +23,7 @@ struct error *recorder_open(const char *path, const struct model *model, struct 
     __attribute__((warn_unused_result));
 void recorder_answer(struct recorder *recorder, const struct answer *answer);
 void recorder_refresh(struct recorder *recorder, int64_t now, int64_t wall);
-/* Fails if anything could not be written. Accepts NULL. */
+/* Closes the file and frees the recorder. Fails if any write has failed. Accepts NULL. */
 struct error *recorder_close(struct recorder *recorder) __attribute__((warn_unused_result));
 
 /* ---- Reading ---- */

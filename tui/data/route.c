@@ -1,6 +1,6 @@
 #include "tui/data/route.h"
 
-/* Whether the endpoints that have not answered yet can no longer change which cluster is shown. */
+/* Whether enough endpoints have answered to be sure which cluster etcdtop shows. */
 static bool is_decided(const struct model *model)
 {
     size_t ours = 0;
@@ -39,7 +39,7 @@ struct route route_choose(const struct model *model)
     }
     /* If no endpoint is known to serve, try them all: a user who may not ask for the status may still read keys. */
     if (route.serving == 0) route.serving = route.count;
-    /* What is meant for one cluster must not reach another. */
+    /* Refuse if another cluster has taken over the endpoints, so that no command reaches the wrong cluster. */
     if (route.count == 0 || model_is_successor(model))
         route.refusal =
             "a different cluster now answers at these endpoints: restart etcdtop, or choose it in :contexts";

@@ -1,7 +1,7 @@
 /* route: chooses the endpoints that get the requests, watches and commands of the user.
  *
- * These are the given endpoints, as long as one of them serves clients, because commands such as defrag act
- * on every endpoint. Otherwise one other member stands in. A member of another cluster is never chosen. */
+ * The route uses the endpoints that the user gave, because commands such as defrag act on every endpoint. If none
+ * of them serves clients, one other member is used. A member of another cluster is never chosen. */
 #ifndef TUI_DATA_ROUTE_H
 #define TUI_DATA_ROUTE_H
 

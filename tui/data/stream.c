@@ -177,7 +177,8 @@ struct completeness stream_completeness(const struct stream *stream)
 
 /* ---- Telling lease expiry from deletion ---- */
 
-/* Counts backwards through the recent events, and then through the window. NULL: there are no more. */
+/* Returns the event `number` places from the end, counting through the recent events and then through the window.
+ * Returns NULL if there are no more. */
 static struct stream_event *event_from_end(const struct stream *stream, size_t number)
 {
     const struct event_queue *recent = &stream->recent, *shown = &stream->window.events;
@@ -200,7 +201,8 @@ int64_t stream_next_lease(struct stream *stream)
 
 void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended)
 {
-    /* An ending lease deletes all its keys in one revision, so only its last revision can be the expiry. */
+    /* A lease that ends deletes all its keys in one revision. So of the events with this lease, only those of the
+     * newest revision can be the expiry. */
     int64_t last = 0;
     struct stream_event *event;
     for (size_t i = 0; (event = event_from_end(stream, i)) != NULL; i++) {

@@ -13,8 +13,9 @@ struct stream_sink {
     char *name;
     /* Writes one event. `value` is its uncut value, if that is still available. */
     void (*write)(struct stream_sink *sink, const struct stream_event *event, struct bytes value);
-    /* Both return an errno, or 0. */
+    /* Returns an errno, or 0. */
     int (*flush)(struct stream_sink *sink);
+    /* Returns an errno, or 0. */
     int (*close)(struct stream_sink *sink);
 };
 
@@ -60,11 +61,12 @@ void stream_pause(struct stream *stream, bool paused);
 /* How complete the stream's window is, and which revisions it covers. */
 struct completeness stream_completeness(const struct stream *stream);
 
-/* Takes the sink, and writes the recent events and all future ones to it. NULL stops saving. Returns an errno, or 0. */
+/* Takes ownership of the sink, and writes the recent events and all future ones to it. A NULL sink stops saving.
+ * Returns an errno, or 0. */
 int stream_save(struct stream *stream, struct stream_sink *sink);
 
-/* Returns a lease to look up, because its end would explain deleted keys; 0: none. Pass the result to
- * stream_take_lease_state. */
+/* Returns the lease of a deleted key, or 0 if none needs checking. The caller asks the cluster whether the lease
+ * has ended, and passes the answer to stream_take_lease_state. */
 int64_t stream_next_lease(struct stream *stream);
 void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended);
 

@@ -44,9 +44,10 @@ struct stream_event {
     bool passes;
 };
 
-/* These two create an event with one reference, which the caller releases. */
+/* Creates an event with one reference, which the caller releases. */
 struct stream_event *stream_event_new(struct position at, const Mvccpb__Event *from, int64_t wall)
     __attribute__((returns_nonnull, warn_unused_result));
+/* Like stream_event_new, for a STREAM_GAP marker. */
 struct stream_event *stream_event_new_gap(struct position from, struct position to)
     __attribute__((returns_nonnull, warn_unused_result));
 void stream_event_release(struct stream_event *event);
@@ -60,13 +61,13 @@ bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *
 /* Fills event->summary, once. The view calls this for visible events only, because most are never seen. */
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow);
-/* "PUT", "NEW", "DELETE", "EXPIRED" ... */
+/* Returns the name shown for the kind, such as "PUT", "NEW", "DELETE" or "EXPIRED". */
 const char *stream_kind_name(enum stream_kind kind);
 
 /* ---- Queues ---- */
 
-/* A ring of events that covers the history from `begin` to `end`, less those that its owner has filtered out. The owner
- * drops events when it is full, and may exceed the limits until then. Zero-initialised is empty. */
+/* A ring buffer of the events from `begin` to `end`, except those that its owner has filtered out. The queue does
+ * not enforce its limits: the owner must drop events when it is full. Zero-initialised is empty. */
 struct event_queue {
     struct stream_event *ring[2 * STREAM_EVENTS_MAX];
     size_t first, count, bytes;

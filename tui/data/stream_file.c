@@ -50,7 +50,7 @@ static void write_event(struct stream_sink *sink, const struct stream_event *eve
     if (event->kind != STREAM_GAP) write_change(&line, event, value, own->shows_secrets);
     json_close_line(&line, '}');
 
-    /* Nothing is written after an error, so that the file has no hole. */
+    /* Stop writing after the first error, so that no events are missing from the middle of the file. */
     if (!ferror(own->file)) fwrite(line.data, 1, line.size, own->file);
     buf_deinit(&line);
 }

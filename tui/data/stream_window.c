@@ -6,7 +6,7 @@
 enum {
     ROWS_AHEAD = STREAM_EVENTS_MAX / 4, /* rows that are read ahead at a time, in either direction */
     BYTES_AHEAD = STREAM_BYTES_MAX / 2,
-    SPAN_FIRST = 1000, /* revisions in the first span of older events: one batch of etcd's */
+    SPAN_FIRST = 1000, /* revisions in the first span of older events; etcd's watch batch size */
     SPAN_GROWTH = 4,
 };
 
@@ -91,7 +91,8 @@ static bool reapply_filter(const struct stream_window *window, struct stream_eve
 
 /* ---- Newer events ---- */
 
-/* Whether the oldest row may make room. A visible row may only if the selection is on the last row. */
+/* Whether the oldest row may be dropped to make room for a newer one. A visible row is dropped only if the
+ * selection is on the last row. */
 static bool may_drop_first(const struct stream_window *window)
 {
     if (rows_below(window) == 0) return window->selected > 0;
@@ -125,7 +126,8 @@ static bool take_newer_from_memory(struct stream_window *window)
     const struct event_queue *recent = window->recent;
     if (position_is_before(window->events.end, recent->begin)) return false;
     size_t i = event_queue_find(recent, window->events.end);
-    /* The window may end inside a gap of the feed, if it has read those events before they were compacted. */
+    /* If the window ends inside a compaction gap of the recent events, they cannot extend it. This happens when the
+     * window read a part of the gap before the compaction. */
     if (i > 0 && position_is_before(window->events.end, event_queue_at(recent, i - 1)->end)) return false;
 
     for (size_t until = event_queue_find(recent, limit_of(window)); i < until; i++) {
@@ -176,8 +178,8 @@ static void on_newer_gap(struct feed *feed, struct position from)
     window->oldest = feed->compacted;
     if (!position_is_before(end, to)) return;
 
-    /* The recent events may still have compacted revisions, so the gap ends where they begin. Revisions that are
-     * missing after them get another gap. */
+    /* End the gap where the recent events begin, because they may still hold revisions that the server has
+     * compacted. Revisions that are missing after the recent events get another gap. */
     if (position_is_before(end, window->recent->begin)) to = earlier_of(to, window->recent->begin);
     feed_stop(feed);
     struct stream_event *gap = stream_event_new_gap(end, to);
@@ -253,7 +255,8 @@ static void grow_up(struct stream_window *window)
     feed_start(&window->older, window->span.begin);
 }
 
-/* Adds the span of older events to the window, but only once it reaches the window, so that there is no hole. */
+/* Adds the buffered older events to the window once their feed has reached the window's start. Adding them sooner
+ * would leave a hole. */
 static void on_older_progress(struct feed *feed)
 {
     struct stream_window *window = CONTAINER(feed, struct stream_window, older);
@@ -419,7 +422,7 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
         window->filter = filter_new(filter);
         window->filter_number++;
 
-        /* When a filter ends, the event that the user has picked is shown among its neighbours. */
+        /* When the filter is cleared, keep the selected event and load the events around it. */
         struct stream_event *picked =
             window->is_pinned && window->filter == NULL ? stream_window_selected(window) : NULL;
         if (picked != NULL) picked->references++;
@@ -434,7 +437,8 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
     stream_window_update(window);
 }
 
-/* Stops fetching older events for scrolling up. A filter's search for a screenful of matches goes on. */
+/* Cancels the fetch of older events that scrolling up has started. If the screen is not full, the search for rows
+ * to fill it continues. */
 static void stop_climbing(struct stream_window *window)
 {
     if (!window->may_pass_origin) return;

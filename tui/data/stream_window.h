@@ -3,10 +3,10 @@
  *     compacted │ ───────── only on the server ─────────────────────── │ recent events │ ◀─ the stream's feed
  *                    ◀─ older ─┤ all matches from begin to end ├─ newer ─▶
  *
- * The window holds every event between its two ends that passes the filter, and no others. It is bounded, so it
- * gives up events at one end to take more at the other, but never the selected one. What it lacks it takes from the
- * stream's recent events if it can, and else from the server. A watch only runs forwards, so older events are read in
- * spans, which grow while they have too few matches. There is no I/O here. */
+ * The window holds exactly those events between its two ends that pass the filter. Its size is bounded, so it drops
+ * events at one end to add more at the other, but it never drops the selected event. Missing events come from the
+ * stream's recent events if possible, and otherwise from the server. A watch only runs forwards, so older events
+ * are read in spans of revisions. If a span has too few matches, the next one is larger. There is no I/O here. */
 #ifndef TUI_DATA_STREAM_WINDOW_H
 #define TUI_DATA_STREAM_WINDOW_H
 
@@ -30,21 +30,21 @@ struct stream_window {
     int64_t oldest; /* the oldest revision that the server is believed to have */
 
     struct feed newer, older;
-    struct event_queue span; /* events that the feed `older` has read, until they join the window */
+    struct event_queue span; /* buffers the events of the `older` feed until they reach the window */
     int64_t span_revisions;
     size_t rows_wanted;   /* how many older rows are still to be fetched */
     size_t rows_to_climb; /* how far the selection moves up as those rows arrive */
     bool may_pass_origin;
 };
 
-/* Reads the same range from the same source as `feed`. All arguments are borrowed. */
+/* Initialises a window with the key range and the source of `feed`. All arguments are borrowed. */
 void stream_window_init(struct stream_window *window, const struct feed *feed,
                         const struct event_queue *recent, const struct value_options *values);
 void stream_window_deinit(struct stream_window *window);
 
 /* ---- For the stream ---- */
 
-/* Decides whether a new event passes the filter, while its values are still whole. */
+/* Sets event->passes for a new event, while `from` still has the uncut values. */
 void stream_window_apply_filter(const struct stream_window *window, struct stream_event *event,
                                 const Mvccpb__Event *from);
 /* Call this whenever the recent events have changed. */
@@ -57,8 +57,8 @@ struct completeness stream_window_completeness(const struct stream_window *windo
 
 /* Sets the window's filter and height. A new filter searches backwards from the newest event, as far as `origin`. */
 void stream_window_show(struct stream_window *window, const char *filter, size_t height);
-/* Moves the selection; negative is up. Moving above the first row fetches older events, and selecting the newest event
- * follows new ones. */
+/* Moves the selection; negative is up. Moving above the first row fetches older events. On the newest event, the
+ * selection starts to follow new events. */
 void stream_window_move(struct stream_window *window, long rows);
 /* Goes to the stream's first event or, if it is already there, to the oldest event that the server has. */
 void stream_window_go_to_start(struct stream_window *window);

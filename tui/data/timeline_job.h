@@ -1,5 +1,5 @@
-/* timeline_job: makes the timeline of a running cluster on a thread, from its flight recorders and this host's logs.
- * A broken disk may never answer, so nobody waits for that thread. */
+/* timeline_job: builds the timeline of a running cluster from its flight recorders and this host's logs. The work
+ * runs on a thread that is never joined, because a read from a broken disk may block forever. */
 #ifndef TUI_DATA_TIMELINE_JOB_H
 #define TUI_DATA_TIMELINE_JOB_H
 

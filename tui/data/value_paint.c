@@ -8,9 +8,9 @@
 
 enum {
     COLUMNS = 80,
-    DIFF_LINES_MAX = 400 * 1000,  /* values with this many lines together are not compared */
+    DIFF_LINES_MAX = 400 * 1000,  /* no diff is made if both values total this many lines */
     BRIEF_SEARCH_LINES_MAX = 600, /* limits the search of difference_of for a small pane */
-    HEAD_SHOWN = 12,              /* bytes before the change in a line that is too long */
+    HEAD_SHOWN = 12,              /* bytes shown before the change when a long line is cut */
 };
 
 bool value_looks_alike(const struct value_look *a, const struct value_look *b)
@@ -34,7 +34,7 @@ void value_paint(struct coloured *out, const struct value *value, int columns)
 
 /* ---- Differences ---- */
 
-/* Writes a - or + line of a diff, and highlights where it differs from `partner`, its other version, if any. */
+/* Writes a - or + line of a diff. If the line has a counterpart, `partner`, highlights where the two differ. */
 static void paint_changed_line(struct coloured *out, const struct difference_line *line,
                                const struct difference_line *partner, bool is_brief,
                                const struct value_look *look)
@@ -186,7 +186,7 @@ void value_searched_text(struct bytes key, struct bytes stored, int64_t revision
 {
     struct value *value = value_decode(key, stored, revision, options);
     if (!value_is_as_stored(value) || value_form(value) == VALUE_JSON) value_write(value, COLUMNS, out);
-    /* Compressed and encrypted bytes would match by chance. */
+    /* Leave out compressed and encrypted bytes, which could only match by chance. */
     if (!value_is_unpacked(value) && value_form(value) != VALUE_ENCRYPTED) append_text_in(stored, out);
     value_free(value);
 }

@@ -16,8 +16,8 @@ bool value_looks_alike(const struct value_look *a, const struct value_look *b);
 
 /* Writes the value, with syntax colours for JSON and YAML. */
 void value_paint(struct coloured *out, const struct value *value, int columns);
-/* All lines of both values, with - and + before those that differ. In these, tabs, carriage returns and trailing
- * spaces are made visible, and the part that differs has COLOUR_DANGER. */
+/* Writes a full diff of two values, with - and + before the changed lines. In those lines, tabs, carriage returns
+ * and trailing spaces are made visible, and the changed part has COLOUR_DANGER. */
 void value_paint_diff(struct coloured *out, struct bytes key, struct bytes before, struct bytes after,
                       const struct value_look *look);
 /* Like value_paint_diff, for a small pane: writes only the changed fields, or the changed lines with `context` lines

@@ -40,8 +40,8 @@ void version_cursor_open(struct version_cursor *cursor, struct bytes key, int64_
     *cursor = opened;
 }
 
-/* Whether `version` is a change after `shown`. For a missing key, mod_revision is only where it was found missing, so
- * two such versions count as the same. */
+/* Whether `version` is a change after `shown`. Two versions in which the key does not exist count as the same,
+ * because their mod_revision is only the revision that was read. */
 static bool is_later(const struct key_version *version, const struct key_version *shown)
 {
     return version->mod_revision > shown->mod_revision && version->version + shown->version > 0;
@@ -57,7 +57,8 @@ bool version_cursor_is_newest(const struct version_cursor *cursor)
     return cursor->has_newest && !is_later(&cursor->newest, &cursor->shown);
 }
 
-/* Takes a pending step back if the older version is known, and drops steps beyond either end. */
+/* Performs one queued step to the older version, if that is loaded. Discards steps past the oldest or newest
+ * version. */
 static void settle(struct version_cursor *cursor)
 {
     if (cursor->shown_state == VERSION_WANTED) return;

@@ -1,8 +1,8 @@
 /* version_cursor: steps through the versions of one key, for the value viewer.
  *
- * It holds only the shown version and the one before it, however long the history is. Reading just below a version's
- * revision gives the older one. Nothing points to the newer one, and a watch would make etcd read all later history, so
- * it is found by bisecting the revisions. There is no I/O here; see key_request.h. */
+ * The cursor holds only the shown version and the one before it, however long the history is. A read at
+ * mod_revision - 1 gives the previous version. The next version is found by bisecting the revisions, because a
+ * watch would make etcd read all later history. There is no I/O here; see key_request.h. */
 #ifndef TUI_DATA_VERSION_CURSOR_H
 #define TUI_DATA_VERSION_CURSOR_H
 
@@ -38,15 +38,15 @@ struct version_cursor {
 };
 
 void version_cursor_deinit(struct version_cursor *cursor);
-/* Begins with what the key held at this revision; 0: now. `shown` and `before` are copied. They may be NULL, and are
- * then read. */
+/* Opens the cursor on the key's version at `revision`; 0 means the current one. `shown` and `before` are copied. If
+ * either is NULL, that version is fetched from the cluster. */
 void version_cursor_open(struct version_cursor *cursor, struct bytes key, int64_t revision,
                          const struct key_version *shown, const struct key_version *before);
 /* Moves by `steps` versions; negative is older. It stops at the oldest and the newest version. */
 void version_cursor_step(struct version_cursor *cursor, long steps);
 bool version_cursor_is_oldest(const struct version_cursor *cursor);
 bool version_cursor_is_newest(const struct version_cursor *cursor);
-/* Looks for newer versions, and repeats what has failed. */
+/* Schedules a check for newer versions, and a retry of any failed request. */
 void version_cursor_refresh(struct version_cursor *cursor);
 struct completeness version_cursor_completeness(const struct version_cursor *cursor);
 

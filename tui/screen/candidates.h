@@ -13,8 +13,8 @@ struct candidates {
 
 /* Adds the text as a candidate if it begins with the partial word. */
 void candidates_offer(struct candidates *candidates, const char *text);
-/* Appends the text that can be added to the word. `choices` stays filled only if there are several
- * candidates. */
+/* Appends the rest of the candidates' common prefix to `addition`, and a space if the match is unique. Clears
+ * `choices` unless there are several candidates. */
 void candidates_finish(struct candidates *candidates, struct buf *addition);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum { VALUE_WIDTH = 5, TICK_DISTANCE = 11, NAME_USUAL = 4, NAME_SHOWN = 12, LEGEND_NAME = 11 };
 
-/* The place of the graphs, and how values map to it. */
+/* The area in which a chart's graphs are drawn, and the scales of both axes. */
 struct plot {
     const struct chart *chart;
     struct canvas *canvas;
@@ -41,7 +41,7 @@ static double largest(const struct lane *lane, size_t from_age, size_t to_age)
     return most;
 }
 
-/* How many seconds before the newest value a column is. */
+/* Returns the age of a column in seconds, relative to the newest value. */
 static double seconds_at(const struct plot *plot, int column)
 {
     const struct ring *times = plot->chart->times;
@@ -63,7 +63,8 @@ static double round_up(double value)
 
 /* ---- Lanes ---- */
 
-/* The top of a lane stays free, so that it does not touch the next. Zero is a thin line; unknown is a dot. */
+/* Draws a lane's graph, with a gap at the top to separate it from the lane above. Zero is drawn as a thin line, and
+ * an unknown value as a dot. */
 static void draw_graph(const struct plot *plot, const struct lane *lane, enum style style)
 {
     const struct glyphs *glyphs = plot->canvas->glyphs;
@@ -121,7 +122,7 @@ static bool is_free(const struct plot *plot, int x, int width)
     return is_plain;
 }
 
-/* Writes into the time axis, unless something stands there. */
+/* Writes a label on the time axis, unless it would overlap another label or mark. */
 static void put_if_free(const struct plot *plot, int x, enum style style, const char *text)
 {
     if (is_free(plot, x, canvas_text_width(plot->canvas, bytes_from_string(text))))
@@ -184,7 +185,7 @@ static int names_width(const struct canvas *canvas, const struct lane *all, size
     return most < NAME_USUAL ? NAME_USUAL : 1 + (most < limit ? most : limit);
 }
 
-/* Draws the frame. Returns false if there is nothing to plot; otherwise `plot` lacks only its area and its scale. */
+/* Draws the frame, and sets plot->step and plot->ahead. Returns false if there is nothing to plot. */
 static bool begin(struct plot *plot, struct panel panel, int *title_end)
 {
     const struct chart *chart = plot->chart;
@@ -196,8 +197,8 @@ static bool begin(struct plot *plot, struct panel panel, int *title_end)
                     chart->if_empty);
         return false;
     }
-    /* The step ignores the width of the names, so that charts side by side get the same one. It divides RING_SIZE, so
-     * the ring's write position tells how full the last column is. */
+    /* Choose the number of values per column. Assume the usual name width, so that charts side by side get the same
+     * step. The step must divide RING_SIZE, so that the ring's write position tells how full the last column is. */
     size_t columns = (size_t)(rest.width - NAME_USUAL - VALUE_WIDTH - 2);
     plot->step = 1;
     while (RING_SIZE % plot->step != 0 || plot->step * columns + 1 < chart->times->count) plot->step++;
@@ -283,7 +284,7 @@ static void draw_stack(const struct plot *plot, int column, const char *const *f
     }
 }
 
-/* Draws the legend in the order of the stack. If rows are short, it names the series with the largest areas. */
+/* Draws the legend in stacking order. If not all series fit, lists those with the largest areas. */
 static void draw_legend(const struct plot *plot, const char *const *fills)
 {
     const struct chart *chart = plot->chart;

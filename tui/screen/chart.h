@@ -31,7 +31,7 @@ struct chart {
     const char *title;
     const char *if_empty; /* shown while no value is known */
     struct unit_text (*format)(double value);
-    double floor;             /* the smallest top of the scale, so that noise does not look like peaks */
+    double floor;             /* the scale goes at least this high, so that noise does not look like peaks */
     const struct ring *times; /* the time of each value, in seconds since 1970 */
     double interval;          /* seconds between values, to extend the axis before the first */
     const struct chart_series *series;

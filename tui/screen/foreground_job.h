@@ -12,12 +12,12 @@
 struct foreground_job {
     uv_process_t process;
     bool is_running;
-    /* set by the caller; a status of 128 + n means that signal n ended the job */
+    /* Called when the job ends; set by the caller. A status of 128 + n means that signal n killed the job. */
     void (*on_end)(struct foreground_job *job, int status);
 };
 
-/* `arguments` begins with a program's absolute path, or with "etcdctl", which runs this program as that (tui/main.c).
- * Both lists are NULL terminated and borrowed for the call. */
+/* Starts the job. arguments[0] is a program's absolute path, or "etcdctl" to run this executable as etcdctl
+ * (tui/main.c). Both lists are NULL terminated, and borrowed only for the call. */
 struct error *foreground_job_start(struct foreground_job *job, struct loop *loop, char **arguments,
                                    char **environment) __attribute__((warn_unused_result));
 /* Sends the signal to the job, if it is running. */

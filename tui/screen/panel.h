@@ -13,8 +13,9 @@ struct panel {
 
 /* The area inside the frame, less one blank column at each side. */
 struct panel panel_inside(struct panel panel);
-/* These two cut rows off the top, or columns off the left, of `rest`, and return them. They take at most all of it. */
+/* Cuts up to `rows` rows off the top of `rest`, and returns them. */
 struct panel panel_take_rows(struct panel *rest, int rows);
+/* Cuts up to `columns` columns off the left of `rest`, and returns them. */
 struct panel panel_take_columns(struct panel *rest, int columns);
 
 /* Draws frame and title. Returns the column for panel_remark. */

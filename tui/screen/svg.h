@@ -4,7 +4,7 @@
 
 #include "tui/screen/canvas.h"
 
-/* Appends the complete file. */
+/* Appends the canvas to `out` as a complete SVG document. */
 void svg_write(const struct canvas *canvas, struct buf *out);
 
 #endif

@@ -171,7 +171,8 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
     terminal->loop = loop;
     terminal->handler = *handler;
     terminal->escape_timer.run = on_escape_timer;
-    /* libuv makes the terminal non-blocking, also for our output and for every program that shares it. */
+    /* Restore the file flags after uv_poll_init. It makes the terminal non-blocking, which would also affect our
+     * output and every program that shares the terminal. */
     int flags = fcntl(STDIN_FILENO, F_GETFL);
     uv_poll_init(uv, &terminal->keyboard, STDIN_FILENO);
     if (flags >= 0) (void)fcntl(STDIN_FILENO, F_SETFL, flags);

@@ -14,11 +14,11 @@ enum { TERMINAL_SIGNALS = 5 };
 struct terminal_handler {
     void *context;
     void (*on_input)(void *context, const struct input *input);
-    /* called after all available input was handled, after a change of size, and when the terminal was
-     * given back */
+    /* Called after all pending input is handled, after a resize, and when a foreground job has returned the
+     * terminal. */
     void (*draw)(void *context);
     void (*end)(void *context, int status); /* the terminal was closed (0), or signal n arrived (128 + n) */
-    /* Called when the program that terminal_lend has started ends; may be NULL. */
+    /* Called when the program started by terminal_lend exits; may be NULL. */
     void (*on_job_end)(void *context, int status);
 };
 
@@ -42,8 +42,8 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
 /* Call this before freeing the loop. The struct must stay valid until the loop has been freed. */
 void terminal_close(struct terminal *terminal);
 void terminal_show(struct terminal *terminal, const struct canvas *canvas);
-/* Runs a program on the terminal. `title` describes it; its output stays until Enter is pressed. NULL: the
- * program needs no explanation. */
+/* Runs a program on the terminal. If `title` is not NULL, it is printed first, and the program's output stays until
+ * the user presses Enter. Without a title, the output stays only if the program fails. */
 struct error *terminal_lend(struct terminal *terminal, char **arguments, char **environment,
                             const char *title) __attribute__((warn_unused_result));
 

@@ -6,7 +6,7 @@
 /* The eight colours that every terminal has. */
 enum { RED = 1, GREEN, YELLOW, BLUE, MAGENTA, CYAN };
 
-/* Log entries in the colour of their term. Committed entries are filled with it. */
+/* Defines three styles for one palette colour: committed log entries (filled), uncommitted ones, and chart areas. */
 #define TERM(number, colour256, colour8, area256)                                                            \
     [STYLE_TERM + (number)] = {colour256, colour8, THEME_REVERSE},                                           \
                   [STYLE_TERM_OPEN + (number)] = {colour256, colour8, 0},                                    \
@@ -15,7 +15,7 @@ enum { RED = 1, GREEN, YELLOW, BLUE, MAGENTA, CYAN };
 enum { AUTO, DARK, LIGHT, MONO, COLOUR_BLIND };
 
 const struct theme themes[] = {
-    /* Colours of middle brightness can be read on black and on white. */
+    /* This theme uses colours of medium brightness, which are readable on both black and white. */
     {.name = "auto",
      .description = "follows the terminal's background",
      .has_colour = true,

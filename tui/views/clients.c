@@ -1,5 +1,5 @@
-/* Who uses the cluster, in four views that add up the members' answers: the clients, the page of one client, the
- * kinds of requests, and the slow log. */
+/* Four views that show who uses the cluster: the client list, one client's details, the kinds of requests, and the
+ * slow log. Each merges the responses of all members. */
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "base/text.h"
@@ -40,7 +40,8 @@ struct clients {
     const Cetcdpb__ClientListResponse *sum;
     struct row *rows;
     size_t row_count;
-    /* The index and the name of the selected row. Once the user has moved the selection, it stays on that name. */
+    /* The index and the name of the selected row. Once the user has moved the selection, it follows that name when
+     * the rows are reordered. */
     size_t followed_row;
     char followed[NAME_SIZE];
 };
@@ -129,7 +130,8 @@ static bool is_text(const struct table_column *column)
     return column->align != TABLE_RIGHT && column->width >= 20;
 }
 
-/* Writes the header. Of the room beyond 80 columns, a quarter goes to the texts and the rest to further columns. */
+/* Lays out the table and writes its header. On a screen wider than 80, a quarter of the extra width widens the text
+ * columns, and the rest adds more columns. */
 static void begin_table(struct page *page, const struct sheet *sheet, const struct table_column *columns,
                         size_t count, struct table *table)
 {
@@ -298,8 +300,8 @@ static struct row row_of_connection(const Cetcdpb__Connection *connection, struc
                         .connection = connection};
 }
 
-/* Sorts and filters the rows. A client is followed by those of its connections that stand out, because programs on
- * one host often cannot be told apart otherwise. */
+/* Sorts and filters the rows. Below each client, adds rows for the connections whose load stands out, because
+ * programs on one host often cannot be told apart otherwise. */
 static void arrange(struct clients *own, const struct model *model)
 {
     enum { CONNECTIONS_SHOWN = 4 };
@@ -356,8 +358,8 @@ static void make_slow_rows(struct clients *own, void **responses, size_t count)
     }
 }
 
-/* Lists the clients without the dashboards that only poll. A filter shows those too, as anyone can claim to be
- * etcdtop. */
+/* Builds a row for each client, except for etcdtop instances that only poll. With a filter set they are included,
+ * because any client can claim to be etcdtop. */
 static void make_client_rows(struct clients *own)
 {
     struct row *rows = new_rows(own, own->sum->n_clients);
@@ -609,7 +611,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     write_watchers_and_leases(page, client);
 }
 
-/* The charts show the whole cluster, so they are left off the page of one client, where they would mislead. */
+/* Draws the table with charts below it. A single client's page gets no charts, because they cover the whole cluster. */
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     static const enum panel_chart charts[] = {CHART_WAITS, CHART_REQUESTS, CHART_SENT,

@@ -119,14 +119,15 @@ void keys_add(struct view *view, struct app *app)
 
 /* ---- Editing ---- */
 
-/* Forgets the typed value, unless the edit has failed: a command that could not start has not saved the text. */
+/* Discards the typed value after the edit. If the edit failed, keeps it for a retry, because a command that could
+ * not start has not saved the text. */
 static void edited(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
     if (outcome->status == 0 || outcome->is_declined) buf_clear(&keys_of(view)->unsaved_edit);
 }
 
-/* Runs `edit`, which shows the difference and asks. If `typed` is NULL, the command opens the user's editor. */
+/* Runs `edit`, which shows a diff and asks for confirmation. If `typed` is NULL, it opens the user's editor. */
 static void edit(struct keys_view *keys, struct app *app, const char *typed)
 {
     struct arena *arena = arena_new();
@@ -253,7 +254,7 @@ void keys_revert(struct view *view, struct app *app)
 
 /* ---- Renaming and duplicating ---- */
 
-/* Runs `mv` or `cp`. Both show what they would overwrite, and ask. */
+/* Runs `mv` or `cp`. Both show what they would overwrite, and ask for confirmation. */
 static void transfer(struct keys_view *keys, struct app *app, const char *command, const char *typed)
 {
     struct arena *arena = arena_new();
@@ -365,7 +366,8 @@ void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
         ask_to_delete_counted(keys, keys->app);
 }
 
-/* Counts the marked rows or, if there are none, the selected one. The question follows in keys_take_count. */
+/* Starts counting the keys under the marked rows or, if none is marked, under the selected row. keys_take_count
+ * then asks for confirmation. */
 static void count_to_delete(struct keys_view *keys, struct app *app)
 {
     const struct key_node *nodes[KEYS_MARKED_MAX];

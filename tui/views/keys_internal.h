@@ -33,8 +33,8 @@ struct keys_view {
     /* The key that a question or a command is about, and its revision as the user has seen it. */
     struct buf change_key;
     int64_t change_revision;
-    struct buf unsaved[2]; /* the key and the value that were typed for `a`, until they are stored */
-    /* The value typed for `e`, until it is stored in change_key at change_revision. */
+    struct buf unsaved[2]; /* the key and value typed to add a key, kept until the put succeeds */
+    /* The value typed to edit change_key at change_revision. It is kept for a retry if the edit fails. */
     struct buf unsaved_edit;
     bool changes_prefix;
     struct deletion deletion;
@@ -43,7 +43,7 @@ struct keys_view {
     /* The path to select as soon as it is loaded; empty: none. */
     struct buf wanted;
     bool wants_directory;
-    bool may_narrow; /* the tree may shrink to `wanted` if very many keys come before it */
+    bool may_narrow; /* `wanted` may become the tree's root if too many keys come before it */
     /* The prefix that the user has opened. Searches cover all of it, even if the tree is narrower. */
     struct buf prefix;
     size_t wanted_rounds; /* how often more rows were loaded to find `wanted` */

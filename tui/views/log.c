@@ -127,7 +127,7 @@ static void draw_line(struct canvas *canvas, int y, const struct model *model,
     buf_deinit(&text);
 }
 
-/* Draws wrapped text from row y, and returns the next row. The row before `end` gets all that is left. */
+/* Draws wrapped text on the rows from y up to `end`, and returns the next free row. Excess text is cut off. */
 static int draw_wrapped(struct canvas *canvas, int y, int end, enum style style, const char *text)
 {
     for (; text[0] != 0 && y < end && canvas->width > 4; y++) {

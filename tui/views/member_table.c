@@ -29,7 +29,7 @@ struct source {
     const struct model *model;
     const struct model_member *member;
     const struct glyphs *glyphs;
-    bool is_report; /* the output is for --once, whose fields scripts count */
+    bool is_report; /* the output is for --once, which scripts parse by field position */
 };
 
 /* Writes the member's role or, if it is down, its state and the age of its last answer. */
@@ -86,7 +86,7 @@ enum {
     COLUMN_CPU,
 };
 
-/* Title, width, maximum width, alignment, rank. */
+/* Each entry has the title, width, maximum width, alignment and rank. A narrow screen shows only the lowest ranks. */
 const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     {"MEMBER", 7, 24, TABLE_LEFT, 0},
     {"ENDPOINT", 18, 32, TABLE_LEFT, 2},
@@ -162,7 +162,7 @@ static const struct {
 
 static struct unit_text number_text(const struct source *from, size_t column)
 {
-    /* Terms and indexes show every digit, which a double may not hold. */
+    /* Format terms and indexes from their integers, because a double could lose digits. */
     if (column == COLUMN_TERM) return units_grouped((int64_t)from->member->term);
     if (column == COLUMN_APPLIED) return units_grouped((int64_t)from->member->applied);
     if (column == COLUMN_INDEX) return units_grouped((int64_t)from->member->index);
@@ -249,8 +249,8 @@ static int widest(const struct model *model, const struct canvas *canvas, size_t
     return least;
 }
 
-/* Names and addresses take only the width that they need. On a wide terminal they get it before other columns
- * are added, and so does a second blank after each column. */
+/* The name and address columns are no wider than their content. On a wide terminal, they get that full width and
+ * every column gets an extra space, even if fewer columns then fit. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
                          uint32_t hidden, int x, int width)
 {
@@ -269,7 +269,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
     for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i].width += padding;
     table_layout_without(layout, columns, MEMBER_TABLE_COLUMNS, hidden, x, width);
     for (size_t i = 0; i < layout->count; i++) layout->shown[i].width -= padding;
-    /* What is left over goes between the columns. */
+    /* Spread the unused width over the gaps between the columns. */
     int gaps = (int)layout->count - 1,
         spare = x + width - 1 - layout->shown[gaps].x - layout->shown[gaps].width;
     if (spare > 2 * gaps) spare = 2 * gaps;
@@ -278,7 +278,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
 
 void member_table_layout_report(struct table_layout *layout, int x, int width)
 {
-    enum { RANKED = 9 }; /* the first columns keep their ranks; the others are added from left to right */
+    enum { RANKED = 9 }; /* this many columns keep their ranks; later ones are ranked by position */
     static const size_t order[MEMBER_TABLE_COLUMNS] = {
         COLUMN_NAME,   COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
         COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,

@@ -10,7 +10,7 @@ extern const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS];
 /* Chooses and sizes the columns that fit into `width`. `hidden` has a bit for each column to leave out. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
                          uint32_t hidden, int x, int width);
-/* Lays out the table for --once. Scripts count its columns, so new ones must come last. */
+/* Lays out the table for --once. Scripts select its columns by position, so new columns must come last. */
 void member_table_layout_report(struct table_layout *layout, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y, bool is_report);

@@ -6,8 +6,7 @@
 
 enum { PARTS_MAX = 8 };
 
-/* The pieces of a name that stay visible, in order. The first begins at the name's start, and the last ends at its
- * end. */
+/* The pieces of a shortened name that stay visible, in order. The first is a prefix of the name, the last a suffix. */
 struct parts {
     struct part {
         size_t start, end;

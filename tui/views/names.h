@@ -18,7 +18,7 @@ struct names {
 };
 
 void names_deinit(struct names *names);
-/* Different keys must look different, so binary ones become Go literals. */
+/* Adds a key to the list. A binary key is shown as a Go string literal, so that different keys look different. */
 void names_add(struct names *names, struct bytes key);
 void names_draw(const struct names *names, size_t index, struct canvas *canvas, int x, int y, int width,
                 enum style style);

@@ -53,7 +53,7 @@ static const struct kind {
 
 static int colour_of(const struct model *model, const struct model_member *member)
 {
-    /* Yellow and red come last, because elsewhere they warn. */
+    /* Yellow and red come last, because elsewhere they signal problems. */
     static const int colours[STYLE_TERMS] = {0, 2, 3, 1, 4, 5};
     size_t at = 0;
     while (at < model->member_count && model->members[at] != member) at++;
@@ -201,7 +201,7 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
 {
     int count = 0, columns = area.width / (area.width >= 3 * WIDE_COLUMNS ? WIDE_COLUMNS : BELOW_COLUMNS);
     while (charts[count] != CHARTS) count++;
-    /* Two rows of charts are better than one of very high ones. */
+    /* In a tall area, draw two rows of charts instead of stretching one row. */
     int rows = area.height < BELOW_ROWS - 1 ? 0 : count > 1 && area.height > 2 * BELOW_ROWS + 1 ? 2 : 1;
     if (columns > 2 && area.width < 3 * WIDE_COLUMNS) columns = 2;
     if (count > rows * columns) count = rows * columns;

@@ -75,7 +75,7 @@ static int width_of(const struct canvas *canvas, const char *text)
     return canvas_text_width(canvas, bytes_from_string(text));
 }
 
-/* Draws the name with the sign of its role around the column `middle`, inside the area. */
+/* Draws a member's name and role symbol centred on column `middle`, but shifted if needed to stay inside the area. */
 static void draw_member(struct canvas *canvas, const struct cluster *cluster, int which, struct panel area,
                         int middle, int y)
 {
@@ -107,7 +107,9 @@ static void draw_across(struct canvas *canvas, const struct label *label, int fr
                 label->is_whole ? canvas->glyphs->horizontal : canvas->glyphs->dashed);
 }
 
-/*     ★ m1 ───── 0.6ms ───── ● m2
+/* Draws the links of two or three members as a diagram:
+ *
+ *     ★ m1 ───── 0.6ms ───── ● m2
  *       │                      │
  *     0.5ms                  ✖ cut
  *       │                      ╎

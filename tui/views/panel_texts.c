@@ -14,11 +14,11 @@
 
 enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
 
-#define POLLING_WEIGHT 0.25 /* a dashboard below this load_weight, about 70 calls a second, only polls */
+#define POLLING_WEIGHT 0.25 /* an etcdtop below this load_weight (about 70 calls/s) is only polling */
 
 /* ---- Findings ---- */
 
-/* Writes a label and wrapped text on the next rows of the area. With a NULL canvas, it only uses up the rows. */
+/* Writes a label and wrapped text, and removes the used rows from *area. Pass a NULL canvas to measure the height. */
 static void write_wrapped(struct canvas *canvas, struct panel *area, const char *label, enum style style,
                           const char *text)
 {
@@ -69,7 +69,7 @@ int panel_findings_height(const struct model *model, int width)
 {
     int inside = panel_inside((struct panel){.width = width}).width;
     if (model->finding_count == 0) return 1 + PANEL_FRAME;
-    /* A mere note reserves no rows for its advice, which would push out the charts. */
+    /* If the first finding is only a note, reserve no rows for its advice, so that the charts keep their space. */
     int advice = model->findings[0].severity == MODEL_NOTE ? 0 : advice_height(model, inside);
     return (int)model->finding_count + has_second_row(model, inside) + advice + PANEL_FRAME;
 }
@@ -146,7 +146,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
 
     panel_remark(canvas, panel, x, STYLE_DIM, "t shows the evidence");
     bool wraps = has_second_row(model, area.width) && area.height > (count > 1 ? 2 : 1);
-    /* If rows are short, the first few findings get theirs first, then the advice, and then the other findings. */
+    /* Hand out the rows in this order: the first few findings, the advice, and then the remaining findings. */
     int rows = area.height - wraps, shown = rows - advice_height(model, area.width);
     if (shown < FINDINGS_BEFORE_ADVICE) shown = FINDINGS_BEFORE_ADVICE;
     if (shown > count) shown = count;

@@ -44,7 +44,7 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
 /* Draws as many of these charts as fit into the area. The list ends with CHARTS. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only);
-/* Whether a sheet that has been written up to here leaves room for charts. */
+/* Whether charts fit below the lines that have been written to the page so far. */
 bool panel_fits_below(const struct page *page);
 /* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. */
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
@@ -53,8 +53,8 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
 /* Draws the most written keys or the busiest clients, and the request rate. Draws nothing if the area is small. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys);
 bool panel_shows_activity(struct panel area, const struct model *model);
-/* Lays out a sheet with a pane for what belongs to its selected row: at the right of a wide terminal, else below it.
- * Returns the pane, which may have no rows. */
+/* Lays out a sheet and a pane for the details of its selected row. The pane is beside the sheet on a wide terminal,
+ * and otherwise below it. Returns the pane, whose height may be 0. */
 struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height);
 
 /* ---- panel_links.c ---- */
@@ -70,16 +70,17 @@ int panel_findings_height(const struct model *model, int width);
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
-/* Whether the client is an etcdtop that does no more than its polling, which is not the cluster's load. */
+/* Whether the client is an etcdtop that only polls. Its requests are not counted as load on the cluster. */
 bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
 /* Draws lines of text, each ending in a newline. `more` is the number of lines that the caller has left out. */
 void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
                       size_t more);
-/* These two draw one finding or event on a single row, without a frame. */
+/* Draws one finding on a single row, without a frame. */
 void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
                         const struct model_finding *finding);
+/* Draws one event on a single row, without a frame. */
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event);
 
 #endif

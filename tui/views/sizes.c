@@ -296,8 +296,8 @@ static void run_reload(struct view *view, struct app *app)
     key_sizes_want(&own->sizes, buf_bytes(&own->path), true, app_model(app)->now);
 }
 
-/* Requests the sizes of the shown directory if the result for a wider prefix lacks some of its rows, or is about to be
- * replaced by that for another prefix. */
+/* Requests the sizes of the shown directory in two cases: the last result lacks some of its rows, or a pending
+ * request for another prefix is about to replace that result. */
 static void complete_rows(struct sizes_view *own, struct app *app)
 {
     const struct key_sizes *sizes = &own->sizes;

@@ -1,4 +1,5 @@
-/* The stream view lists the events of the user's watches. Each has a pane, and as many as fit are side by side. */
+/* The stream view lists the events of the user's watches. Each watch has a pane, and as many panes as fit are shown
+ * side by side. */
 #include "tui/data/stream.h"
 #include "accounting/summary.h"
 #include "base/moment.h"
@@ -23,7 +24,7 @@ enum {
     PANE_WIDTH = 78,     /* minimum width of a pane */
     AUTHORS_WIDTH = 120, /* minimum width of a pane that shows who made each change */
     DETAIL_LEAST = 15,   /* minimum height of a pane that shows details of the selected event */
-    START_SHOWN = 10,    /* columns that are always shown of the value's start */
+    START_SHOWN = 10,    /* columns at the start of a value that are always shown */
     HEAD_SHOWN = 10,     /* columns of unchanged text shown before a change */
 };
 
@@ -53,12 +54,12 @@ struct stream_view {
     int64_t wall;
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
-    int64_t revealed_revision; /* tells `revealed` from a later event at the same address */
+    int64_t revealed_revision; /* guards against a later event reusing the address of `revealed` */
     size_t detail;             /* the height of the selected event's details */
-    struct poll authors;       /* asks the members who made the visible changes */
+    struct poll authors;       /* asks each member which clients made the visible changes */
     Cetcdpb__AuthorsRequest authors_request;
     int64_t revisions[ASKED_MAX];
-    /* Events that were read from the history have no time of arrival, so a member is asked. */
+    /* Asks a member for the times of events that were read from the history, which have no arrival time. */
     Cetcdpb__RevisionTimesRequest times_request;
     int64_t timed_revisions[ASKED_MAX];
     /* The events whose times are being fetched, each with a reference. */
@@ -82,7 +83,7 @@ static const struct stream_event *selected_event(const struct pane *pane)
     return pane == NULL ? NULL : stream_window_selected(pane->window);
 }
 
-/* The event on this row of the screen; NULL: there are no more. */
+/* Returns the event on this row of the pane, or NULL past the last visible event. */
 static struct stream_event *visible_event(const struct pane *pane, size_t row)
 {
     const struct stream_window *window = pane->window;
@@ -163,7 +164,7 @@ static enum style style_of(enum stream_kind kind)
     return styles[kind];
 }
 
-/* The longest end of the text that fits into `room` columns. */
+/* Returns the longest suffix of the text that fits into `room` columns. */
 static struct bytes end_of(const struct canvas *canvas, struct bytes text, int room)
 {
     size_t most = (size_t)room * CANVAS_CELL_CHARACTERS;
@@ -173,8 +174,8 @@ static struct bytes end_of(const struct canvas *canvas, struct bytes text, int r
     return text;
 }
 
-/* Draws unchanged text before a change. If there is no room for all of it, its middle is left out, or all but
- * its end if `start` is 0. Returns the number of columns used. */
+/* Draws the unchanged text before a change. Unless `has_room` is set, shortens it to its first `start` and last
+ * HEAD_SHOWN columns. Returns the number of columns used. */
 static int draw_same(struct canvas *canvas, int x, int y, int width, struct bytes same, int start,
                      bool has_room)
 {
@@ -184,7 +185,7 @@ static int draw_same(struct canvas *canvas, int x, int y, int width, struct byte
     return used + canvas_put(canvas, x + used, y, width - used, STYLE_DIM, end_of(canvas, same, HEAD_SHOWN));
 }
 
-/* Draws 500 -> 800, with at most half of the room for the old text. */
+/* Draws one change, such as 500 -> 800, and returns its width. The old text gets at most half of `width`. */
 static int draw_change(struct canvas *canvas, int x, int y, int width, const struct diff_change *change)
 {
     int end = x + width, start = x;
@@ -193,7 +194,7 @@ static int draw_change(struct canvas *canvas, int x, int y, int width, const str
     return x + canvas_put(canvas, x, y, end - x, STYLE_GOOD, change->after) - start;
 }
 
-/* The columns that a value takes with all its changes. */
+/* Returns the width of a value with all its changes drawn inline. */
 static int changes_width(const struct canvas *canvas, struct bytes before, struct bytes after)
 {
     int width = 0, arrow = canvas_text_width(canvas, bytes_from_string(canvas->glyphs->arrow));
@@ -663,7 +664,7 @@ static void collect_untimed(struct stream_view *own, const struct event_queue *e
     }
 }
 
-/* Requests the missing times of the visible events, and of the recent ones that saving would write. */
+/* Requests the missing timestamps of the visible events, and of the recent events in case the stream is saved. */
 static bool ask_for_times(struct stream_view *own, struct key_request *request)
 {
     if (own->timed_count > 0) return false;

@@ -5,7 +5,7 @@
 #include "shell/present/colour.h"
 #include "tui/screen/canvas.h"
 
-/* Added to the colour of a byte, these mark the matches of a search. */
+/* Flags that are ORed into a byte's colour to mark a search match, and the current match. */
 enum { TEXT_BOX_MATCH = 0x40, TEXT_BOX_CURRENT = 0x80 };
 
 /* Zero-initialised is empty. */
@@ -29,7 +29,7 @@ struct bytes text_box_row(const struct text_box *box, size_t row);
 /* The offset at which a row begins in the text, or the text's size for a row past the end. */
 size_t text_box_offset(const struct text_box *box, size_t row);
 size_t text_box_row_of(const struct text_box *box, size_t offset);
-/* Scrolls so that this offset is visible, unless it is. */
+/* Scrolls, if necessary, to make the text at this offset visible. */
 void text_box_reveal(struct text_box *box, size_t offset, const struct glyphs *glyphs, int width);
 
 void text_box_draw(const struct text_box *box, struct canvas *canvas, int x, int y, int width);

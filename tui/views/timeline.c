@@ -222,8 +222,8 @@ static void run_sort(struct view *base, struct app *app)
     ((struct timeline_view *)base)->is_by_time ^= true;
 }
 
-/* Shows the overview in the middle of the episode's cause, but at most 30 seconds into it. By then the findings have
- * appeared, and the charts still show its beginning. */
+/* Opens the overview at a past time: halfway through the episode's cause, but at most 30 seconds after it began. By
+ * then the findings have appeared, and the charts still show how the episode began. */
 static void choose(struct sheet *sheet, struct app *app)
 {
     const struct timeline_view *view = (const struct timeline_view *)sheet;

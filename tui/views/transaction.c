@@ -26,7 +26,8 @@ struct transaction {
     size_t button_row, top, height;
     struct prompt line; /* the editor of the line under the cursor */
     uint64_t sent;      /* the draft's last serial when it was sent */
-    /* Calls of `layout` since the last Enter. Each key causes one, so more than one means that a frame was drawn. */
+    /* Counts calls of `layout` since the last Enter. Handling a key makes one call, so a higher count means that a
+     * frame was drawn in between. */
     size_t layouts;
     bool is_ascii;
     Etcdserverpb__RangeRequest read;
@@ -63,7 +64,7 @@ static void add_line(struct transaction *transaction, enum line_part_name part, 
 {
     struct buf text = {0};
     txn_text_item(&text, part, words, NULL);
-    /* The cursor may be on the empty line that gets this text. */
+    /* The cursor may be on the empty line that gets this text, so resync the editor before and after the insert. */
     txn_editor_go(&transaction->editor, transaction->editor.at);
     (void)txn_draft_insert(&transaction->editor.draft, (struct txn_place){part, SIZE_MAX}, buf_bytes(&text));
     txn_editor_go(&transaction->editor, transaction->editor.at);
@@ -218,7 +219,7 @@ static void move_by(struct view *view, long rows)
     for (; rows < 0; rows++) txn_editor_up(editor_of(view));
 }
 
-/* All keys that write text change the line under the cursor. */
+/* Applies a typing or editing key to the line under the cursor. Returns false if the key was not used. */
 static bool take_key(struct view *view, struct app *app, uint32_t key)
 {
     struct txn_editor *editor = editor_of(view);
@@ -295,7 +296,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
 
     int room = height - HEADER - FOOTER;
     transaction->height = room > 0 ? (size_t)room : 1;
-    /* The heading above the cursor and the remark below it are shown with it. */
+    /* Scroll so that the cursor's row is visible, together with the heading above it and the remark below it. */
     size_t row = rows->cursor_row, below = transaction->height > 4 ? 2 : 0;
     if (row < transaction->top + 1) transaction->top = row > 0 ? row - 1 : 0;
     if (row + below >= transaction->top + transaction->height)

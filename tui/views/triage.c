@@ -16,7 +16,7 @@ enum { TRAFFIC_SHOWN = 3, EVENTS_SHOWN = 12 };
 
 struct triage_view {
     struct sheet sheet;
-    /* The selected finding, by id, because others may appear before it. */
+    /* Identifies the selected finding. Its row number would change when other findings appear above it. */
     char id[sizeof(((struct model_finding *)NULL)->id)]; /* "" if nothing is selected */
     uint64_t subject;
 };
@@ -44,7 +44,7 @@ static void write_finding(struct page *page, const struct model *model, const st
 
     struct buf next = {0};
     if (finding->command[0] != 0) report_command(finding, model->program, &next);
-    /* The text was cut off above, so it is repeated in full. */
+    /* If the finding's text was cut off in its row, repeat it in full. */
     if (strlen(finding->text) + 14 > (size_t)page->width)
         page_paragraph(page, "", STYLE_NORMAL, finding->text);
     for (size_t i = 0; i < finding->evidence_count; i++)
@@ -118,7 +118,7 @@ static void say_from_here(const struct model *model, const struct model_member *
         buf_append_string(out, model_member_state(model, member));
 }
 
-/* Shows the member's own view of its peers. Returns whether a connection is lost. */
+/* Appends the state of the member's link to each peer, as that member sees it. Returns whether a link is lost. */
 static bool say_peers(const struct model *model, const struct model_member *member, struct buf *out)
 {
     if (member->report == NULL && !member->has_metrics) {

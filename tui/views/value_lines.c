@@ -52,7 +52,8 @@ static void append_version(struct coloured *out, const struct key_detail *detail
     value_free(value);
 }
 
-/* Versions arrive one by one, so only the last one and the new ones are written anew. */
+/* Adds the newly fetched versions to the history text. Also rewrites the version that was last so far, which can
+ * now be compared with its predecessor. */
 static void extend_history(struct value_lines *lines, const struct key_detail *detail,
                            const struct value_look *look)
 {

@@ -79,7 +79,7 @@ static void add_stop(struct viewer *viewer, struct filter_match stop)
     mark(viewer, stop, TEXT_BOX_MATCH);
 }
 
-/* Adds a stop for n and N at each run of - and + lines in a diff, where its first line begins to differ. */
+/* Adds a jump target for n and N for each run of - and + lines in a diff, at the first difference in its first line. */
 static void find_changes(struct viewer *viewer)
 {
     const struct coloured *text = &viewer->box.text;
@@ -153,7 +153,7 @@ static void step_to_stop(struct viewer *viewer, struct app *app, bool forward)
 
 /* ---- Layout ---- */
 
-/* Whether a diff is shown. A deletion has no value of its own, so it is always shown as one. */
+/* Whether a diff is shown. A deletion has no value, so it is always shown as a diff. */
 static bool is_diff(const struct viewer *viewer)
 {
     const struct version_cursor *cursor = &viewer->cursor;
@@ -219,7 +219,7 @@ static struct completeness completeness(const struct view *view, const struct mo
 
 /* ---- Drawing ---- */
 
-/* Writes " < rev 364, version 7 of 10 >  12:04:31  diff to rev 351 ". */
+/* Writes the position in the key's history, such as " < rev 364, version 7 of 10 >  12:04:31  diff to rev 351 ". */
 static void write_place(const struct viewer *viewer, int64_t wall, struct buf *out)
 {
     const struct version_cursor *cursor = &viewer->cursor;

@@ -8,7 +8,7 @@
 /* What the viewer shows when it opens. viewer_open copies all of it. */
 struct viewer_start {
     struct bytes key;
-    int64_t revision; /* 0: the present value, and later the user's own changes of it */
+    int64_t revision;                         /* 0: the current value, reloaded when the user changes it */
     const struct key_version *shown, *before; /* the version and the one before it; NULL: fetch them */
     bool shows_diff;
     const char *search; /* the text to search for, or NULL */
