@@ -15,7 +15,7 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
              LOG_UINT("current-db-size-in-use-bytes", in_use), LOG_SIZE("current-db-size-in-use", in_use));
 }
 
-/* A stop does not wait for a compaction, because the next start continues it. */
+/* A node that is stopping compacts no further, because the next start resumes the compaction. */
 bool node_can_compact(const struct node *node)
 {
     return !node->stopped && !node_scan_waits(node, NODE_SCAN_COMPACTION) &&

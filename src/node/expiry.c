@@ -5,8 +5,8 @@
 
 #define LEASE_LOOK_INTERVAL (SECOND / 2)
 
-/* If many leases expire at once, they are revoked in portions, each after the previous one was applied.
- * Requests of clients then wait for one portion only. */
+/* Whether the last batch of revocations has been applied. If many leases expire at once, they are revoked one batch
+ * at a time, so that a client's request waits behind at most one batch. */
 bool node_has_revoked_portion(const struct node *node)
 {
     return node->expiry.revoked_until > 0 && node->applied >= node->expiry.revoked_until;

@@ -21,7 +21,7 @@
 
 #include <inttypes.h>
 
-/* Messages that may wait for a peer's view; more are dropped, and raft sends them again. */
+/* How many messages may be queued until their senders' views arrive. Further ones are dropped; raft resends them. */
 enum { HELD_MAX = 64 };
 
 /* Stops the node for good. Takes ownership of `reason`. */
@@ -68,8 +68,8 @@ static void note_removal(struct node *node, const struct raft_entry *entry)
     error_free(error); /* the error is reported when the entry is applied */
 }
 
-/* --force-new-cluster removes the other members by entries that they never saw. They may still be running, so their
- * messages are ignored even before these entries are applied. */
+/* Messages from members whose removal is committed are ignored from the start, even before it is applied.
+ * --force-new-cluster removes the other members without telling them, so they may still be running. */
 void node_fence_init(struct node *node, const struct node_recovery *recovery)
 {
     node->fence.origin = recovery->origin;
@@ -88,7 +88,8 @@ void node_fence_deinit(struct node *node)
 /* ---- messages ---- */
 
 /* Whether this member is the only voter, and the sender cannot belong to its cluster: nobody joins without an entry
- * in the voter's log. A healing member is exempt, because it may be replaying the time when it was alone. */
+ * in the voter's log. A healing member is exempt, because it may be replaying entries from when it was the only
+ * voter. */
 static bool is_from_foreign_cluster(struct node *node, const struct raft_message *message)
 {
     const struct cluster_member *own = cluster_local_member(node->cluster);
@@ -152,7 +153,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
     }
 
     if (node_healing_asks(node)) node_healing_hear(node, message);
-    if (node_healing_asks(node)) return NULL; /* a message that has ended the asking goes on to raft */
+    if (node_healing_asks(node)) return NULL; /* if the message ended the asking stage, raft gets it */
     if (!is_from_foreign_cluster(node, message)) return step(node, message);
     fence_if_foreign_leader(node, message);
     return NULL;
@@ -173,7 +174,7 @@ static bool has_other_origin(const struct node *node, const struct node_peer_vie
     return view->origin != 0 && node->fence.origin != 0 && view->origin != node->fence.origin;
 }
 
-/* Handles a message from a peer that began with other data. This member is the wrong one only if the sender is a
+/* Handles a message from a peer whose data began at a different revision. Fences this member if the sender is a
  * leader and no leader has written to this member's log. Otherwise the message is ignored. */
 static void handle_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
 {
@@ -204,9 +205,9 @@ static void release(struct node *node, const struct raft_message *message, const
         handle_other_origin(node, message, view->origin);
 }
 
-/* Heals or fences this member, which a peer lists as started although no leader has written to its log. An empty log
- * fits any history, and bootstrap entries fit a cluster that began with the same data: these heal. A restored
- * snapshot may not fit, even if its revision is the same. */
+/* Heals or fences this member, which a peer lists as started although no leader has written to its log. The member
+ * heals if its log is empty, or holds only the bootstrap entries of a cluster with the same origin. Otherwise it is
+ * fenced: a restored snapshot may be from another history, even if its revision is the same. */
 static void handle_lost_log(struct node *node, const struct node_peer_view *view)
 {
     /* If a leader later shows that entries were lost after all, healing begins and asks the peers again. */
@@ -224,11 +225,13 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
     struct raft_messages held = node->fence.held;
     node->fence.held = (struct raft_messages){0};
 
-    /* A silent peer may have a new address, which this member can only learn from that peer's messages. */
+    /* Accept messages from a peer that did not answer. It may have a new address, which this member can only learn
+     * from those messages. */
     static const struct node_peer_view empty_view = {0};
     if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &empty_view;
     if (view != NULL && node->fence.reason == NULL && !has_other_origin(node, view)) {
-        /* A member with entries from a leader may have published itself since it asked. */
+        /* Being listed as started proves a loss only if the log has no entry from a leader. With such an entry, this
+         * member may have published itself after it asked for the view. */
         if (view->has_started && !node_has_past(node)) handle_lost_log(node, view);
         node_healing_learn_view(node, id, view);
         raft_ids_insert(&node->fence.agreeing_peers, id);

@@ -37,8 +37,9 @@ static void lower_to(struct bytes *from, struct bytes key)
     if (key.size > 0 && (from->size == 0 || bytes_compare(key, *from) < 0)) *from = key;
 }
 
-/* Whether a put may keep the value or the lease of a key that the transaction has deleted before. Only a deletion
- * with an open end gets past the check for duplicate keys. All keys from *deleted on may be gone; empty: none. */
+/* Whether the transaction may delete a key and then put it with ignore_value or ignore_lease. Only open-ended deletes
+ * matter, because the check for duplicate keys rejects the others. *deleted is the lowest key from which such a
+ * delete starts; empty if there is none so far. */
 static bool reuses_deleted_row(struct bytes txn, struct bytes *deleted, unsigned depth)
 {
     struct bytes in_branch[2] = {*deleted, *deleted};
@@ -98,17 +99,18 @@ static struct version older(struct version one, struct version other)
     return version_compare(one, other) < 0 ? one : other;
 }
 
-/* The release that a peer counts as; zero: unknown. A disconnected peer counts with its last known release: if it
- * returns as an older one, it gets a snapshot instead of the entries that it cannot apply. A connected peer gets
- * every entry, so only its current release counts. */
+/* Returns the release to assume for a peer; zero if unknown. For a disconnected peer, that is its last known release:
+ * if it comes back with an older one, it gets a snapshot instead of the entries that it cannot apply. A connected
+ * peer gets every entry, so only its current release is used. */
 static struct version release_of(const struct node *node, const struct node_peer *peer)
 {
     if (cluster_is_removed(node->cluster, peer->id)) return version_of(0, 0);
     return version_is_zero(peer->version) && peer->active_since == 0 ? peer->last_version : peer->version;
 }
 
-/* Whether a started member has not reported its release. The member list only shows which reports are missing: a
- * joining member hears from peers before it has applied the entries that list them, and their reports count. */
+/* Whether a started member has not reported its release. The member list is used only to find missing reports.
+ * Reports from unlisted peers still count, because a joining member hears from peers before it has applied the
+ * entries that add them. */
 static bool has_unknown_member(const struct node *node)
 {
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
@@ -208,8 +210,8 @@ bool node_gate_admits_message(const struct node *node, const struct raft_message
     return true;
 }
 
-/* Before 3.6 the limit is one learner. A member that refuses a change which the others apply is left with
- * another configuration. */
+/* etcd before 3.6 allows only one learner. If it refused a second learner that the other members accept, their
+ * configurations would diverge. */
 bool node_gate_admits_learner(const struct node *node)
 {
     bool refuses_too = node->config.max_learners <= 1;

@@ -13,7 +13,7 @@
  * The gate goes by the releases that the members report. The cluster version only stands in for a member that
  * has reported none, because it is unknown in a new cluster and out of date on a member that is behind.
  *
- * These functions only read the node, so the stand-in may call them.
+ * These functions only read the node, so the stand-in thread (stand_in.c) may call them.
  */
 #ifndef NODE_GATE_H
 #define NODE_GATE_H
@@ -23,8 +23,8 @@
 
 struct node;
 
-/* The first release of etcd that applies this message, in this field of an InternalRaftRequest, as we do.
- * Zero: all do. NODE_NO_RELEASE: none does. */
+/* node_first_release returns the first etcd release that applies `message` as we do. `field` is the message's field
+ * number in InternalRaftRequest. Returns zero if all releases do, and NODE_NO_RELEASE if none does. */
 #define NODE_NO_RELEASE version_of(UINT32_MAX, 0)
 struct version node_first_release(uint32_t field, struct bytes message);
 

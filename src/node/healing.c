@@ -28,7 +28,7 @@
 #include <stdlib.h>
 
 enum {
-    /* A ReadIndex context of the seed and a counter; those of ordinary reads have another size. */
+    /* The size of healing's ReadIndex context: the seed and a counter. Ordinary reads use a different size. */
     QUESTION_SIZE = 16,
     TIMEOUT_ELECTIONS = 8, /* election timeouts without a leader until the member warns, or asks again */
 };
@@ -86,7 +86,7 @@ static struct raft_position own_end(const struct node *node)
     return (struct raft_position){status.last_term, status.last_index};
 }
 
-/* The candidate with the furthest log; NULL: none is ahead of this member. */
+/* Returns the peer with the most up-to-date log, or NULL if no peer is ahead of this member. */
 static const struct node_healing_peer *find_furthest(const struct node *node)
 {
     const struct node_healing_peer *furthest = NULL;
@@ -171,8 +171,9 @@ void node_healing_resume(struct node *node)
     begin(node, "the file member/fenced in its data directory says so");
 }
 
-/* The member is about to receive entries that it proposed itself and has forgotten. They must not be mistaken for
- * its current publication or writes: a virtual machine resumed from a snapshot uses the same request ids again. */
+/* Abandons the pending proposals. The member is about to receive entries that it proposed itself and has forgotten.
+ * They must not be mistaken for its current publication or writes: a virtual machine resumed from a snapshot uses the
+ * same request ids again. */
 void node_healing_start_over(struct node *node)
 {
     node->healing.has_just_begun = false;

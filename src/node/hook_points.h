@@ -8,7 +8,7 @@
 
 #include "node/node.h"
 
-/* Proposes this member's name and client addresses until they are applied. */
+/* Proposes this member's name and client URLs, and retries until that entry is applied. */
 void node_publish(struct node *node);
 /* On the leader, proposes the cluster version that the members' releases allow. */
 void node_agree_on_version(struct node *node);

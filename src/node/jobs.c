@@ -173,8 +173,8 @@ static struct error *step_hash(void *job, size_t max_rows, bool *done)
     return backend_hash_step(job, max_rows, done);
 }
 
-/* Reporting progress gives a Hash job whole quanta. It should end soon, because the pages that it reads cannot be
- * reused until then. */
+/* Because it reports progress, a Hash job runs for a whole quantum per turn instead of one slice. It should finish
+ * soon, since the pages that it reads cannot be reused until then. */
 static struct kv_progress hash_progress(const void *job)
 {
     return (struct kv_progress){.work = backend_hash_work(job)};
@@ -267,8 +267,8 @@ static void answer(struct node *node, struct node_request *request, enum api_err
         node_reply(node, request, status);
 }
 
-/* How much work a large range may do before the next one goes on. If they alternated after every slice,
- * all of them would be held in memory at the same time and finish last. */
+/* How much work a long job may do before the next job gets a turn. If large ranges took turns after every slice, all
+ * their responses would be in memory at once, and all would finish late. */
 enum { QUANTUM_WORK = 32 * 1024 };
 
 static void put_job(struct node *node, struct node_request *request, bool first)
@@ -285,8 +285,8 @@ void node_job_resume(struct node *node, struct node_request *request)
     if (node->jobs.quantum_holder == request) node->jobs.quantum_holder = NULL;
 }
 
-/* One part of a streamed range ends with the slice that reaches this size. With one more value of the default
- * maximum size, it stays below the 4 MiB that gRPC clients accept by default. */
+/* A part of a streamed range ends once it has reached this size. Even if it overshoots by a value of the default
+ * maximum size, the part stays below the 4 MiB that gRPC clients accept by default. */
 enum { PART_BYTES = 2 * 1024 * 1024 };
 
 /* Cuts a streamed range when its part is full. Returns false if an unstreamed response exceeds the limits. */
@@ -390,8 +390,8 @@ static struct node_request *next_job(const struct node *node)
     return node->jobs.quantum_holder == NULL ? TAILQ_FIRST(&node->jobs.queue) : NULL;
 }
 
-/* Whether to postpone the jobs to the next run. They would delay the output that leaves at the end of this run, or
- * the run may have read enough. They are never postponed twice in a row, so new requests cannot starve them. */
+/* Whether to postpone the jobs to the next run, because this run has output that they would delay, or has used up its
+ * read budget. Jobs are never postponed twice in a row, so new requests cannot starve them. */
 static bool postpones_jobs(struct node *node)
 {
     bool has_output =
@@ -401,7 +401,7 @@ static bool postpones_jobs(struct node *node)
     return node->jobs.were_postponed;
 }
 
-/* Advances the jobs until this run has read enough, but by at least one slice. */
+/* Advances the jobs until this run's read budget is used up, but by at least one slice. */
 static struct error *step_jobs(struct node *node)
 {
     struct node_request *request = next_job(node);

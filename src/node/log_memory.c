@@ -24,7 +24,7 @@
 
 enum { ENTRIES_PER_RUN = 4096, BYTES_PER_RUN = 8 << 20 }; /* the most that one run drops from the log */
 
-/* The entries after index `after` stay, as far as their data fits into `bytes`. */
+/* A rule for keeping entries in memory: keep those after index `after`, but only the newest `bytes` of data. */
 struct retention {
     uint64_t after, bytes;
 };
@@ -40,7 +40,7 @@ void node_keep_log(struct node *node)
     node->log_memory.kept_until = node->now + KEPT_AFTER_SNAPSHOT;
 }
 
-/* The last entry of the slowest member that can still catch up from the log; UINT64_MAX: there is none. */
+/* Returns the last log index of the slowest member that can still catch up from the log, or UINT64_MAX if none. */
 static uint64_t slowest_member_has(const struct node *node)
 {
     uint64_t least = UINT64_MAX;
@@ -89,8 +89,8 @@ static void extend_for_progress(struct node *node, uint64_t slowest)
     node->log_memory.slowest_index = slowest;
 }
 
-/* Members that need compacted entries are sent a snapshot instead. Only the index matters here, as the
- * minimum that they will have afterwards. The snapshot's content is filled in when it is sent. */
+/* Records a snapshot at `index` in raft's storage, for members that need compacted entries. Only the index matters
+ * here: the receiver will have at least that entry. The content is filled in when the snapshot is sent. */
 static void note_snapshot(struct node *node, uint64_t index)
 {
     struct raft_conf_state conf_state = {0};
@@ -153,7 +153,8 @@ void node_leave_overfull_log(struct node *node)
 }
 
 /* Dropping an append is safe, because the leader sends it again. Appends are still accepted if nothing is left to
- * apply, as a commit may depend on them, and while a snapshot is installed, so that the leader need not keep them. */
+ * apply, as a commit may depend on them, and while a snapshot is installed, so that the leader need not keep their
+ * entries. */
 bool node_log_refuses(const struct node *node, const struct raft_message *message)
 {
     return message->type == RAFT_APP && message->entries.count > 0 && node->committed > node->applied &&

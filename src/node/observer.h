@@ -24,7 +24,7 @@ struct node_outcome {
     int64_t revision;  /* the revision that the request read; 0: none */
 };
 
-/* An entry other than a change of members was applied, whichever member has proposed it. */
+/* Describes an applied entry, whichever member proposed it. Membership changes go to on_member_change instead. */
 struct node_effect {
     uint64_t proposal, index;
     enum node_apply_kind kind;
@@ -61,7 +61,7 @@ static inline bool node_proposal_is_of(uint64_t proposal, uint64_t member_id)
 struct node_observer {
     void (*on_outcome)(void *context, struct node *node, const struct node_outcome *outcome);
     void (*on_effect)(void *context, struct node *node, const struct node_effect *effect);
-    /* The entry with this id revokes a lease that has expired. */
+    /* Reports that the proposal with this id revokes an expired lease. */
     void (*on_expiry)(void *context, uint64_t proposal);
     /* A WatchRequest was handled. `refusal`: NULL, or why the user may not create the watcher. */
     void (*on_watch_request)(void *context, struct node *node, const struct node_identity *identity,
@@ -71,7 +71,7 @@ struct node_observer {
                              const struct cluster_change *change);
     void (*on_position)(void *context, struct node *node, const struct node_position *position);
     void (*on_tick)(void *context, struct node *node); /* once in a heartbeat interval */
-    /* Appends the fields after the header to the response to a NODE_ASK_OBSERVER. */
+    /* Answers a NODE_ASK_OBSERVER request: appends the response's fields that follow the header. */
     void (*answer)(void *context, struct node *node, const struct node_request *request,
                    struct buf *response);
     /* Appends the name of the request's client for a log message, if it is known. */

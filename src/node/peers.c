@@ -1,8 +1,8 @@
 /* What the transport has reported about the processes of other members: connections and versions.
  *
- * The transport reports each change once, and the node may not know the member at that time: a member that
- * joins is connected to the others before it has applied the entries that add them. So these facts are kept
- * apart from the list of members, and whoever uses them starts from that list. */
+ * The transport reports each change once, and the node may not know the member at that time: a member that joins is
+ * connected to the others before it has applied the entries that add them. So these facts are kept apart from the
+ * list of members, and code that needs them looks them up by member id. */
 #include "node/node_internal.h"
 
 #include "base/duration.h"
@@ -62,8 +62,8 @@ void node_remember_active_peers(struct node *node)
     }
 }
 
-/* A restarted member need not wait for a whole election timeout: other members are connected, so an existing
- * leader will be heard from within two heartbeats. */
+/* Shortens a restarted member's first election timeout once a peer is connected. If there is a leader, the member
+ * will hear from it within two heartbeats. */
 static void advance_initial_ticks(struct node *node)
 {
     size_t active = 0;
@@ -113,9 +113,9 @@ void node_peer_active(struct node *node, uint64_t id, int64_t since)
 
 /* ---- a leader that is gone ----
  *
- * All followers learn of it at about the same time. Each forgets the leader, so that it grants pre-votes. They campaign
- * one after the other, in the order of their ids, so that the votes are not split. One whose log is behind loses its
- * pre-vote, and so do all while a majority still hears the leader.
+ * All followers notice the loss at about the same time. Each forgets the leader, so that it grants pre-votes. They
+ * campaign one after the other, in the order of their ids, so that the votes are not split. A follower whose log is
+ * behind loses its pre-vote. Every follower loses it while a majority still hears the leader.
  *
  * Operators keep a far or weak member from leading by giving it a longer election timeout. Such a member votes at
  * once, too, but the others get a head start before it campaigns. */

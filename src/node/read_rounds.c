@@ -6,8 +6,9 @@
  * Every request for an index has its own id, even if it repeats another one. Its answer confirms only the reads that
  * had begun when it was sent.
  *
- * If members are close, one round is under way at a time, which makes large batches. But then a read waits for half
- * of the round before its own. So if rounds take long, a new one begins after a tenth of that time.
+ * On a fast network, only one round is in flight at a time, which makes large batches. But a read then waits half a
+ * round, on average, before its own round begins. So slow rounds overlap: a new one begins after a tenth of the
+ * round-trip time.
  */
 #include "node/node_internal.h"
 
@@ -15,7 +16,7 @@
 
 #define READ_RETRY   (500 * MILLISECOND)
 #define LONG_ROUND   (700 * MICROSECOND)
-#define TIMED_PERIOD SECOND /* the shortest round of two such periods estimates the round-trip time */
+#define TIMED_PERIOD SECOND /* the round-trip time is the fastest round in the last two periods */
 
 enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
 
@@ -189,8 +190,8 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 
 /* ---- another leader ---- */
 
-/* Makes confirmed reads beyond the commit index ask again. The former leader may have given them an uncommitted
- * index, which the log may never reach. */
+/* Requeues the confirmed reads whose read index is beyond the commit index, so that they get a new one. The former
+ * leader may have given them an uncommitted index, which the log may never reach. */
 static void take_back_confirmed(struct node *node)
 {
     struct node_request *request;
@@ -204,8 +205,8 @@ static void take_back_confirmed(struct node *node)
     if (node->read_round.index > node->committed) node->read_round.waits = false;
 }
 
-/* Fails the waiting reads after a change of leader. With shortcuts, only lease calls and membership changes are
- * affected: a lease call must prove that this member leads, so another leader's answer is of no use. */
+/* Fails the waiting reads after a change of leader. With config.shortcuts, only lease calls and membership changes
+ * are affected: a lease call must prove that this member leads, so another leader's answer is of no use. */
 static void fail_for_new_leader(struct node *node)
 {
     bool has_failed = false;

@@ -36,10 +36,10 @@ static void take_soft_state(struct node *node, const struct raft_soft_state *sta
     if (new_leader) leader_changed(node);
 }
 
-/* A candidate must not send vote requests before its new term is durable. With the votes it could lead
- * before its own disk has the term. After a crash it would ask again, get the same votes, and lead a second
- * time in the same term with different entries. So the requests become responses of the log write that
- * contains the term. */
+/* A candidate must not send vote requests before its new term is durable. With the votes it could lead before its own
+ * disk has the term. After a crash it would ask again, get the same votes, and lead a second time in the same term
+ * with different entries. So the requests are attached to the log write that stores the term, and are sent when it
+ * completes. */
 static void hold_vote_requests(struct raft_messages *messages)
 {
     struct raft_message *append = NULL;

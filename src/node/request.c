@@ -84,8 +84,8 @@ void node_reply_text(struct node *node, struct node_request *request, const char
     request_leaves(node, request);
 }
 
-/* As in etcd, the term is that of the last applied entry. Patroni refuses members with a lower term than it has
- * seen, so it must not see the terms of a member that campaigns in vain. */
+/* As in etcd, the term is that of the last applied entry. Patroni refuses members with a lower term than it has seen,
+ * so it must not see the terms that a member reaches in failed elections. */
 struct kv_header node_kv_header(const struct node *node)
 {
     return (struct kv_header){

@@ -44,9 +44,10 @@ void node_reclaim_raft(struct node *node)
     node->stand_in.raft = NULL;
 }
 
-/* Backdates lease renewals after a long run, so that the stall expires no lease. Renewals have waited outside the
- * node, at members that apply the same entries, or behind other renewals on their streams. They get the run's
- * duration again to arrive. If long runs follow each other, `since` still advances, so that leases do end. */
+/* Backdates lease renewals after a long run, so that the stall expires no lease. Until allowance->until, a renewal
+ * counts as having arrived at allowance->since. That period lasts as long as the run did, up to the request timeout:
+ * renewals may be queued outside the node, at members that apply the same entries, or behind others on their streams.
+ * If long runs follow each other, `since` still advances, so that leases do expire. */
 static void extend_stall_allowance(struct node *node, int64_t now)
 {
     struct node_stall_allowance *allowance = &node->stand_in.allowance;
@@ -75,7 +76,8 @@ void node_end_long_run(struct node *node, int64_t now)
 {
     node->run_is_long = false;
     extend_stall_allowance(node, now);
-    /* The stand-in has not advanced node->now, and has not recorded its heartbeats. */
+    /* Reset the disk and heartbeat timestamps, which are stale: the stand-in neither advances node->now nor records
+     * the heartbeats that it sends. */
     if (node->disk.progress_at == node->now) node->disk.progress_at = now;
     for (size_t i = 0; i < node->peer_count; i++) node->peers[i].heartbeat_at = 0;
     node->now = now;

@@ -9,7 +9,7 @@
  *     lowered, which shows that an older etcd may take over the directory
  *
  * etcd 3.4 knows no downgrades and would never end one, so a downgrade to it ends with the first step. That is
- * possible only among our own members, which do not raise the version again.
+ * possible only if all members are cetcd processes, which do not raise the version again.
  *
  * In the other direction, etcd 3.7 stops at a request of the v2 API in a log. So once a cluster has a version
  * at which it can meet that release, a snapshot covers these entries, and they are sent to nobody. The same
@@ -28,7 +28,7 @@
 
 static const struct {
     struct version unsettled; /* version of a cluster in which some members have not reported theirs */
-    struct version unnamed;   /* last version whose schema is not named in the database */
+    struct version unnamed;   /* last version that stores no storageVersion in the database */
 } versions = {.unsettled = {.major = 3}, .unnamed = {.major = 3, .minor = 5}};
 
 static bool is_oldest(struct version version)
@@ -140,8 +140,9 @@ static bool lacks_founder(struct node *node)
     return false;
 }
 
-/* etcd 3.7 may join a cluster at 3.6, or take over a directory of it. It cannot apply any v2 entry, and cannot
- * even skip a bare one. */
+/* From cluster version 3.6 on, keeps v2 entries from being sent or replayed, because etcd 3.7 may join the cluster or
+ * take over a data directory. It cannot apply any v2 entry, and cannot even skip a "bare" one, which is not wrapped
+ * in an InternalRaftRequest. */
 static void leave_v2_entries_behind(struct node *node, struct version cluster)
 {
     int order = version_compare_minor(cluster, version_of(3, 6));
@@ -176,7 +177,7 @@ void node_follow_cluster_version(struct node *node)
     if (order < 0 && node->applied < backend_consistent_index(node->backend))
         return; /* the replay has not yet seen all entries that may need a snapshot */
 
-    /* The operator may kill this member as soon as it shows the lower version, so that is committed first. */
+    /* Commit the lower version before reporting it, because the operator may then kill this member at once. */
     if (store_version(node, cluster) && order < 0) {
         node->versions.schema_batch = node->batches_sealed + 1;
         node->seal_now = true;
@@ -267,7 +268,7 @@ void node_log_version(struct node *node)
         return;
 
     if (version_compare_minor(cluster, CLUSTER_OLDEST_VERSION) < 0)
-        cluster = CLUSTER_OLDEST_VERSION; /* the version rises to this one by itself */
+        cluster = CLUSTER_OLDEST_VERSION; /* the cluster reaches this version without the flag */
     snprintf(present, sizeof(present), "%u.%u", cluster.major, cluster.minor);
     snprintf(flag, sizeof(flag), "--max-cluster-version=%u.%u", own.major, own.minor);
     log_info(node->logger,
@@ -327,8 +328,8 @@ void node_peer_version_limit(struct node *node, uint64_t id, struct version limi
     if (peer != NULL) peer->version_limit = limit;
 }
 
-/* Limits the version that the leader may propose. Unless it is configured, the version rises only in a new
- * cluster, and after a cancelled downgrade. During a downgrade, only the members' versions count. */
+/* Limits the version that the leader may propose. Unless --max-cluster-version is set, the version rises only in a
+ * new cluster, and after a cancelled downgrade. During a downgrade, only the members' versions count. */
 static struct version not_above_limit(struct node *node, struct version lowest)
 {
     const char *setting = node->config.max_cluster_version;

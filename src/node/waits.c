@@ -9,14 +9,14 @@
 #include "base/number.h"
 #include "node/node_internal.h"
 
-/* Only the node's thread writes these counters, which saves a locked addition. */
+/* Adds without an atomic read-modify-write, which is safe because only the node's thread writes these counters. */
 static void add(metric_counter *counter, int64_t amount)
 {
     atomic_store_explicit(counter, metric_read(counter) + (uint64_t)amount, memory_order_relaxed);
 }
 
 /* How much of the time from `from` to `until` overlaps the log's latest or current sync. Earlier syncs are not
- * remembered: had they held the request up, it would have gone on when they ended. */
+ * remembered: a request that waited for one of them would have moved on when that sync ended. */
 static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int64_t until)
 {
     int64_t last =
@@ -57,7 +57,8 @@ static void account(struct node *node, struct node_request *request, int64_t unt
     int64_t from = origin->began != 0 ? origin->began : request->submitted_at;
     if (from < request->accounted_until) from = request->accounted_until;
     if (until <= from) return;
-    /* A request is submitted again if its client had no room for the answer. */
+    /* Count the time before submission. A new request waited for the processor. A resubmitted one waited for its
+     * client to read earlier responses. */
     if (from < request->submitted_at) {
         add(&node->metrics.waited[request->accounted_until == 0 ? WAIT_PROCESSOR : WAIT_READER],
             request->submitted_at - from);
