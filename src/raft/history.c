@@ -8,13 +8,15 @@
  *
  * A message that breaks the first rule proves RAFT_LOG_LOST, one that breaks the second RAFT_LOG_DIVERGED.
  *
- * The anchor. A cluster that was founded or restored twice has the same ids and terms both times, so a log of the first
- * looks like an old copy of the second. Only the data of their entries differ. So a member with a floor takes no new
- * entry until the leader has sent one again that it has committed, or has replaced its log by a snapshot.
+ * The anchor. A cluster that was founded or restored twice has the same ids and terms both times, so a log of the
+ * first looks like an old copy of the second. Only the data of their entries differ. So a healing member
+ * (raft_set_floor) picks one of its committed entries, the anchor. It takes no new entry until the leader has resent
+ * the anchor for comparison, or has sent a snapshot.
  *
  * The veto. A candidate that lacks a committed entry can win only with the vote of a member that has forgotten that
- * entry without knowing. So whoever has it says so, and the candidate gives up. That is a race, but the election takes
- * two round trips and two syncs longer. It needs `shortcuts` on both sides; etcd ignores it.
+ * entry without knowing. So a voter that has the entry reports its commit index in its response, and the candidate
+ * gives up. That is a race, but the election takes two round trips and two syncs longer. It needs `shortcuts` on both
+ * sides; etcd ignores it.
  */
 #include "raft/core.h"
 #include "raft/note.h"
@@ -115,8 +117,8 @@ static enum raft_result check_heartbeat(struct raft *raft, const struct raft_mes
     return RAFT_OK;
 }
 
-/* Whether this member's log is known to have another term at this index. Terms never decrease along a log,
- * which tells something about compacted entries, too. */
+/* Whether this member's entry at `index` is known to have a term other than `term`. For a compacted entry only an
+ * upper bound is known, since terms never decrease along a log. */
 static bool has_other_term(const struct raft *raft, uint64_t index, uint64_t term)
 {
     uint64_t own, first = raft_log_first_index(&raft->log);
@@ -125,7 +127,7 @@ static bool has_other_term(const struct raft *raft, uint64_t index, uint64_t ter
 }
 
 /* Whether this member's entry at the same index has other data. Terms are not enough to compare: clusters that began
- * alike and then diverged count the same terms. */
+ * alike and then diverged use the same term numbers. */
 static bool has_other_data(const struct raft *raft, const struct raft_entry *entry)
 {
     struct raft_entries own = {0};
@@ -166,8 +168,9 @@ static enum raft_result check_append(const struct raft *raft, const struct raft_
     if (index == 0) return RAFT_OK;
     if (index > committed) return RAFT_LOG_LOST;
     if (index <= message->commit) return diverged(raft, message, index);
-    /* This proves nothing yet: after a crash, a member may know of entries that were committed in a term that it
-     * has not stored, and so take a deposed leader for the current one. */
+    /* Only refuse the message. The conflict does not prove that the logs diverged: after a crash, a member may know
+     * of entries that were committed in a term that it has not stored, and so take a deposed leader for the current
+     * one. */
     return raft_refuse_message(raft, message, "its entries conflict with committed ones");
 }
 

@@ -1,8 +1,9 @@
 /* Extensions to the Raft paper that save round trips and messages, enabled by raft_config.shortcuts. None of them
  * depends on a clock.
  *
- * The offer. Such a leader repeats its term in the log_term of its heartbeats, which etcd ignores. Only a follower
- * that has seen this in the present term uses what follows, and the leader only towards one that has used it.
+ * The offer. A leader with shortcuts repeats its term in the log_term of its heartbeats, which etcd ignores. A
+ * follower uses the extensions below only after seeing this offer in the current term. The leader uses them only with
+ * followers that have done so.
  *
  * The fast election. Followers that see their leader's process end need not wait for an election timeout
  * (node/peers.c). They may be mistaken, so this is only for a leader that confirms every answer with a majority. The
@@ -25,19 +26,19 @@
  *
  * Spared heartbeats. An append resets a follower's election timer, and its answer counts for the leader's quorum
  * check. So a follower that has acknowledged new entries since the last heartbeat was due, and lacks none, does not
- * get the next one. It still gets every fifth, for what only heartbeats carry.
+ * get the next one. It still gets every fifth heartbeat, because some fields travel only in heartbeats.
  *
  * With at most three voters, the leader and one follower are a majority. Then two round trips become one:
  *
  * Reads. A bound request says what the answer to a heartbeat would say: at a time after the read began, the follower
  * had not voted in a later term. Neither has the leader. So no later leader existed when the read began.
  *
- * Writes. The leader announces up to which index its disk has its log, in the `index` of a heartbeat that needs no
- * answer. An entry of the leader's term that the follower's disk has, too, is on a majority, and so it is committed
- * (Raft paper, 5.4.2). The follower may answer its client before the leader knows that. Therefore a read must wait
- * for all that was announced, not only for the leader's commit index. An announced entry may still be lost with its
- * leader, so only a follower that asks again after a change of term is given an index that is not committed. A
- * follower gets no notice of an index that was announced to it.
+ * Writes. The leader announces the last index that is durable on its disk, in the `index` of a heartbeat that needs
+ * no answer. An entry of the leader's term that the follower's disk has, too, is on a majority, and so it is
+ * committed (Raft paper, 5.4.2). The follower may answer its client before the leader knows that. Therefore a read
+ * must wait for all that was announced, not only for the leader's commit index. An announced entry may still be lost
+ * with its leader, so only a follower that asks again after a change of term is given an index that is not committed.
+ * A follower gets no notice of an index that was announced to it.
  *
  * Changes of members take effect when they are applied. While one may be pending, the leader announces nothing, so
  * the voters that it has counted are those that decide about every announced entry.
@@ -110,7 +111,7 @@ bool raft_shortcuts_is_late(struct raft *raft, const struct raft_message *propos
 
 bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *request)
 {
-    /* The request may have waited in pending_reads since an earlier term. */
+    /* Check the term, because the request may have waited in pending_reads since an earlier one. */
     return request->term == raft->term && is_majority_with(raft, request->from);
 }
 
