@@ -79,8 +79,8 @@ static size_t take_digits(struct index_row *rows, size_t count, size_t depth)
     return shared;
 }
 
-/* A merge sort, because it keeps the order of equal rows, and rows that are already in order cost little.
- * `spare` has room for half of the rows. */
+/* Sorts rows by `digit`. Merge sort is used because it is stable, and fast on rows that are already in order. `spare`
+ * is scratch space for half of the rows. */
 static void sort_by_digit(struct index_row *rows, size_t count, struct index_row *spare)
 {
     if (count < 2) return;

@@ -4,7 +4,7 @@
  * are collected, sorted by key, and then added at the end of the index. Rows can be collected on several
  * threads, each with its own `index_rows`.
  *
- * Until the index is complete, a row takes about 50 bytes and its key. That memory is returned to the system.
+ * Until the index is complete, a row takes about 50 bytes plus its key. That memory is then returned to the system.
  */
 #ifndef MVCC_INDEX_LOAD_H
 #define MVCC_INDEX_LOAD_H
@@ -28,7 +28,7 @@ void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revis
                     int64_t created, int64_t version, int64_t lease);
 /* Moves all rows of `newer` to the end of `rows`. */
 void index_rows_join(struct index_rows *rows, struct index_rows *newer);
-/* Adds the rows to an empty index, and attaches keys to the leases of their newest rows. Removes all rows. */
+/* Adds the rows to an empty index, and attaches keys to the leases of their newest rows. Leaves `rows` empty. */
 void index_rows_load(struct index_rows *rows, struct mvcc_index *index, const struct mvcc_leases *leases);
 void index_rows_deinit(struct index_rows *rows);
 

@@ -13,7 +13,7 @@ struct kv_txn_job {
     int64_t pinned;   /* the lowest revision that a range reads */
     Etcdserverpb__RequestOp *const *operations;
     size_t count, ended;
-    uint64_t *span_keys;        /* for each operation: the keys in its span at `revision` */
+    uint64_t *span_keys;        /* per operation: how many keys its range has at `revision` */
     struct kv_range_job *range; /* the job of the current operation; NULL: not begun yet */
     uint64_t work, keys;        /* totals of the finished ranges */
     struct blob_list pieces;

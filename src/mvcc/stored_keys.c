@@ -40,7 +40,7 @@ static struct error *restore_row(struct restore *restore, struct bytes row, stru
         return error_new(ERROR_CORRUPT, "bucket key: a row of %zu bytes is not a revision", row.size);
 
     struct mvcc_key_value key_value;
-    /* Restoring a snapshot with a raised revision leaves an empty row. */
+    /* An empty row is valid: restoring a snapshot with a bumped revision writes one. */
     if (!mvcc_key_value_parse(value, &key_value) || key_value.key.size > MVCC_KEY_MAX ||
         (key_value.key.size == 0 && value.size > 0) || key_value.version < 0 ||
         key_value.version > MVCC_MAIN_MAX)

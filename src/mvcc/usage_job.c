@@ -132,8 +132,8 @@ static struct error *read_value_size(const struct usage_job *job, struct mvcc_re
     return NULL;
 }
 
-/* The first version that is still to be counted. What a running compaction has yet to remove is left out, so
- * that the sums do not depend on its progress. */
+/* Returns the position of the key's first version that is not counted yet. Versions that a running compaction will
+ * remove are skipped, so that the sums do not depend on its progress. */
 static uint32_t first_uncounted(const struct usage_job *job, const struct key_past *past, uint32_t end)
 {
     uint32_t first;

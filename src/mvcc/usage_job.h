@@ -4,8 +4,8 @@
  * value is copied. The functions work like those for a range in kv.h: writes may go on between steps, and
  * compactions wait.
  *
- * In key order, the rows lie all over the file. So a job for a large part of the store first reads the sizes of
- * all rows in their own order, into a table of 16 bytes a row. Only one job of a store has a table at a time.
+ * In key order, the rows lie all over the file. So a job for a large part of the store first reads the sizes of all
+ * rows in revision order, into a table with 16 bytes per row. Only one job of a store has a table at a time.
  */
 #ifndef MVCC_USAGE_JOB_H
 #define MVCC_USAGE_JOB_H
@@ -16,7 +16,7 @@
 
 struct usage_job;
 
-/* Returns NULL if *status is not API_OK: one of the request's revisions is compacted or lies ahead. */
+/* Starts a job. Returns NULL, with the error in *status, if a requested revision is compacted or in the future. */
 struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__UsageRequest *request,
                                   enum api_error *status);
 /* Visits up to `max_rows` versions. */
