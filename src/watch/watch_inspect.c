@@ -10,7 +10,7 @@ static uint64_t revisions_behind(const struct watcher *watcher)
 }
 
 /* Returns a future revision at which a watcher starts, or 0. Huge revisions are ignored: etcd's gRPC proxy watches
- * from one only to learn when the leader is lost. */
+ * from such a revision only to learn when the leader is lost. */
 static uint64_t revision_awaited(const struct watch_stream *stream)
 {
     enum { LOOKED_AT = 64 };
