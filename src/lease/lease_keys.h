@@ -24,7 +24,7 @@ static inline struct bytes lease_key_bytes(const struct lease_key *key)
     return bytes_of(key->bytes, key->size);
 }
 
-/* Inserts a key that the tree lacks. Add it to the lessor's table first, which computes its hash. */
+/* Inserts a key that is not in the tree yet. Add the key to the lessor's table first, which computes its hash. */
 void lease_keys_insert(struct lease_key **tree, struct lease_key *key);
 /* Removes a key that is in the tree, without freeing it. */
 void lease_keys_remove(struct lease_key **tree, struct lease_key *key);
