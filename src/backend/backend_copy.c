@@ -44,7 +44,7 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
         if (bolt_is_mapped(backend->view.tx, splice->row))
             add_part(copy, to, splice->row);
         else
-            bytes_copy(to, splice->row); /* the row is in a batch, which may be freed soon */
+            bytes_copy(to, splice->row); /* copy now: the row's batch may be freed soon */
         to += splice->row.size;
     }
     add_part(copy, to, bytes_of(own_frame + offset, frame.size - offset));

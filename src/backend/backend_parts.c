@@ -3,9 +3,8 @@
  *     branch pages   ── K1 ────── K2 ────── K3 ──
  *     rows           ▏ part 0 ▕▏ part 1 ▕▏ part 2 ...
  *
- * The keys between the parts come from branch pages, which have no checksum. If one of them is damaged, rows
- * could be left out or read twice. So each part also looks at the row behind it, which must be the one at
- * which the next part began.
+ * The keys between the parts come from branch pages, which have no checksum. If one of them is damaged, rows could be
+ * left out or read twice. So the first row after each part is checked to be the row at which the next part began.
  */
 #include "backend/backend_internal.h"
 
