@@ -67,7 +67,7 @@ struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_
     return NULL;
 }
 
-/* The part of the map that belongs to the extent and to the transaction's pages. */
+/* Returns the extent's bytes in the memory map, cut off at the transaction's last page. */
 static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
 {
     uint64_t from = extent.first * SECTION, to = from + extent.count * SECTION;

@@ -1,12 +1,12 @@
 /* residency: lets a thread that must not wait for the disk read a mapped file.
  *
- * An access to a page that is not in the page cache stops the thread until the disk has read it. A transaction
- * with a `struct bolt_residency` asks first, and returns ERROR_WOULD_BLOCK instead:
+ * An access to a page that is not in the page cache stops the thread until the disk has read it. A transaction with a
+ * `struct bolt_residency` first asks the kernel whether the page is cached, and returns ERROR_WOULD_BLOCK instead:
  *
  *     read ─▶ ERROR_WOULD_BLOCK ─▶ bolt_fetch(missed), on another thread ─▶ bolt_residency_add ─▶ read again
  *
- * The answers of the system are remembered, so most reads need no system call. They become wrong when pages
- * are evicted or the file is replaced. Then a read waits after all, but its result is still right.
+ * The kernel's answers are remembered, so most reads need no system call. They become wrong when pages are evicted or
+ * the file is replaced. Then a read waits after all, but its result is still right.
  */
 #ifndef BOLT_RESIDENCY_H
 #define BOLT_RESIDENCY_H
@@ -31,9 +31,9 @@ struct bolt_residency {
 /* Makes a read transaction fail instead of waiting for the disk; NULL restores waiting, which is the default. A
  * cursor that has returned ERROR_WOULD_BLOCK must seek again. */
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
-/* Counts the extent as cached, whatever the system says, so that a repeated read gets further. */
+/* Marks the extent as cached without asking the kernel, so that a retried read always makes progress. */
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);
-/* Forgets which pages are cached, and frees the memory for that. */
+/* Forgets which pages are cached, and frees the bitmap that recorded them. */
 void bolt_residency_clear(struct bolt_residency *residency);
 
 /* Reads the extents into the page cache, all in parallel, and waits for them. Parts beyond the transaction's last

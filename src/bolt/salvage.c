@@ -205,7 +205,8 @@ uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
 
 /* ---- scanning ---- */
 
-/* Of a page's header only the element count must be intact, because each element has the offset of its row. */
+/* The scan tolerates a damaged page header as long as the element count is intact, because each element holds the
+ * offset of its row. */
 void bolt_salvage_scan(const struct bolt_salvage *salvage, const struct bolt_salvage_visitor *visitor,
                        void (*root)(void *context, uint64_t page))
 {

@@ -33,14 +33,14 @@ void bolt_salvage_init(struct bolt_salvage *salvage, struct bytes file);
  * unknown. Nested buckets are left out. */
 struct bolt_salvage_visitor {
     void (*row)(void *context, struct bytes bucket, struct bytes key, struct bytes value);
-    /* Rows may be missing after the last one that was visited. */
+    /* Reports damage. Rows may be missing after the last row that was visited. */
     void (*fault)(void *context, struct bytes bucket, const char *reason);
     /* Returns whether to walk this bucket. A skipped bucket's rows do not count for the checksum. */
     bool (*bucket)(void *context, struct bytes bucket);
     void *context;
 };
 
-/* Visits the rows of a state, in order. Returns their checksum. */
+/* Visits the rows of the tree under page `root`, in order. Returns their checksum. */
 uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
                            const struct bolt_salvage_visitor *visitor);
 /* Calls visitor->row for the rows of every page that looks like a leaf, even a free page. Calls `root` for each leaf
@@ -48,7 +48,7 @@ uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
 void bolt_salvage_scan(const struct bolt_salvage *salvage, const struct bolt_salvage_visitor *visitor,
                        void (*root)(void *context, uint64_t page));
 
-/* What a row and the name of a bucket add to the checksum. */
+/* These return the contribution of one row, and of one bucket name, to the file's checksum. */
 uint32_t bolt_salvage_row_checksum(struct bytes key, struct bytes value);
 uint32_t bolt_salvage_bucket_checksum(struct bytes name);
 

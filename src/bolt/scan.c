@@ -172,8 +172,8 @@ static void add_unseen(struct scan *scan)
     pthread_mutex_unlock(&scan->db->mutex);
 }
 
-/* A stored freelist is only checked against the scan, because a list that names used pages would destroy the
- * file. Its own pages are in use until the first commit. */
+/* Reads the freelist stored in the file, if any, and marks the pages that hold it as in use until the first commit.
+ * The list is only compared with the scan, never used: if it named live pages, writes would destroy the file. */
 static struct error *scan_stored_freelist(struct scan *scan, const uint8_t **ids, uint64_t *count)
 {
     const struct meta *meta = &scan->db->meta;
@@ -202,8 +202,8 @@ static struct error *scan_file(struct scan *scan)
     return NULL;
 }
 
-/* Pages may all be valid and still have wrong content, such as a flipped bit in a value or an older
- * version of a page. */
+/* Compares the rows' checksum with the one in the meta page. This catches well-formed pages with wrong content, such
+ * as a flipped bit in a value or an older version of a page. */
 static struct error *check_rows(struct bolt *db, uint32_t found)
 {
     uint32_t stored;
