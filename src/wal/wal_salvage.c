@@ -118,7 +118,7 @@ static void pass_on(struct salvage *salvage, const struct frame *frame, size_t o
     salvage->visitor->record(salvage->visitor->context, &record);
 }
 
-/* Returns false if there is no frame at `offset`. Otherwise *next is the offset after it. */
+/* Salvages the frame at `offset`, and sets *next to the offset after it. Returns false if there is no frame. */
 static bool take_frame(struct salvage *salvage, size_t offset, size_t *next)
 {
     struct frame frame;

@@ -22,7 +22,7 @@ struct wal_salvaged {
 
 struct wal_salvage_visitor {
     void (*record)(void *context, const struct wal_salvaged *record);
-    /* Records may be missing at this position. */
+    /* Reports damage at `offset`, where records may be missing. */
     void (*fault)(void *context, uint64_t offset);
     void *context;
 };

@@ -1,5 +1,4 @@
-/* wal_spare: prepares the next segment of a log before it is needed, on a thread that nobody waits for (see
- * wal.h).
+/* wal_spare: prepares the next segment of a log before it is needed, on a background thread (see wal.h).
  *
  * The segment is filled with zeros instead of only being allocated. File systems track which allocated blocks
  * have been written. The first write to a block changes this information, so the following fdatasync must
@@ -22,8 +21,8 @@ struct wal_spare {
     uint64_t size;
     struct fs_file *file; /* the segment; NULL before wal_spare_make, or if that failed */
     struct error *error;  /* why wal_spare_make failed */
-    /* Optional; called while the segment is being filled, after every 256 KiB. It may wait, to leave the disk
-     * to others. */
+    /* An optional callback, called after every 256 KiB while the segment is filled. It may sleep, to leave disk
+     * bandwidth for other writes. */
     void (*rest)(void *context);
     void *context;
 };
