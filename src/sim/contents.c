@@ -8,7 +8,7 @@
 
 enum { KEYS_MAX = 256, MAP_SIZE = 1 << 20 };
 
-/* The newest row of each key, in the order of their names. The rows point into the file. */
+/* The newest row of each key, sorted by key. The rows point into the file. */
 struct contents {
     struct mvcc_key_value keys[KEYS_MAX];
     bool is_deleted[KEYS_MAX];

@@ -8,8 +8,8 @@
 
 struct fs;
 
-/* Opens the file without changing it. Sets *index to that of the last entry whose effects it contains, and
- * appends all its keys to `out`, as the answer to a range (sim/answer.h). */
+/* Reads a database file without changing it. Sets *index to the index of its last applied entry. Appends all its keys
+ * to `out`, formatted as the answer to a range (sim/answer.h). */
 struct error *sim_contents_read(struct fs *fs, const char *path, uint64_t *index, struct buf *out)
     __attribute__((warn_unused_result));
 

@@ -308,7 +308,7 @@ static bool hear(struct sim_maintainer *maintainer, size_t member, const struct 
     return true;
 }
 
-/* Returns false if the member cannot be reached. */
+/* Sends the leader's question to a member. Returns false if the member cannot be reached. */
 static bool ask(struct sim_maintainer *maintainer, size_t leader, size_t member,
                 const struct schedule_question *question)
 {

@@ -1,5 +1,5 @@
-/* sim_maintainer: lets the members of a simulated cluster defragment and make backups automatically. Decisions
- * and backups are those of production (cluster/maintainer.h, member/backup.h).
+/* sim_maintainer: lets the members of a simulated cluster defragment and make backups automatically. It uses the
+ * server's own code for decisions and backups (cluster/maintainer.h, member/backup.h).
  *
  * Call sim_maintainer_run as soon as the cluster has reached the time sim_maintainer_next.
  *
@@ -25,7 +25,7 @@ struct sim_maintainer_options {
     struct maintainer_policy policy;
     uint64_t keep;              /* --backup-keep */
     int64_t longest[SIM_TASKS]; /* nanoseconds that each task takes at most */
-    /* The leader has sent this question, which is still on its way. */
+    /* Called when the leader has sent a question, before any peer receives it. */
     void (*on_ask)(void *context, size_t leader, const struct schedule_question *question);
     void (*on_begin)(void *context, size_t member, enum sim_task task);
     /* A backup is about to copy the member's database, whose consistent index is `index`. Returns for how many
