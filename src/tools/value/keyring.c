@@ -38,7 +38,8 @@ static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, st
     return is_open;
 }
 
-/* One wrong key in 256 gives a valid padding, so the result must also begin like an object. */
+/* Decrypts aescbc. One wrong key in 256 still gives valid padding, so the result must also be printable or begin like
+ * a Kubernetes object. */
 static bool open_cbc(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain)
 {
     (void)key;
@@ -192,7 +193,8 @@ enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key
                                  struct buf *plain)
 {
     enum keyring_result result = KEYRING_NO_KEY;
-    /* A name may have colons, and several resources may have different keys with the same name. */
+    /* Try every key whose name is a prefix of "name:data". A name may contain colons, and several resources may have
+     * different keys with the same name. */
     struct bytes rest = bytes_of(sealed->name.data, sealed->name.size + 1 + sealed->data.size);
     for (; keyring->provider != NULL; keyring = keyring->next) {
         size_t size = keyring->name.size;

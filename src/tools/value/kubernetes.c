@@ -133,7 +133,7 @@ bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *
 {
     const json_t *kind = json_object_get(tree, "kind");
     if (json_is_string(tree)) return text_has_secret(tree_text(tree), unpacker);
-    /* A definition may quote Secrets as examples. */
+    /* Ignore CustomResourceDefinitions, which may quote Secrets as examples. */
     if (tree_is(kind, "CustomResourceDefinition")) return false;
     if (tree_is(kind, "SecretList")) return true; /* the items of a list have no kind of their own */
     /* A mere reference to a Secret has no data. In an unknown apiVersion, the data appear as field "2". */
@@ -160,7 +160,7 @@ static const uint8_t *skip_quotes_and_blanks(const uint8_t *at, const uint8_t *e
     return at;
 }
 
-/* Whether text that looks like JSON or YAML has this field, with this word as its value unless that is "". */
+/* Whether JSON or YAML text appears to contain `name: word`. If `word` is "", any value matches. */
 static bool has_field(struct bytes text, const char *name, const char *word)
 {
     const uint8_t *end = text.data + text.size;
@@ -210,7 +210,8 @@ static json_t *mask_of(const json_t *content, bool is_base64)
     return json_sprintf("(masked, %zu byte%s)", size, size == 1 ? "" : "s");
 }
 
-/* Whether an annotation may hold a copy of the Secret. Tools keep what they have applied there, some compressed. */
+/* Whether an annotation may hold a copy of the Secret. Tools such as kubectl store the last applied object in an
+ * annotation, sometimes compressed. */
 static bool is_copy(struct bytes name, const json_t *content)
 {
     return bytes_contains(name, "applied") || bytes_contains(name, "/original") ||

@@ -38,7 +38,7 @@ bool kubernetes_contains_secret(json_t *tree, const struct kubernetes_unpacker *
 bool kubernetes_is_key_of_secret(struct bytes key);
 /* Whether raw bytes look as if they contain a Secret. This is for values that do not decode into one object. */
 bool kubernetes_may_be_secret(struct bytes value);
-/* A copy of a Secret with "(masked, 12 bytes)" in place of all that may be secret. */
+/* Returns a copy of a Secret in which each sensitive field is replaced by a text like "(masked, 12 bytes)". */
 json_t *kubernetes_mask(json_t *secret);
 
 #endif

@@ -1,4 +1,4 @@
-/* Turns the protobuf of a built-in kind into what Go's encoding/json makes of the same object. */
+/* Decodes the protobuf of a built-in Kubernetes kind into the JSON that Go's encoding/json writes for that object. */
 #include "tools/value/kubernetes.h"
 
 #include "base/iso_time.h"
@@ -6,7 +6,7 @@
 #include "base/wire.h"
 #include "tools/value/kubernetes_schema.h"
 
-/* Each function returns NULL or false if its bytes are malformed or exceed the budget. */
+/* The readers below return NULL or false if their input is malformed or exceeds the budget. */
 static json_t *read_message(const struct schema_message *message, struct bytes bytes,
                             struct tree_budget *budget);
 
@@ -101,7 +101,7 @@ static json_t *content_of(const struct schema_field *field, const struct wire_fi
     }
 }
 
-/* The list or map of a field, which is added when its first element comes. */
+/* Returns the list or map that holds a repeated field, and adds it to `object` on first use. */
 static json_t *collection_of(json_t *object, const struct schema_field *field)
 {
     bool is_map = (field->flags & SCHEMA_MAP) != 0;
@@ -231,7 +231,7 @@ json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget)
     struct bytes type = field_of(envelope, 1).bytes, raw = field_of(envelope, 2).bytes;
     struct bytes api_version = field_of(type, 1).bytes, kind = field_of(type, 2).bytes;
     if (!is_well_formed(envelope) || kind.size == 0) return NULL;
-    /* The envelope may also hold JSON. No message begins with "{". */
+    /* The envelope may hold JSON instead of protobuf. No protobuf message begins with "{". */
     json_t *object = bytes_starts_with(raw, BYTES_LITERAL("{"))
                          ? tree_from_json(raw, budget)
                          : read_object(schema_of_kind(api_version, kind), raw, budget);

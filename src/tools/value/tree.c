@@ -107,7 +107,7 @@ static bool is_letter(uint8_t byte)
     return isalpha(byte) || byte >= 0x80;
 }
 
-/* Continues `number` with the digits from `at` on, and returns where they end. */
+/* Accumulates the decimal digits at offset `at` into *number. Returns the offset after them. */
 static size_t read_digits(struct bytes name, size_t at, double *number)
 {
     for (; at < name.size && isdigit(name.data[at]); at++) *number = *number * 10 + (name.data[at] - '0');

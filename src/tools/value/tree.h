@@ -28,7 +28,8 @@ struct tree_budget {
     bool is_exceeded;
 };
 
-/* Counts a node. Returns false at a limit, and from then on; otherwise call tree_leave after its children. */
+/* Counts a node and descends one level. Returns false once any limit has been exceeded. If it returns true, call
+ * tree_leave after the node's children. */
 bool tree_enter(struct tree_budget *budget);
 static inline void tree_leave(struct tree_budget *budget)
 {
@@ -52,8 +53,8 @@ struct tree_member {
     struct bytes name;
     json_t *value;
 };
-/* The members in the order of kubectl's YAML, in which numbers within names count by their value. The caller
- * frees the array, which has json_object_size(object) of them. */
+/* Returns the object's members in the order of kubectl's YAML, in which digits within names compare as numbers. The
+ * array has json_object_size(object) elements, and the caller frees it. */
 struct tree_member *tree_sorted_members(json_t *object);
 
 /* Appends a number, true, false or null. */
@@ -79,7 +80,7 @@ void tree_write_yaml(struct buf *out, json_t *tree);
 json_t *tree_from_cbor(struct bytes bytes, struct tree_budget *budget);
 
 /* Reads protobuf without a schema. Fields are named by their numbers. As almost any short byte string is valid
- * protobuf, it also returns NULL for what no usual encoder writes. */
+ * protobuf, it also returns NULL for input that an ordinary encoder would not write. */
 json_t *tree_from_protobuf(struct bytes bytes, struct tree_budget *budget);
 /* Adds a protobuf field to an object, named by its number. A repeated number makes a list. */
 struct wire_field;

@@ -17,7 +17,8 @@ static bool is_message(struct bytes bytes)
     return !reader.failed && bytes.size > 0;
 }
 
-/* A message with one long string in field 1 is printable, too: its tag is a newline. */
+/* Guesses whether the bytes are text. Being printable is not enough: a message with one long string in field 1 is
+ * printable, too, because its tag byte is a newline. */
 static bool is_text(struct bytes bytes)
 {
     return tree_is_printable(bytes) && (bytes.size == 0 || bytes.data[0] != '\n' || !is_message(bytes));

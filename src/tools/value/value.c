@@ -26,7 +26,7 @@ static void replace_content(struct value *value, struct buf *content)
     buf_append_string(&value->layers, ", ");
 }
 
-/* Returns false if the value stays encrypted. */
+/* Decrypts the value, and notes the provider and key in its label. Returns false if the value stays encrypted. */
 static bool decrypt(struct value *value, struct bytes key, const struct sealed *sealed,
                     const struct keyring *keyring)
 {
@@ -164,7 +164,7 @@ static void read_content(struct value *value)
 
 /* ---- Secrets within a value ---- */
 
-/* Limits of the search in base64, in which a ConfigMap's binaryData and Helm's releases may hide a Secret. */
+/* Limits of the search for Secrets in base64 text, such as a ConfigMap's binaryData or a Helm release. */
 enum { BASE64_LEAST = 40, NESTING_MAX = 6 };
 
 struct search {

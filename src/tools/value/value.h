@@ -3,10 +3,9 @@
  *     stored bytes ─▶ decrypt (keyring.h), gunzip ─▶ Kubernetes object, CBOR or protobuf ─▶ tree ─▶ YAML
  *                                                 └▶ JSON, indented; YAML and other text, as it is; hex
  *
- * Any bytes are safe. What is malformed, or exceeds the limits of tree.h, is shown as text or in hex. Secrets
- * are masked in all that these functions write, unless the options ask for them; one that cannot be decoded,
- * and a value with Secrets within it, is masked as a whole. The text may contain control characters, which a
- * terminal must not get as they are.
+ * Any input is safe. A value that is malformed, or exceeds the limits of tree.h, is shown as text or in hex. Secrets
+ * are masked in all output unless shows_secrets is set. An undecodable Secret, or a value that contains Secrets, is
+ * masked as a whole. The text may contain control characters, so escape it before writing it to a terminal.
  *
  * There is no global state. A decoded value borrows the stored bytes.
  */
@@ -93,8 +92,9 @@ void value_compare(const struct value *before, const struct value *after, value_
                    void *context);
 /* Appends "spec.replicas 3 → 5", "+ metadata.labels.tier web" or "- spec.paused true". */
 void value_write_change(const struct value_change *change, const char *arrow, struct buf *out);
-/* Appends one line about a write; `before` may be NULL. It has the first few changes, or else the label. Changes
- * that every write of an object makes, such as metadata.generation, are left out if there are others. */
+/* Appends one line about a write; `before` may be NULL. The line lists the first few changed fields, or else the
+ * value's label. Changes that every write of an object makes, such as metadata.generation, are left out if there are
+ * others. */
 void value_write_summary(const struct value *before, const struct value *after, const char *arrow,
                          struct buf *out);
 

@@ -105,7 +105,8 @@ static struct side element_of(json_t *list, size_t index)
     return (struct side){json_array_get(list, index), json_array_get(list, index)};
 }
 
-/* Indexes a list's elements by their field `key`, in order. Returns NULL unless each has a unique name there. */
+/* Returns an object that maps each element's field `key` to the element, in list order. Returns NULL unless that
+ * field is a unique name in every element. */
 static json_t *by_key(json_t *list, const char *key)
 {
     json_t *elements = json_object();
@@ -161,7 +162,7 @@ static void compare_lists(struct comparison *comparison, json_t *before, json_t 
         json_decref(old);
         json_decref(new);
     }
-    /* The elements have no names, or only their order has changed. */
+    /* Fall back on comparing by position if the elements have no names, or only their order has changed. */
     if (comparison->count == count) compare_in_order(comparison, before, after);
 }
 

@@ -35,8 +35,8 @@ static void end_line(struct buf *out)
     if (out->size > 0 && out->data[out->size - 1] != '\n') buf_append_byte(out, '\n');
 }
 
-/* Copies the tokens of valid JSON, so that no digit is lost. If indenting would make it many times larger, it
- * is written as it is. */
+/* Indents valid JSON. Tokens are copied verbatim, so that numbers lose no digits. If indenting would make it many
+ * times larger, it is written as it is. */
 static void write_indented(struct bytes text, struct buf *out)
 {
     size_t start = out->size, limit = start + 8 * text.size + VALUE_HEX_MAX;
