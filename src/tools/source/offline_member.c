@@ -187,8 +187,8 @@ static bool is_only_voter(struct backend *backend, uint64_t id)
     return is_only;
 }
 
-/* Returns the last index that is known to be committed. The stored commit index lags, but everything that a single
- * voter has logged is committed, up to a membership change. */
+/* Returns the last index that is known to be committed. The stored commit index lags, but if the member is the only
+ * voter, all its entries up to the next membership change are committed. */
 static uint64_t committed_index(const struct data_files *found, struct backend *backend)
 {
     uint64_t applied = backend_consistent_index(backend), committed = found->log.hard_state.commit;
@@ -218,7 +218,7 @@ static void mention_uncommitted(const struct data_files *found, uint64_t committ
                left_out == 1 ? "it was" : "they were");
 }
 
-/* A log that begins after the database's last entry, and has the committed entries that follow it. */
+/* Builds an in-memory log of the committed entries that the database has not applied yet. */
 static struct raft_memory_storage *log_after_database(const struct data_files *found,
                                                       struct offline_member *stored)
 {

@@ -23,7 +23,7 @@ bool offline_member_is_directory(const char *path);
  * directory is open here. */
 struct error *offline_member_open(const char *path, struct offline_member *stored)
     __attribute__((warn_unused_result));
-/* Runs the node once, and fetches what it needs from the disk. ready->more: call it again. */
+/* Runs the node once, and fetches what it needs from the disk. Call it again if ready->more is set. */
 struct error *offline_member_run(struct offline_member *stored, struct node_ready *ready)
     __attribute__((warn_unused_result));
 /* Frees the node and closes the database. No request may be in progress. */

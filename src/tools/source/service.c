@@ -256,7 +256,7 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
         struct offline_member *stored = &service->cache.states[i].stored;
         bool had_failed = service->failure != NULL;
         if (stored->node == NULL) continue;
-        /* After a failure, run once more, so that the earlier nodes fail their pending requests, too. */
+        /* After a new failure, run again, so that the nodes earlier in this loop fail their requests, too. */
         if (run_node(service, stored) || had_failed != (service->failure != NULL))
             loop_defer_to_next_turn(loop, deferred);
     }

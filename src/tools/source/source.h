@@ -5,8 +5,8 @@
  * So whatever reads through a client works on files, too: ranges at any revision that is left, history by watches,
  * leases, members, users and roles. Calls that would change something are refused. No port or socket file is opened.
  *
- * All who open the same path share one source, because opening it reads the whole database. Any thread may call these
- * functions.
+ * Callers that open the same path share one source, because opening it reads the whole database. Any thread may call
+ * these functions.
  */
 #ifndef TOOLS_SOURCE_SOURCE_H
 #define TOOLS_SOURCE_SOURCE_H
@@ -22,10 +22,11 @@ struct source;
 bool source_is_at(const char *path);
 
 struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
-/* Releases a source. Its last user's call closes the connections and the files. Accepts NULL. */
+/* Releases a reference to a source. The last release closes the connections and the files. Accepts NULL. */
 void source_close(struct source *source);
 
-/* The first and the last revision that can be read. *oldest is 0 for an archive, which has earlier ones on request. */
+/* Returns the first and the last readable revision. For an archive *oldest is 0, because older states are restored on
+ * demand. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
 /* Returns a one-line warning about the data, such as an unreadable log. Returns NULL if there is none, and on all
  * later calls. */
