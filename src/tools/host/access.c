@@ -11,7 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The probe's timeout allows for a tunnel to another continent. It runs out only if a listener stays silent. */
+/* The timeout of a connection probe, long enough for a tunnel to another continent. It expires only if a listener
+ * stays silent. */
 enum { PROBE_MILLISECONDS = 1000 };
 
 /* Returns a connected socket that does not block, or -1. */
@@ -109,7 +110,7 @@ static void add_container_names(const struct host *host, const struct host_membe
     }
 }
 
-/* The names under which a port may be reached, and which its certificate may have. */
+/* Returns the host names and addresses to try for a listen URL. The member's certificate may list any of them. */
 static struct words names_of(const struct host *host, const struct host_member *member, struct arena *arena,
                              const struct host_url *port)
 {
@@ -128,7 +129,7 @@ static struct words names_of(const struct host *host, const struct host_member *
     }
     if (!is_wildcard || member->has_own_network) return names;
     host_add_own_names(arena, &names);
-    /* The certificate of --auto-tls names only the wildcard, which leads to this host, too. */
+    /* Try even a wildcard address: it reaches this host, and the certificate of --auto-tls lists nothing else. */
     if (port->name[0] != 0) words_add(&names, arena, bytes_from_string(port->name));
     return names;
 }
@@ -191,7 +192,8 @@ static bool listens_at(const struct host_member *member, struct arena *arena, co
     return false;
 }
 
-/* Whether two members share an entry of --initial-cluster. One that was added later has a longer list. */
+/* Whether two members share an entry of --initial-cluster. The lists need not be equal, because a member that was
+ * added later has a longer one. */
 static bool are_peers(const struct host_member *a, const struct host_member *b, struct arena *arena)
 {
     struct words ours = urls_of(a, HOST_INITIAL_CLUSTER, arena),
@@ -202,7 +204,8 @@ static bool are_peers(const struct host_member *a, const struct host_member *b, 
     return false;
 }
 
-/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID ...", and puts "->" before one that is waited for. */
+/* Whether the process holds any flock. /proc/locks lists a lock as "1: FLOCK ADVISORY WRITE PID ...". The line of a
+ * waiting process has an extra "->", and so does not match. */
 static bool holds_lock(const struct host *host, struct arena *arena, int pid)
 {
     enum { KIND = 1, PID = 4 };

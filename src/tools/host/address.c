@@ -170,7 +170,7 @@ const struct host_member *host_member_at(const struct host *host, const char *en
         bool has_client = endpoint[0] != 0 && has_name &&
                           (listens_at(member, HOST_LISTEN_URLS, arena, &client) ||
                            listens_at(member, HOST_ADVERTISE_URLS, arena, &client));
-        /* A member on another host may call itself localhost, too. */
+        /* Ignore a loopback peer URL: a member on another host may call itself localhost, too. */
         bool has_peer = peer_url[0] != 0 && !host_is_loopback(peer.name) &&
                         listens_at(member, HOST_PEER_URLS, arena, &peer);
         if (has_client || has_peer) found = member;

@@ -13,8 +13,8 @@
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
-/* Opens a certificate or key. An installer's client keys are often readable only by root, so privileges are dropped
- * only for untrusted members. The keys are never shown, only used to connect to their member. */
+/* Opens a certificate or key. Privileges are dropped only for untrusted members, because an installer's client keys
+ * are often readable only by root. The keys are never shown, only used to connect to their member. */
 static int open_credential(const struct host_member *member, const char *path)
 {
     return member->is_untrusted ? host_member_open(member, path) : host_open(path);

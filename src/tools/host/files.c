@@ -58,8 +58,8 @@ struct words host_glob(const struct host *host, struct arena *arena, const char 
     return paths;
 }
 
-/* The type is checked through O_PATH, which does not open a device. Reopening the descriptor then reaches the same
- * file even if the path has changed. */
+/* The file's type is checked through O_PATH, which does not open a device. Reopening the descriptor then reaches the
+ * same file even if the path has changed. */
 int host_open(const char *path)
 {
     struct stat status;
@@ -76,7 +76,7 @@ int host_open(const char *path)
     return file;
 }
 
-/* Appends about `most` bytes at most, and closes the file. Returns 0 or an errno. */
+/* Appends the rest of the file to `out`, stopping after about `most` bytes, and closes it. Returns 0 or an errno. */
 static int read_rest(int file, size_t most, struct buf *out)
 {
     ssize_t size = 1;
@@ -149,7 +149,7 @@ const char *host_config_error(struct arena *arena, const char *path, int file)
     struct bytes text = host_read_opened(arena, file);
     if (text.data != NULL) {
         struct error *error = document_read(arena, text, &root);
-        /* Skip the start of the error, or the line number would be cut off in a finding. */
+        /* Quote the error from its line number on, which would otherwise be lost when a finding is truncated. */
         const char *place = error == NULL ? NULL : strstr(error->text, "line ");
         if (error != NULL)
             fault = arena_printf(arena, "is not valid: %s", place != NULL ? place : error->text);

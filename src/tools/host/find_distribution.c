@@ -63,7 +63,7 @@ static const struct distribution {
      .command = "ETCDCTL_CERT=${DIR}/admin.crt ETCDCTL_KEY=${DIR}/admin.key etcd --name=${HOST} "
                 "--data-dir=/var/lib/etcd --listen-client-urls=https://0.0.0.0:2379" CERTIFICATES("${DIR}"),
      .log = "/var/log/etcd.log"},
-    /* MicroK8s has the flags even while it keeps its data in dqlite. */
+    /* MicroK8s. The marker is etcd's data directory, because the flags file exists even if dqlite is used. */
     {.unit = "snap.microk8s.daemon-etcd",
      .folder = "/var/snap/microk8s",
      .marker = "${SNAP_COMMON}/var/run/etcd/member",
@@ -177,7 +177,7 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     return launch_take_command(launch, arena, &command);
 }
 
-/* Marks the members that were found in the distribution's folder as its own. */
+/* Assigns to this distribution the members that were found through a file in its data directory. */
 static void claim_members(const struct setup *setup, const char *unit)
 {
     const struct distribution *row = setup->distribution;
@@ -201,7 +201,7 @@ static void find_in(struct host *host, struct arena *arena, const struct distrib
     struct launch launch = {.directory = "/"};
     if (row->unit != NULL) host_find_service(host, arena, row->unit, row->role, &setup.service, &member);
     bool is_installed = member.unit[0] != 0 || exists(&setup, row->sign) || exists(&setup, row->folder);
-    /* k3s erases its arguments, so the process only adds to those of the unit. */
+    /* Append the process's arguments to the unit's instead of replacing them, because k3s erases its own. */
     if (is_installed && row->program != NULL)
         host_find_program(host, arena, row->program, row->role, &setup.service.arguments,
                           row->embedded != NULL ? &member : NULL);

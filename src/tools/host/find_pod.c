@@ -48,7 +48,7 @@ static const char *volume_path(const struct document_value *spec, const char *na
     return "";
 }
 
-/* Returns the whole command. `launch` gets the variables and the mounts. */
+/* Returns the container's command with its arguments. Stores its variables and mounts in `launch`. */
 static struct words read_container(struct arena *arena, const struct document_value *spec,
                                    const struct document_value *container, struct launch *launch)
 {
@@ -115,7 +115,7 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
         member.is_pod = true;
         member.has_own_network = strcmp(host_yaml_text(spec, "hostNetwork"), "true") != 0;
 
-        /* The kubelet adds the node's name and the pod's id. */
+        /* The first asterisk matches the node's name and the pod's id, which the kubelet appends. */
         member.log_pattern =
             arena_printf(member.arena, "/var/log/pods/%s_%s-*/%s/*.log", space[0] == 0 ? "default" : space,
                          host_yaml_text(about, "name"), host_yaml_text(containers->items[i], "name"));

@@ -24,7 +24,7 @@ static const char *file_of(const struct process *process, const char *name)
     return arena_printf(process->arena, "%s/proc/%d/%s", process->host->root, process->pid, name);
 }
 
-/* Like file_of, but for a process in the host's own namespaces. */
+/* Returns the path of a /proc/PID file of a process that is in the host's own namespaces. */
 static const char *hosts_file(const struct process *process, const char *name)
 {
     const char *root = process->host->root;
@@ -122,7 +122,7 @@ static bool has_own_network(const struct process *process)
     const char *its = link_target(process->arena, file_of(process, "ns/net"));
     const char *ours = link_target(process->arena, "/proc/self/ns/net");
     if (its != NULL && ours != NULL) return strcmp(its, ours) != 0;
-    /* ns/net needs privileges. But net/dev, which does not, has a different inode in each namespace. */
+    /* Reading ns/net needs privileges. Fall back on net/dev, whose inode differs between namespaces. */
     struct stat a, b;
     return stat(file_of(process, "net/dev"), &a) == 0 && stat("/proc/self/net/dev", &b) == 0 &&
            a.st_ino != b.st_ino;
@@ -162,7 +162,7 @@ static struct host_user read_user(const struct process *process, struct bytes st
     return user;
 }
 
-/* The name of the control group shows the container or the unit. Returns the unit, or NULL. */
+/* Derives the process's container or systemd unit from its cgroup path. Returns the unit, or NULL. */
 static const char *read_group(const struct process *process, struct host_member *member)
 {
     struct words lines =
@@ -172,7 +172,7 @@ static const char *read_group(const struct process *process, struct host_member 
         /* Ignore user.slice, where users can give their control groups any name. */
         if (path == NULL || strstr(path, "/user.slice/") != NULL) continue;
 
-        for (const char *at = path; *at != 0; at++) { /* crun has a group below the container's */
+        for (const char *at = path; *at != 0; at++) { /* with crun, the id is not the last component */
             if (strspn(at, "0123456789abcdef") != CONTAINER_ID_SIZE) continue;
             member->is_pod = strstr(line, "kubepods") != NULL;
             member->log_pattern = arena_printf(member->arena,
@@ -289,7 +289,8 @@ bool host_runs(const struct host *host, struct arena *arena, const char *name)
     return find_named(host, arena, name).count > 0;
 }
 
-/* A program with another name, such as etcd-new, is a member if it has a flag that only members have. */
+/* Whether the command starts a member. A program with an unusual name, such as etcd-new, counts if it is given
+ * --listen-client-urls. */
 static bool starts_member(const struct words *command)
 {
     if (command->count < 2 || word_string(command, 1)[0] != '-')
@@ -320,7 +321,7 @@ void host_find_program(struct host *host, struct arena *arena, const char *name,
         struct bytes status = host_read(arena, file_of(&process, "status"));
         if (status.data == NULL || read_user(&process, status).id != 0) continue;
         struct words command = read_items(arena, file_of(&process, "cmdline"));
-        /* A program that sets its title has it all in the first word. */
+        /* A program that sets its process title has its whole command line in argv[0], so split that. */
         if (command.count > 0 && strchr(word_string(&command, 0), ' ') != NULL)
             command = host_split(arena, command.items[0], ' ');
         if (command.count < 2 || strcmp(word_string(&command, 1), role) != 0) continue;

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* An earlier folder overrides a later one. */
+/* The folders that hold unit files. An earlier folder overrides a later one. */
 static const char *const folders[] = {"/etc/systemd/system", "/run/systemd/system",
                                       "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
                                       "/lib/systemd/system"};
@@ -99,7 +99,8 @@ static void read_unit_file(struct unit *unit, const char *path)
         buf_append_bytes(&line, part);
         if (part.data[part.size - 1] == '\\') {
             line.data[line.size - 1] = ' ';
-            /* An empty line ends a continuation, but host_split drops those. So stop at the next section. */
+            /* End a continued line at the next section. systemd ends it at an empty line, but host_split has dropped
+             * the empty lines. */
             bool is_last = i + 1 == lines.count || lines.items[i + 1].data[0] == '[';
             if (!is_last) continue;
         }
@@ -271,7 +272,7 @@ static void take_units(struct host *host, struct arena *arena, const char *patte
     for (size_t i = 0; i < paths.count; i++) {
         char target[PATH_MAX] = "";
         const char *name = path_base_name(word_string(&paths, i));
-        /* A link with another name is an alias. */
+        /* A symbolic link may be an alias, so use the name of its target. */
         if (readlink(word_string(&paths, i), target, sizeof(target) - 1) > 0 && strchr(name, '@') == NULL)
             name = path_base_name(target);
         if (host_variable(seen, name) != NULL) continue;
@@ -285,7 +286,8 @@ static void take_units(struct host *host, struct arena *arena, const char *patte
     }
 }
 
-/* The administrator's own units may have any name. */
+/* Reads the units with "etcd" in their name, and all units in /etc/systemd/system, because the administrator's own
+ * units may have any name. */
 void host_find_units(struct host *host, struct arena *arena)
 {
     struct words seen = {0};

@@ -113,7 +113,8 @@ struct peer_users host_trusted_users(const struct host *host)
 
 enum rank { RANK_RUNS, RANK_UNTRUSTED, RANK_STOPPED, RANK_UNUSED };
 
-/* A stopped member without data is probably an unused package. A pod's manifest always counts as in use. */
+/* Returns the member's sort rank. A stopped member without data is probably from an unused package. A pod's manifest
+ * always counts as in use. */
 static int rank_of(const struct host_member *member)
 {
     if (member->pid != 0) return member->is_untrusted ? RANK_UNTRUSTED : RANK_RUNS;

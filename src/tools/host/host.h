@@ -61,7 +61,7 @@ enum host_setting {
     HOST_SETTINGS,
 };
 
-/* What has set a member up (installer.h). */
+/* The tool that installed a member (installer.h). */
 enum host_installer {
     HOST_BY_HAND,
     HOST_BY_SYSTEMD,
@@ -119,9 +119,9 @@ struct host {
 /* `root` may be NULL. Reads nothing yet. */
 void host_init(struct host *host, const char *root);
 void host_deinit(struct host *host);
-/* Finds the members, which takes milliseconds. A process of the last scan that has ended stays as a member that does
- * not run. An etcd.yaml in HOST_PARKED_MANIFESTS counts if no other member is in use. Earlier pointers into the host
- * become invalid. */
+/* Finds the members, which takes milliseconds. A member whose process has exited since the last scan stays in the
+ * list, as stopped. An etcd.yaml in HOST_PARKED_MANIFESTS counts if no other member is in use. Earlier pointers into
+ * the host become invalid. */
 void host_scan(struct host *host);
 /* Adds stopped members that a scan may miss: one whose etcd.yaml is in HOST_PARKED_MANIFESTS, and one described by
  * this process's own ETCD_ variables, as in a container that runs a tool instead of the server. */
@@ -133,8 +133,9 @@ const char *host_setting_name(enum host_setting setting);
 const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *name,
                                          const char *peer_url);
 
-/* Passes on the first MiB of each file in a folder that the member names, opened with the rights of its user, while `take`
- * returns true. Returns why some are left out, in the arena, or NULL. A missing folder counts as empty. */
+/* Calls `take` with the first MiB of each file in `folder`, until it returns false. Files are opened with the
+ * privileges of the member's user. Returns NULL, or a message in `arena` on why files were skipped. A missing folder
+ * counts as empty. */
 typedef bool host_file_fn(void *context, const char *path, struct bytes content);
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
                                     host_file_fn *take, void *context);
@@ -148,9 +149,9 @@ struct host_access {
     const struct host_member *member; /* the chosen member, or NULL; valid until the next scan */
 };
 
-/* Chooses the local member to connect to when the user names no endpoint. Returns false if there is none or, unless
- * `insists` is set, if the default endpoint answers without TLS. It may connect to that endpoint to find out, but
- * nowhere else. */
+/* Chooses the local member to connect to when the user names no endpoint. Returns false if there is no member. Unless
+ * `insists` is set, it also returns false if the default endpoint answers without TLS. It may connect to that
+ * endpoint to find out, but nowhere else. */
 bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
                  struct host_access *access);
 /* With --listen-client-http-urls, a member's client port serves no metrics. This sets metrics_endpoint for each such

@@ -28,8 +28,8 @@ struct words host_glob(const struct host *host, struct arena *arena, const char 
 /* Opens a regular file for reading, or returns -1 with errno set. Opening a pipe could block, and opening a device
  * could have side effects, so both are refused. */
 int host_open(const char *path);
-/* The content of a regular file, up to a MiB, without a byte order mark. data is NULL with errno set if it
- * cannot be read; otherwise a zero follows it. */
+/* Reads up to 1 MiB of a regular file, and strips a byte order mark. The result is NUL-terminated. On failure, its
+ * `data` is NULL and errno is set. */
 struct bytes host_read(struct arena *arena, const char *path);
 /* Like host_read, for a result of host_open or host_member_open. Closes the file. */
 struct bytes host_read_opened(struct arena *arena, int file);
@@ -39,14 +39,17 @@ int host_read_tail(int file, size_t most, struct buf *out);
 const struct document_value *host_read_yaml(struct arena *arena, int file);
 /* Returns why etcd would reject this file as its --config-file, or "" if it looks valid. */
 const char *host_config_error(struct arena *arena, const char *path, int file);
-/* Look up a key in a YAML mapping, which may be NULL. A missing key gives NULL and "" respectively. */
+/* These look up a key in a YAML mapping, which may be NULL. For a missing key, host_yaml_entry returns NULL and
+ * host_yaml_text returns "". */
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
 const char *host_yaml_text(const struct document_value *block, const char *key);
 /* Call this after a failed read. If errno is EACCES, it records the path in host->denied. */
 void host_note_denied(struct host *host, const char *path);
-/* Appends what journalctl prints with these arguments (NULL terminated). Returns false if it has given up. */
+/* Runs journalctl with the NULL-terminated `arguments`, and appends its output. Returns false if the output is
+ * incomplete, as after a timeout. */
 bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout, struct buf *out);
-/* Streams journalctl's output to `take` until that returns false. While there is none, `take` gets empty parts. */
+/* Passes journalctl's output to the callback `take` until it returns false. While journalctl is silent, `take` is
+ * called periodically with empty text. */
 bool host_journal_stream(const struct host *host, const char *const *arguments, int64_t timeout,
                          bool (*take)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
@@ -69,7 +72,8 @@ int host_member_open(const struct host_member *member, const char *path);
 /* Keeps a descriptor open for the life of the process. Returns its path in /proc/self/fd, or "". */
 const char *host_pin(struct arena *arena, int file);
 
-/* Between these two calls, a thread that runs as root has only the user's privileges. Calls may be nested. */
+/* host_drop_privileges gives a thread that runs as root only the privileges of `user`, until it calls
+ * host_restore_privileges with this saved state. The calls may be nested. */
 struct host_saved_user {
     bool is_switched, was_dumpable;
     struct host_user own;
@@ -102,17 +106,17 @@ struct launch {
     /* If the member runs in a container, `mounts` has pairs: a path inside, and the path on the host or "". */
     bool is_contained;
     struct words mounts;
-    const char *process_root; /* "/proc/812/root" below the root; or NULL */
+    const char *process_root; /* such as "/proc/812/root", prefixed with host->root; or NULL */
 };
 
 /* Whether the program's name is that of an etcd server. */
 bool host_is_server(const char *program);
-/* Finds the server in a command, also behind a shell, a program such as nice, or docker run. Returns false if
- * it starts none. */
+/* Finds the etcd server in a command line, even if a shell, a wrapper such as nice, or docker run starts it. Returns
+ * false if the command starts no server. */
 bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command);
-/* A member with a new arena and nothing else. */
+/* Returns an empty member with its own arena. `origin` says where the member was found. */
 struct host_member launch_new_member(const char *origin);
-/* Fills the settings as etcd would read them. Returns false if this is no member. */
+/* Fills in the member's settings as etcd would read them. Returns false if `launch` does not start a member. */
 bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member);
 /* How the API server of Kubernetes connects to etcd. All zeros if this host has no API server. Otherwise no text is
  * NULL. */
@@ -146,8 +150,8 @@ bool host_runs(const struct host *host, struct arena *arena, const char *name);
  * `launch` gets the unit's command and variables, and `member` the unit's name and the log's location. */
 void host_find_service(struct host *host, struct arena *arena, const char *start, const char *role,
                        struct launch *launch, struct host_member *member);
-/* Finds the process of root that has `name` in its name and `role` as its first argument, and adds its arguments. `member`
- * gets its state, unless it is NULL. */
+/* Finds a process owned by root that has `name` in its name and `role` as its first argument. Appends its other
+ * arguments to `arguments`. Stores the process's state in `member`, which may be NULL. */
 void host_find_program(struct host *host, struct arena *arena, const char *name, const char *role,
                        struct words *arguments, struct host_member *member);
 const char *host_own_name(const struct host *host, struct arena *arena);
@@ -187,7 +191,7 @@ bool host_is_attached(const char *address);
 
 #define HOST_HIDDEN_PROCESS "a process that this user cannot see"
 
-/* Describes the process, other than `but`, that has locked the file. Returns NULL if none is visible. */
+/* Describes the process that has locked the file, ignoring the pid `but`. Returns NULL if none is visible. */
 const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but);
 /* Whether anything listens at the URL in the network namespace of process `pid`. */
 bool host_is_listened_at(const struct host *host, struct arena *arena, int pid, const struct host_url *url);

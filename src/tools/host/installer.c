@@ -31,8 +31,8 @@
     [INSTALLER_RENEW] = ("systemctl stop %u && " program " certificate rotate%d && " START_UNIT), \
     [INSTALLER_ROTATE_CA] = (program " certificate rotate-ca")
 
-/* %u is the unit, %s the manifest, %m its name, %o the files to edit, and %l the files of a pod's log. %c and %d
- * are options that name the installer's folder, unless that is the usual one. */
+/* The templates of the steps. %u is the unit, %s the manifest, %m its name, %o the files to edit, and %l the files of
+ * a pod's log. %c and %d are options that name the installer's folder, unless that is the usual one. */
 static const char *const steps[HOST_INSTALLERS][INSTALLER_STEPS] = {
     [HOST_BY_SYSTEMD] = {"systemd", UNIT_STEPS,
         [INSTALLER_STOP] = "systemctl stop %u",
@@ -83,7 +83,7 @@ bool installer_is_parked(const struct host *host, const struct host_member *memb
     return strcmp(host_plain_path(host, member->origin), HOST_PARKED_MANIFESTS "/etcd.yaml") == 0;
 }
 
-/* The data directory itself stays, since it may be a mount point. */
+/* Moves member/ and the WAL directory, but not the data directory itself, which may be a mount point. */
 const char *installer_set_aside(const struct host *host, const struct host_member *member,
                                 struct arena *arena)
 {

@@ -30,7 +30,7 @@ const char *installer_set_aside(const struct host *host, const struct host_membe
 /* Returns the step's text in the arena, with names quoted for a shell, or "" if the installer has no such step. */
 const char *installer_step(const struct host *host, const struct host_member *member,
                            enum installer_step step, struct arena *arena);
-/* A path of the member as the host itself calls it, quoted for a shell. */
+/* Returns the path without the prefix host->root, quoted for a shell. */
 const char *installer_path(const struct host *host, const char *path, struct arena *arena);
 
 #endif

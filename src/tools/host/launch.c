@@ -1,4 +1,4 @@
-/* Turns the way in which a member is started into its settings. */
+/* Derives a member's settings from its command line, environment and configuration file. */
 #include "tools/host/host_internal.h"
 
 #include "base/cstring.h"
@@ -240,7 +240,7 @@ static const char *translate(const struct launch *launch, const struct host *hos
 
 /* ---- Settings ---- */
 
-/* The value of a flag, else of its variable; NULL: neither is given. */
+/* Returns the value of the setting's flag, or else of its ETCD_ variable. Returns NULL if neither is set. */
 static const char *given_value(const struct launch *launch, struct arena *arena,
                                const struct setting *setting)
 {

@@ -70,8 +70,9 @@ const char *host_find_listener(const struct host *host, struct arena *arena, con
     return HOST_HIDDEN_PROCESS;
 }
 
-/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE ...", and puts "->" before one that
- * is waited for. Some file systems give another device there than stat does. */
+/* /proc/locks lists a lock as "1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE ...", with an extra "->" for a waiting
+ * process. On some file systems that device number differs from stat's. So only the inode is compared, and a match is
+ * confirmed through the process's open files. */
 const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but)
 {
     enum { KIND = 1, PID = 4, FILE_ID = 5 };

@@ -153,8 +153,8 @@ void member_log_fold(struct member_log *log)
 /* ---- Sources ---- */
 
 /* Adds the lines of one source and frees `text`. If the log has lines already, only later ones are added: what the
- * process printed as it died, a start that failed before it could log, and systemd's messages. Trailing lines
- * without a time get `written`. Returns whether any line was added. */
+ * process printed as it died, a start that failed before it could log, and systemd's messages. Trailing lines without
+ * a timestamp get the time `written`. Returns whether any line was added. */
 static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
 {
     size_t first = log->count, kept = first;
@@ -170,7 +170,7 @@ static bool add_source(struct member_log *log, const char *name, struct buf *tex
 
     for (size_t i = first; i < log->count; i++) {
         const struct member_log_line *line = &log->lines[i];
-        /* A printed line has its file's modification time, which is coarse. */
+        /* Allow some slack for a line without a timestamp: it has its file's coarse modification time. */
         int64_t slack = line->author == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
         if (first == 0 || kept > first || line->wall + slack > log->lines[first - 1].wall)
             log->lines[kept++] = *line;
@@ -236,7 +236,8 @@ static void read_own_file(struct member_log *log, const struct host_member *memb
     if (file >= 0) (void)read_file(log, file, rotated, kind);
 }
 
-/* Each start of a container has a file. The one before the newest shows how the run before has ended. */
+/* Reads the container's two newest log files. Each start creates a file, so the older one shows how the previous run
+ * ended. */
 static void read_container(struct member_log *log, const struct host *host, const char *pattern)
 {
     struct words paths = host_glob(host, log->arena, pattern);
@@ -306,7 +307,7 @@ void member_log_read_within(struct member_log *log, const struct host *host, con
     log->arena = arena_new();
     log->source = "";
     read_own_file(log, member, member->log_file);
-    /* While the member runs, its own file has all that matters. */
+    /* For a running member, stop at the first source that has lines. */
     bool has_ended = member->pid == 0;
     if ((has_ended || log->count == 0) && strcmp(member->output_file, member->log_file) != 0)
         read_own_file(log, member, member->output_file);

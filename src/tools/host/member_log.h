@@ -28,7 +28,7 @@ struct member_log_line {
     const char *message;
     const char *error;   /* the record's "error" field, or "" */
     const char *details; /* all fields, the error first: "error=... took=1s" */
-    /* After member_log_fold: for how many lines this one stands, and the time of the first. */
+    /* Set by member_log_fold: how many lines were merged into this one, and the time of the first of them. */
     size_t count;
     int64_t first_wall;
 };
@@ -43,7 +43,7 @@ struct member_log {
     bool is_cut;         /* the journal was not read to its end */
 };
 
-/* Fills an empty log. It may take seconds. */
+/* Reads the member's last log lines into `log`, which must be empty. This may take seconds. */
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member);
 /* Like member_log_read, but waits for the journal at most `timeout` nanoseconds. */
 void member_log_read_within(struct member_log *log, const struct host *host, const struct host_member *member,
@@ -59,13 +59,13 @@ void member_log_deinit(struct member_log *log);
  * rotated files first; its containers; its journal, with systemd's lines; and the kernel's lines about killed
  * processes and failed disks. A record that went to two sources comes once. Passwords are not masked.
  *
- * In a large file it seeks to `since`, so the lines have no `number`. A file that cannot be read gets on_end with a
- * problem, and so does "the log" if there is none. on_progress has no total.
+ * In a large file it seeks to `since`, so the lines have no `number`. An unreadable file is reported to on_end as a
+ * problem. If no log is found, that is reported under the name "the log". on_progress has no total.
  */
 void member_log_stream(const struct host *host, const struct host_member *member, int64_t since,
                        const struct log_sink *sink);
 /* Appends the newest of member_log_stream's lines verbatim, sorted by time: at most `limit` bytes, with passwords
- * masked. Of the other programs in a shared log, it keeps what is fatal or mentions etcd. */
+ * masked. In a shared log, other programs' lines are kept only if they are fatal or mention etcd. */
 void member_log_copy(const struct host *host, const struct host_member *member, int64_t since, size_t limit,
                      struct buf *text);
 

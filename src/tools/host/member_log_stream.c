@@ -196,7 +196,8 @@ static void note_time(void *context, const struct log_line *line)
     if (line->wall > *wall) *wall = line->wall;
 }
 
-/* Moves *offset to the start of the next line. Returns the latest time of the lines there, or 0. */
+/* Moves *offset to the start of the next line. Returns the latest timestamp in the PROBE_SIZE bytes read there, or
+ * 0. */
 static int64_t probe(int file, int64_t modified, off_t *offset)
 {
     struct buf text = {0};
@@ -229,7 +230,7 @@ static off_t find_start(const struct search *search, int file, const struct stor
     while (high - low > SEEK_PRECISION) {
         off_t middle = low + (high - low) / 2, line = middle;
         int64_t wall = probe(file, stored->modified, &line);
-        /* A stack trace has no times. */
+        /* Probe further ahead while the lines have no timestamps, as in a stack trace. */
         for (off_t step = PROBE_SIZE; wall == 0 && middle + step < high - PROBE_SIZE; step *= 2) {
             line = middle + step;
             wall = probe(file, stored->modified, &line);
@@ -329,7 +330,7 @@ static int compare_age(const void *left, const void *right)
     return a->modified != b->modified ? (a->modified > b->modified ? 1 : -1) : strverscmp(a->path, b->path);
 }
 
-/* Reads those of the added files that may have wanted lines, and the newest in any case. */
+/* Reads the files in search->files that are recent enough, oldest first. The newest file is always read. */
 static void read_files(struct search *search)
 {
     struct stored_file *files = search->files;
@@ -365,7 +366,7 @@ static void read_containers(struct search *search)
         note_absence(search, arena_printf(search->arena, "%s%s %s", host->root, pattern,
                                           geteuid() == 0 ? "matches no file" : "needs sudo"));
 
-    /* A running container is found by a link into its pod's folder, which also has the containers before it. */
+    /* A running container's log is a link into its pod's folder. Follow it to find earlier containers' logs. */
     char target[PATH_MAX] = "";
     const char *folder = paths.count == 1 && readlink(word_string(&paths, 0), target, sizeof(target) - 1) > 0
                              ? strstr(target, "/var/log/pods/")
@@ -426,7 +427,7 @@ static void read_sources(struct search *search)
         end_text(search, search->absence != NULL ? search->absence : HOST_NO_LOG);
     }
 
-    /* --dmesg would leave out the boots before this one. */
+    /* Select by transport, because --dmesg would leave out earlier boots. */
     if (!read_journal(search, SOURCE_KERNEL, "_TRANSPORT=kernel", "--priority=warning"))
         read_rotating(search, SOURCE_KERNEL, host_path(search->host, arena, "/var/log/kern.log"));
     arena_free(arena);

@@ -30,7 +30,7 @@ enum {
 /* Clocks of the kernel and of the journal may differ a little. */
 #define CLOCK_SLACK (5 * SECOND)
 
-/* A run that has failed longer ago says nothing about the present start. */
+/* A failure of the previous run is reported only if it is at most this old. */
 #define RESTART_REACH (10 * MINUTE)
 #define STOP_USUAL    (10 * SECOND)
 #define RECENT        (MINUTE / 2)
@@ -167,7 +167,7 @@ static const char *refused_address(struct arena *arena, const char *error)
 
 /* ---- The disk ---- */
 
-/* A directory that does not exist yet would be on the disk of its parent. */
+/* Reports the free space on the directory's disk. If the directory does not exist, its nearest ancestor is used. */
 static struct fact look_at_disk(struct arena *arena, const char *directory)
 {
     struct statvfs disk;
@@ -362,7 +362,7 @@ static bool look_at_end(const struct check *check, const struct postmortem_subje
 
 /* ---- A member with a process ---- */
 
-/* The newest line of the last run with this sign; NULL: there is none. */
+/* Returns the newest line of the last run that is classified as `sign`, or NULL. */
 static const struct member_log_line *find_step(const struct check *check, enum sign sign)
 {
     for (size_t i = check->log.count; i-- > check->run;)
@@ -484,7 +484,7 @@ static void look_at_obstacle(const struct check *check, const char *obstacle)
     if (geteuid() != 0 && (host->denied != NULL || host->count == 1)) ADD_FACT(HOST_DENIED);
 }
 
-/* Names the program that is at an endpoint of this host in place of a member. */
+/* Reports a program other than etcd that listens at this local endpoint. */
 static void find_other_listener(const struct check *check, const char *endpoint)
 {
     const struct host_url url = host_url_parse(check->arena, endpoint);
@@ -502,9 +502,11 @@ static void run_checks(struct check *check, const struct postmortem_subject *sub
     if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
         has_changed(check, subject->endpoint, obstacle == NULL))
         return;
-    /* Without an endpoint nothing matches, yet a missing address may be the very reason why the member is down. */
+    /* If no usable endpoint was found, examine the first member if it is stopped. A missing address may be the very
+     * reason why it is down. */
     if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
-    /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
+    /* Do not blame a stopped member if another one runs or may be hidden in an unreadable file. The stopped one may
+     * be just an unused unit from a package. */
     bool has_others =
         host->denied != NULL || host->config_error != NULL || (host->count > 0 && host->members[0].pid != 0);
     bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);

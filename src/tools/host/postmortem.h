@@ -17,7 +17,7 @@ struct postmortem_subject {
     bool is_refused;       /* nothing listens at the endpoint */
     bool is_mute;          /* something listens, but has never answered like a member */
     bool is_late;          /* requests to the endpoint time out */
-    bool lacks_login;      /* the member only refuses this user */
+    bool lacks_login;      /* the member is up, but refuses this user */
     bool is_unstarted;     /* the member is listed, but has never served */
     bool is_learner;       /* a learner may answer, yet refuse to list the members */
     bool is_guess;         /* the endpoint is from the command line, and no member answers */
@@ -25,8 +25,8 @@ struct postmortem_subject {
 };
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);
-/* Appends the facts about a silent member; none if the host shows no more than the network. `obstacle` is
- * host_access.note if that access was incomplete, else NULL. It may take seconds. */
+/* Appends the facts about a member that does not answer. Appends nothing if the host adds nothing to what a remote
+ * client can see. `obstacle` is host_access.note if that access was incomplete, else NULL. This may take seconds. */
 void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
                       struct buf *out);
 /* The context of postmortem_explain, a hook for examine_look. The hook adds the postmortems of all silent members,

@@ -1,4 +1,5 @@
-/* Opens the files that a member names with the privileges of its user, so that it cannot make root read others. */
+/* Opens the files that a member names with the privileges of the member's user. Otherwise a member could trick root
+ * into reading files that its user may not read. */
 #include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
@@ -59,8 +60,9 @@ static int refuse(int file, int reason)
     return -1;
 }
 
-/* Judges by the file's owner, for when this program cannot act as the member's user. A trusted member may also read
- * files of others, but never a private file of the user who runs this program. */
+/* Decides from the file's owner whether the member may read it. This is the fallback when this program cannot act as
+ * the member's user. A trusted member may also read files of others, but never a private file of the user who runs
+ * this program. */
 static bool may_be_read_by(const struct host_member *member, const struct stat *file)
 {
     return file->st_uid == member->user.id ||
@@ -82,7 +84,8 @@ static int open_as_user(const struct host_member *member, const char *path)
     return is_fit ? file : refuse(file, EPERM);
 }
 
-/* Opens a path that has no symbolic link in it. The member's user may own a folder on the way, and plant one. */
+/* Opens a file, but fails if its path contains a symbolic link. The member's user may own a folder in the path, and
+ * could plant a link there. */
 static int open_without_links(const char *path)
 {
     char link[DESCRIPTOR_PATH_SIZE], reached[PATH_MAX] = "";

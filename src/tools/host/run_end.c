@@ -27,7 +27,8 @@ static bool begins_run(const struct member_log *log, size_t index)
     const struct member_log_line *line = &log->lines[index];
     if (line->begins_container) return true;
     if (line->author != MEMBER_LOG_SYSTEMD) return step_of(line) == SIGN_RUN_BEGINS;
-    /* A unit that reports its readiness is "Starting" first, and "Started" in the middle of its run. */
+    /* "Started" does not always begin a run: for a unit that reports readiness, systemd logs "Starting" first and
+     * "Started" in the middle of the run. */
     if (string_starts_with(line->message, "Started "))
         return line[-1].author == MEMBER_LOG_SYSTEMD && !string_starts_with(line[-1].message, "Starting ");
     enum sign sign = sign_of(AT_UNIT, line->message);
@@ -58,7 +59,7 @@ struct run {
 static struct run_end end_from_line(const struct run *run, enum run_end_kind kind, enum sign sign,
                                     const struct member_log_line *line)
 {
-    /* Without an error, the other fields may name what the message is about. */
+    /* If the line has no error field, quote its other fields, which may say what the message is about. */
     bool needs_details = kind != RUN_END_STOP && line->error[0] == 0 && line->details[0] != 0;
     return (struct run_end){.kind = kind,
                             .sign = sign,
@@ -68,7 +69,8 @@ static struct run_end end_from_line(const struct run *run, enum run_end_kind kin
                             .line = line};
 }
 
-/* Returns the end as systemd logged it. If several lines match, the earliest row of signs.def wins. */
+/* Returns how the run ended according to systemd's lines. If several lines match, the earliest row of signs.def
+ * wins. */
 static struct run_end ask_systemd(const struct run *run, enum sign_place place)
 {
     struct run_end best = {.sign = SIGN_NONE};

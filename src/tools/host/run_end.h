@@ -26,9 +26,9 @@ struct run_end {
     const struct member_log_line *prelude;
 };
 
-/* The first line of the last run that begins before the line `end`. */
+/* Returns the index of the line that begins the last run before line `end`. */
 size_t run_first_line(const struct member_log *log, size_t end);
-/* Returns how the run ended that consists of the lines from `start` up to, but not including, `end`. */
+/* Returns how a run ended. The run consists of the lines [start, end). */
 struct run_end run_end_of(const struct member_log *log, size_t start, size_t end, struct arena *arena);
 /* Returns how the previous run ended: the one before the run that begins at line `start`. */
 struct run_end run_end_before(const struct member_log *log, size_t start, struct arena *arena);

@@ -45,7 +45,7 @@ static struct fact fact_of(const struct survey *survey, const struct member_log_
     return (struct fact){.kind = F_NONE};
 }
 
-/* Reports the problems that the log repeats, as long as the next repetition is not overdue. */
+/* Reports the problems that the log repeats, unless they have not recurred for longer than `pause`. */
 static void survey_log(const struct survey *survey)
 {
     static const struct {
@@ -78,8 +78,8 @@ static void survey_log(const struct survey *survey)
     }
 }
 
-/* Notes a process that started before its certificates were renewed. Without a start in the log it uses the time of
- * /proc/PID, which is set on first access and so is never too early. */
+/* Notes a process that started before its certificates were renewed. If the log does not show the start, it uses the
+ * modification time of /proc/PID, which is set on first access and so is never too early. */
 static void survey_start(const struct survey *survey)
 {
     const struct member_log *log = &survey->log;
@@ -131,7 +131,7 @@ static void survey_replacement(const struct survey *survey)
     ADD_FACT(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", buf_string(&name)));
     buf_deinit(&name);
 
-    /* The settings are edited while the member is stopped, and a manifest is then in another place. */
+    /* Name a pod's manifest by its path in HOST_PARKED_MANIFESTS, because it is edited while the pod is stopped. */
     struct host_member stopped = *member;
     if (member->is_pod)
         stopped.origin = host_path(survey->host, survey->arena,
@@ -170,7 +170,8 @@ static void survey_member(struct survey *survey)
 void survey_write(struct host *host, const struct postmortem_subject *subjects, size_t count,
                   struct survey_options *options, struct buf *out)
 {
-    /* A silent member may have two rows: the address that was given, and the one in the member list. The latter counts. */
+    /* The model may list a silent member twice: by the endpoint that the user gave, and from the member list. Prefer
+     * the row from the member list. */
     const struct postmortem_subject *own[HOST_MEMBERS_MAX] = {NULL};
     for (const struct postmortem_subject *row = subjects; row < subjects + count; row++) {
         const struct host_member *member = host_member_at(host, row->endpoint, row->name, row->peer_url);
@@ -195,7 +196,8 @@ void survey_write(struct host *host, const struct postmortem_subject *subjects, 
     }
 }
 
-/* An answering member gets short timeouts: its unlisted peers were probably removed, and their hosts may be gone. */
+/* If the local member answers, its peers are asked with short timeouts. Peers that it does not list were probably
+ * removed, and their hosts may be gone. */
 struct survey_options survey_options_of(const struct model *model)
 {
     int64_t dial = collect_dial_timeout(&model->intent), delay = model->own_delay;

@@ -11,8 +11,8 @@ uint64_t survey_fingerprint(const struct model *model);
 
 /* The limits of a survey. Times are nanoseconds. */
 struct survey_options {
-    /* The timeout of each of the two attempts to ask peers, by whether the member is silent, lists only itself, or
-     * lists others. */
+    /* The timeout for each of the two attempts to ask the peers. Which field applies depends on whether the local
+     * member is silent, lists only itself, or lists other members. */
     int64_t timeout_if_silent, timeout_if_alone, timeout_in_cluster;
     int64_t log_budget; /* time left for the logs of answering members; the survey reduces it */
     enum model_login login;
@@ -21,8 +21,8 @@ struct survey_options {
 struct survey_options survey_options_of(const struct model *model);
 
 /* Runs the survey. `subjects` are all members of the model. It may take seconds, and may connect to the peers, with
- * the member's certificates but without a password or token. If the user has either, only endpoints that TLS has
- * verified are reported. */
+ * the member's certificates but without a password or token. If the user logs in with a password or token, only
+ * endpoints that TLS has verified are reported. */
 void survey_write(struct host *host, const struct postmortem_subject *subjects, size_t count,
                   struct survey_options *options, struct buf *out);
 

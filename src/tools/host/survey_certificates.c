@@ -141,7 +141,7 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     if (!is_verified && file->state == CERTIFICATE_GOOD) file->state = CERTIFICATE_NOT_CHECKED;
 }
 
-/* The role in which the installer uses a file that no setting names; CERTIFICATE_ROLES: it does not use it. */
+/* Returns the role in which the installer uses a file that no setting names, or CERTIFICATE_ROLES if it is unused. */
 static enum certificate_role installed_role(const struct survey *survey, const char *path)
 {
     static const struct {
@@ -238,8 +238,8 @@ static struct model_certificate row_of(const struct inventory *inventory, const 
     return row;
 }
 
-/* Returns a command that extends a CA with its own key, which keeps all that it has signed valid. Returns "" if that
- * is not possible on this host. */
+/* Returns a command that extends a CA's validity by re-signing it with the same key, so that the certificates it has
+ * issued stay valid. Returns "" if that is not possible on this host. */
 static const char *extend_authority(const struct survey *survey, const struct file *file)
 {
     const char *dot = strrchr(file->path, '.');
@@ -272,7 +272,8 @@ static void advise_on_authorities(const struct survey *survey, const struct file
                                     "in the files of all members and clients");
 }
 
-/* An installer renews a certificate from the old one, so that must be there, and be of the right kind. */
+/* Advises how to renew the leaf certificates. An installer derives the new certificate from the old one, so the old
+ * one must exist and be of the right kind (`are_renewable`). */
 static void advise_on_leaves(const struct survey *survey, bool are_renewable)
 {
     bool is_rancher = survey->member->distribution != HOST_BY_HAND;

@@ -31,7 +31,7 @@ struct survey {
 
 void survey_certificates(struct survey *survey);
 void survey_peers(const struct survey *survey);
-/* Whether the member answers, and lists no other. */
+/* Whether the member answers, and its member list contains only itself. */
 bool survey_is_alone(const struct survey *survey);
 
 #endif

@@ -120,7 +120,7 @@ static struct words unknown_peers(const struct survey *survey, const struct word
 
 /* ---- Asking ---- */
 
-/* Whether the peers are needed to find the cluster at all. */
+/* Whether no member list is known, so that the cluster can only be found through the peers. */
 static bool lacks_list(const struct survey *survey)
 {
     return survey->subject->peer_url[0] == 0;
@@ -162,7 +162,7 @@ static void on_page(struct http1_client_request *request, const struct error *er
     query->is_over = true;
     if (error != NULL) return;
 
-    /* The ids do not fit into jansson's integers. */
+    /* Parse integers as reals, because member ids overflow jansson's integers. */
     json_t *list = json_loadb((const char *)body.data, body.size, JSON_DECODE_INT_AS_REAL, NULL);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *member = json_array_get(list, i), *urls = json_object_get(member, "clientURLs");
@@ -341,7 +341,8 @@ static void report_unasked(const struct survey *survey, const char *urls)
     buf_deinit(&word);
 }
 
-/* Reports the other members' endpoints. They must match the given scheme, since a client cannot mix TLS and plain. */
+/* Reports the other members' endpoints. They must have the scheme of this member's endpoint, since a client cannot
+ * mix TLS and plain text. */
 static void take_endpoints(const struct survey *survey, const struct query *answer)
 {
     const struct words own = own_peer_urls(survey);
