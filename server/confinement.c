@@ -27,8 +27,9 @@ enum { MADE_MAX = 16 };
 
 /* ---- refusals ---- */
 
-/* A blocked system call and path, waiting to be logged. They are noticed where logging is unsafe: in signal
- * handlers, in forked processes and under the log's lock. So they pass through shared memory. */
+/* A system call and a path that the sandbox has blocked, kept in shared memory until the control loop logs
+ * them. They are detected where logging is unsafe: in signal handlers, in forked processes and under the
+ * log's lock. */
 static struct refusals {
     _Atomic(const char *) call;
     enum { PATH_FREE, PATH_BEING_WRITTEN, PATH_WAITING } _Atomic state;
@@ -72,8 +73,8 @@ static bool is_within(const char *path, const char *folder)
     return strncmp(path, folder, size) == 0 && (path[size] == '/' || path[size] == 0);
 }
 
-/* Makes a file operation, either through the broker or directly. The broker comes first, because the kernel audits
- * each access that Landlock denies. */
+/* Performs a file operation through the broker process if that covers the path, and otherwise directly.
+ * Trying the direct call first would cause a kernel audit record for each access that Landlock denies. */
 static int route_call(const struct path_call *call)
 {
     int result;
@@ -117,7 +118,7 @@ void confinement_log_refusals(const struct logger *logger)
     atomic_store(&refusals->state, PATH_FREE);
 }
 
-/* ---- what is read ---- */
+/* ---- read access ---- */
 
 /* Allows reading the folder of a loaded library. Name resolution loads modules from beside the C library, and a
  * preloaded library may have files of its own. */
@@ -133,7 +134,8 @@ static int read_beside_library(struct dl_phdr_info *library, size_t size, void *
 
 static void read_system(struct file_rules *rules)
 {
-    /* Files in /etc are replaced by new ones, so only the whole folder can be allowed. */
+    /* Allow all of /etc: its files get replaced, and a rule for a single file would not cover the
+     * replacement. */
     static const char *const fixed[] = {"/etc",
                                         "/usr",
                                         "/lib",
@@ -199,9 +201,9 @@ static void read_certificates(struct file_rules *rules, const struct options *op
     for (size_t i = 0; i < ARRAY_COUNT(discovery); i++) file_rules_read_renewed(rules, discovery[i]);
 }
 
-/* ---- what is written ---- */
+/* ---- write access ---- */
 
-/* The folders that were made for the rules, the outermost first. */
+/* The folders that make_folder has created, outermost first. */
 static struct {
     char *paths[MADE_MAX];
     size_t count;
@@ -290,8 +292,8 @@ static struct error *start_broker(struct buf *writable, const struct server *ser
     return file_broker_start();
 }
 
-/* Allows writing core dumps, which the kernel does with the process's rights unless it pipes them to a program or
- * socket. */
+/* Allows writing to the folder for core dumps, because the kernel writes them with the process's own rights.
+ * No rule is needed if core dumps are off, or go to a program or socket. */
 static void write_cores(struct file_rules *rules)
 {
     char pattern[PATH_MAX] = "core";

@@ -73,7 +73,7 @@ static void removal_begins(struct loop *loop, struct loop_task *task)
     loop_timer_set(loop, &server->removal, clock_monotonic() + REMOVAL_DELAY);
 }
 
-/* Called once, when the removal has been applied here. Node thread. */
+/* Called once, when this member has applied its own removal from the cluster. Node thread. */
 static void on_removed(void *context)
 {
     struct server *server = context;
@@ -117,7 +117,8 @@ static void on_membership(void *context, const struct cluster *cluster)
     peers_set_membership(((struct server *)context)->peer.peers, cluster);
 }
 
-/* No write may be acknowledged that could be lost, so the process must end immediately. */
+/* Reports a fatal engine error and exits at once, so that the member cannot acknowledge a write that might be
+ * lost. */
 static void on_failed(void *context, const struct error *error)
 {
     struct server *server = context;

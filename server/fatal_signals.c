@@ -43,9 +43,10 @@ static void on_alarm(int number)
     signals_end_by(state.number);
 }
 
-/* Wakes the control loop. Only a thread that has crashed waits for the report, because a signal from outside may
- * have interrupted the control loop itself. That thread then faults again without a handler, which makes the kernel
- * log the fault and dump core, even for process 1 of a container. */
+/* Wakes the control loop, which reports the signal. If this thread has crashed, it waits for the report and
+ * then faults again without a handler. That makes the kernel log the fault and dump core, even for process 1
+ * of a container. For a signal from outside the handler does not wait, because it may have interrupted the
+ * control loop itself. */
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     int none = 0, cause = errno; /* base/memory.c aborts with ENOMEM */

@@ -8,9 +8,10 @@
 
 struct server;
 
-/* Install and remove the handlers, on the control loop. Signals that are ignored or already handled, as by a
- * sanitizer, are left alone. */
+/* Installs the handlers. Call it on the control loop. Signals that are ignored or already handled, for
+ * example by a sanitizer, are left alone. */
 void fatal_signals_catch(struct server *server);
+/* Removes the handlers. Call it on the control loop. */
 void fatal_signals_release(void);
 
 #endif

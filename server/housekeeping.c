@@ -11,7 +11,8 @@
 
 #define HOUSEKEEPING_INTERVAL (30 * SECOND)
 
-/* If the check itself fails, as for lack of descriptors, the files count as present. */
+/* Returns an error if the database or the WAL has disappeared. If the check itself fails, for example for
+ * lack of file descriptors, the files are assumed to exist. */
 struct error *housekeeping_check_files(const struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
@@ -27,7 +28,7 @@ struct error *housekeeping_check_files(const struct server *server)
 static void housekeeping_run(uv_work_t *work)
 {
     struct server *server = work->data;
-    bool is_first = server->chores_at == 0; /* the start has just opened the files */
+    bool is_first = server->chores_at == 0; /* no check needed: startup has just opened the files */
     struct error *missing = is_first ? NULL : housekeeping_check_files(server);
     if (missing != NULL) engine_fail(server->engine, missing);
 
@@ -79,7 +80,8 @@ static void purge_is_wanted(struct loop *loop, struct loop_task *task)
     if (!server->is_housekeeping) loop_timer_set(loop, &server->housekeeping, clock_monotonic());
 }
 
-/* A busy member fills many log segments between two regular rounds, so it asks for an extra one. */
+/* Schedules an extra purge of old files, because a busy member fills many WAL segments between two regular
+ * purges. */
 void housekeeping_purge_soon(void *context)
 {
     struct server *server = context;

@@ -13,7 +13,8 @@
 
 #define START_USUAL (2 * SECOND)
 
-/* Returns how many connections one address may have, or 0 if there are too few file descriptors to serve clients. */
+/* Returns the connection limit for each listen address, or 0 if there are too few file descriptors to serve
+ * clients. */
 static size_t connection_limit(void)
 {
     uint64_t limit = descriptors_limit();
@@ -217,7 +218,8 @@ static void open_ports(struct loop *loop, struct loop_task *task)
 {
     struct io *io = CONTAINER(task, struct io, open);
     (void)loop;
-    /* A proxy may reuse a connection from before the member was ready, so such connections now get full service. */
+    /* Give the normal routes to connections accepted before the member was ready, because a proxy may keep
+     * using them. */
     io->early_router = io->client_router;
     for (size_t i = TRAFFIC_GRPC_HTTP; i < TRAFFIC_KINDS; i++)
         for (size_t j = 0; j < PROTECTIONS; j++) port_open(&io->ports[i][j]);

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Whether a flag or variable, without its dashes or "ETCD_", is needed to reach the other members. All such options
- * take a value. */
+/* Whether this option is needed to reach the other members. `text` is a flag without its dashes, or an
+ * environment variable without "ETCD_". All needed options take a value. */
 static bool is_needed(const char *text)
 {
     static const char *const names[] = {"name",

@@ -5,8 +5,9 @@
 
 #include "base/error.h"
 
-/* Sends `error` to the other members, after parsing only the options needed to reach them. Does nothing if those are
- * invalid too, or if the data directory holds no member, so a typo in a new member's command reaches nobody. */
+/* Sends `error` to the other members, after parsing only the options needed to reach them. Does nothing if
+ * those options are invalid too. Also does nothing if the data directory holds no member, so that a typo in a
+ * new member's command line is not reported to the cluster. */
 void refused_start_report(int argc, char **argv, char **environment, const struct error *error);
 
 #endif

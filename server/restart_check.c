@@ -22,8 +22,8 @@ static void stamp_file(void *stamp, const char *path, int64_t expiry)
     *sum = *sum * 31 + status.st_ino + (uint64_t)(status.st_ctim.tv_sec * SECOND + status.st_ctim.tv_nsec);
 }
 
-/* Returns a hash that changes when any of the files does. This also reloads changed certificates, and warns of
- * unusable ones. */
+/* Returns a hash that changes when a TLS file or the configuration file changes. As a side effect, reloads
+ * changed certificates and warns of unusable ones. */
 static uint64_t stamp_files(const struct options *options, const struct security *security)
 {
     const struct tls *const all[] = {security->client, security->client_http, security->metrics,
@@ -75,8 +75,8 @@ static void check_peers(struct restart_check *restart_check, const struct option
 
 /* ---- the configuration file ---- */
 
-/* Whether the configuration file can be checked. It is no error if not: the file may be generated for each start, be
- * a pipe, or lie outside the sandbox. */
+/* Whether the configuration file is a readable regular file. If not, it is skipped without a warning: it may
+ * be generated for each start, be a pipe, or lie outside the sandbox. */
 static bool can_be_read_again(const char *path)
 {
     struct stat status;

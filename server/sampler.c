@@ -20,8 +20,8 @@
 
 #define NEW(type, arena) ((void *)message_new(&type##__descriptor, arena))
 
-/* How many samples pass between refreshes of the lists and the gauges. A list of clients covers the last three to
- * four seconds. */
+/* Refresh intervals, in samples: for the member and client lists (on a busy and on an idle member), and for
+ * the gauges. A client list covers the last three to four seconds. */
 enum { LISTS_BUSY = 3, LISTS_IDLE = 15, GAUGES_PERIOD = 15 };
 enum {
     NODE_SHARE = 1000, /* building the lists may take 1/NODE_SHARE of the node's time */
@@ -29,7 +29,7 @@ enum {
     CLIENT_DETAILS = 2,
     PEERS_MAX = 16,
     GAUGES_MAX = 64,
-    AGE_GRAIN = 16, /* milliseconds; without it, rounding would change half of all ages in each sample */
+    AGE_GRAIN = 16, /* granularity of ages in ms; hides rounding jitter between samples */
 };
 
 /* A task that fetches the lists of members and clients from the node. The node's thread owns it until is_answered is
@@ -52,8 +52,8 @@ struct sampler {
     int memory_file; /* /proc/self/statm, or -1 */
 
     struct question question;
-    int64_t asked_at, quiet_until; /* monotonic times of the last question, and of the earliest next one */
-    uint32_t asked, active;        /* sample numbers of the last question, and of the last activity */
+    int64_t asked_at, quiet_until; /* monotonic: last fetch of the lists; earliest next fetch */
+    uint32_t asked, active;        /* sample numbers of the last fetch and of the last activity */
     uint64_t activity;
     struct buf gauges; /* the maintenance metrics, in Prometheus's text format */
     uint32_t gauges_due;
@@ -307,7 +307,8 @@ static void add_peer(void *context, struct peer_metrics *metrics)
     peer->sent_failures = metrics->sent_failures;
     peer->snapshots = (uint64_t)metrics->snapshots[PEER_SENT].in_flight;
 
-    /* Record the report of a peer in trouble: its own recording may be lost with it, and lacks failed starts. */
+    /* If the peer is in trouble, record its report here too. The peer's own recording may be lost, and does
+     * not cover failed starts. */
     Cetcdpb__Report *report =
         conditions_heard_of_trouble(peer->id) ? conditions_heard(peer->id, visit->arena) : NULL;
     if (report == NULL) return;
@@ -344,13 +345,15 @@ static int64_t majority_clock(struct peers *peers)
     return 0;
 }
 
-/* Returns the time to record. A member with a wrong clock would seem to lag or to have missed elections, so it takes
- * the majority's, and keeps that while it is cut off. */
+/* Returns the wall-clock time to record. If this host's clock disagrees with a majority of the cluster, the
+ * majority's time is used, even while this member is later cut off. Otherwise a member with a wrong clock
+ * would seem to lag, or to have missed elections. */
 static int64_t read_clocks(struct sampler *sampler, int64_t now)
 {
     int64_t own = clock_wall() - now, agreed = majority_clock(sampler->server->peer.peers);
     if (sampler->clock_offset == 0) sampler->clock_offset = own;
-    /* If the process was paused between reading the two clocks, their difference would look like a clock step. */
+    /* Keep the old offset if the process was paused between the two clock readings: the pause would look like
+     * a clock step. */
     if (clock_monotonic() - now > SECOND / 10) return now + sampler->clock_offset;
 
     int64_t step = own - sampler->clock_ahead - sampler->clock_offset;

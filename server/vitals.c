@@ -27,7 +27,7 @@
 #define GROUP_INTERVAL   (3 * SECOND)
 #define WARN_INTERVAL    (30 * SECOND)
 #define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
-#define INODES_LOW       10000 /* fewer free inodes cause a warning, if they are also below 5 % */
+#define INODES_LOW       10000 /* warn below this many free inodes, if also below 5 % */
 #define INODES_LAST      10
 
 /* Returns the number after `name` at the start of a line in a /proc file, or 0 if there is none. */
@@ -76,7 +76,7 @@ static struct error *check_folder(const char *path, ino_t first)
     return first == 0 || now == 0 || now == first ? NULL : error_replaced(path);
 }
 
-/* Whether this process has the file open, or cannot tell. */
+/* Whether this process has the file open. Also returns true if /proc/self/fd cannot be read. */
 static bool may_be_open(const struct stat *file)
 {
     DIR *folder = opendir("/proc/self/fd");
@@ -91,8 +91,9 @@ static bool may_be_open(const struct stat *file)
     return is_open;
 }
 
-/* Fails if the file at the database's path is not the open one in two checks in a row. A single check could fall
- * into the moment when the member replaces the file itself, for a defragmentation or a snapshot. */
+/* Fails if the database file was replaced from outside: two checks in a row find a file at `path` that this
+ * process does not have open. One check is not enough, because the member replaces the file itself during a
+ * defragmentation or when installing a snapshot. */
 static struct error *check_database(struct vitals *vitals, const char *path)
 {
     struct stat status;
@@ -211,7 +212,8 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
         add_setting(report, "force-new-cluster", arena_printf(arena, "true"), arena);
 }
 
-/* Reports this rlimit as the memory limit if the process is closer to it than to the one in the report. */
+/* Replaces the report's memory usage and limit with those of this rlimit, if a larger share of the rlimit is
+ * used. `row` names the line of /proc/self/status that gives the usage. */
 static void consider_limit(Cetcdpb__Report *report, unsigned resource, const char *row)
 {
     struct rlimit limit;
@@ -263,8 +265,9 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     }
 }
 
-/* Warns if a full listen queue has dropped connections. Two counters must both rise: the listener's drops, which
- * include resets by health checks, and the overflows, which cover all listeners. */
+/* Warns if a full listen queue has dropped connections. Two kernel counters must both have risen, because
+ * neither is enough alone: the listener's drop count includes resets by health checks, and the overflow count
+ * covers all listeners. */
 static void warn_of_drops(struct server *server)
 {
     const uint64_t before = server->vitals.overflows;
@@ -361,8 +364,8 @@ void vitals_start(struct server *server)
     loop_timer_set(server->control, &vitals->tick, vitals->tick_due);
 }
 
-/* Sends a final report to the other members. After a failure before any contact, their URLs come from
- * --initial-cluster. */
+/* Sends a final report to the other members. If this member failed before it contacted any, their URLs are
+ * taken from --initial-cluster. */
 static void tell_others(const struct options *options, const struct tls *dial, uint64_t cluster_id,
                         bool has_failed)
 {

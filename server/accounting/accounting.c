@@ -1,5 +1,5 @@
-/* The node thread's half of the accounting. It enters finished requests, applied entries and the notes of the I/O
- * loops into the ledger, the slow log and the audit log. */
+/* The node thread's half of the accounting. It records finished requests, applied entries and messages from
+ * the I/O loops (struct note) in the per-client statistics (the ledger), the slow log and the audit log. */
 #include "base/number.h"
 #include "server/accounting/accounting_internal.h"
 
@@ -222,7 +222,8 @@ static struct bytes encode(struct accounting *accounting, const ProtobufCMessage
     return buf_bytes(&accounting->scratch);
 }
 
-/* Audits a request for which no log entry was applied: a read or a refusal. A streamed range is audited only once. */
+/* Audits a request for which no log entry was applied: a read or a refused request. Of a streamed range, only
+ * the first part is audited. */
 static void audit_request(struct accounting *accounting, const struct node_outcome *outcome,
                           const struct caller *caller, const char *error)
 {
@@ -294,8 +295,8 @@ static void on_expiry(void *context, uint64_t proposal)
     expect_entry(context, proposal, API_METHOD_LEASE_REVOKE, NULL);
 }
 
-/* Finds the call that caused an applied entry. Returns false if another member proposed it, or this one did
- * internally. */
+/* Finds the call that caused an applied entry. Returns false if there is no known call, for example because
+ * another member proposed the entry, or this member proposed it internally. */
 static bool find_author(struct accounting *accounting, const struct node_effect *effect,
                         struct pending_author *author)
 {
@@ -323,7 +324,8 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
 /* Returns the method whose calls propose this kind of entry, or API_METHOD_COUNT if there is none. */
 static enum api_method_id method_of_entry(enum node_apply_kind kind)
 {
-    /* An operation has the name of its method. These are the exceptions, which propose no entry. */
+    /* The table below maps each node operation to the API method of the same name. These operations have no
+     * such method and propose no entry, so they get dummy constants. */
     enum { API_METHOD_SETTLE, API_METHOD_BACK_UP, API_METHOD_ASK_OBSERVER, API_METHOD_AUTH_PASSWORD };
     enum { NODE_APPLY_NONE = NODE_APPLY_KINDS };
     static const struct {
@@ -356,8 +358,8 @@ static void audit_effect(struct audit *audit, const struct node_effect *effect, 
               });
 }
 
-/* Audits a change that this member proposed but whose call it no longer knows, as after a restart. The entry gives
- * only the user. */
+/* Audits a change that this member proposed but whose call it no longer knows, for example after a restart.
+ * The audit line names only the user, because the log entry holds nothing else about the client. */
 static void audit_without_author(struct audit *audit, const struct node_effect *effect)
 {
     enum api_method_id method = method_of_entry(effect->kind);
@@ -370,8 +372,9 @@ static void audit_without_author(struct audit *audit, const struct node_effect *
     caller_unref(caller);
 }
 
-/* Audits an alarm entry. A write that exceeds the quota proposes a NOSPACE alarm in its place, so that write is
- * audited here as refused. Repeats of the same alarm get no line. */
+/* Audits an alarm entry, unless it is an automatic repeat of the previous alarm. When a write exceeds the
+ * quota, the member proposes a NOSPACE alarm instead of the write, so that write is audited here as
+ * refused. */
 static void audit_alarm(struct accounting *accounting, const struct node_effect *effect,
                         const struct pending_author *author, bool is_due)
 {
@@ -399,7 +402,7 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
 
     bool has_author = find_author(accounting, effect, &author);
-    /* An expired lease is revoked in root's name, so such an entry does not prove that root asked for it. */
+    /* Do not record root as the author of a revocation: expired leases are revoked in root's name too. */
     bool is_doubtful =
         effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
     if (effect->change_count > 0 && has_author)
@@ -438,7 +441,7 @@ static void on_member_change(void *context, uint64_t proposal, uint64_t index,
     add.peerurls = update.peerurls = member->peer_urls.items;
     add.n_peerurls = member->peer_urls.count;
     update.n_peerurls = change->kind == CLUSTER_UPDATE ? member->peer_urls.count : 0;
-    update.id = member->id; /* the only field of a removal and a promotion */
+    update.id = member->id; /* `update` also serves for remove and promote, which have only an id */
 
     audit_add(accounting->audit,
               &(struct audit_record){.method = adds                             ? API_METHOD_MEMBER_ADD
@@ -499,7 +502,8 @@ static void on_watch_request(void *context, struct node *node, const struct node
 void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message)
 {
     if (stream->account == NULL) return;
-    /* For a live event, applying its entry has just advanced the ledger's clock. */
+    /* Only past events need a clock reading. For a live event, applying its entry has just advanced the
+     * ledger's clock. */
     if (message->is_history) ledger_advance(stream->accounting->ledger, clock_monotonic());
     if (message->is_compacted) ledger_stream_failed(stream->accounting->ledger, stream->account);
     ledger_stream_sent(stream->accounting->ledger, stream->account, message->size);
@@ -511,7 +515,7 @@ void accounting_stream_close(struct accounting_stream *stream)
     stream->account = NULL;
 }
 
-/* ---- notes ---- */
+/* ---- notes from the I/O loops ---- */
 
 static void free_connection(struct accounting *accounting, struct connection *connection)
 {
@@ -527,8 +531,8 @@ bool accounting_end_is_refusal(const struct accounting_end *end)
            bytes_equal(end->text, bytes_from_string(api_error_text(API_ERROR_UNHEALTHY)));
 }
 
-/* Audits a call that an I/O loop has reported. A defragmentation or membership change may continue after its call
- * has timed out, so it is then marked as unconfirmed. */
+/* Audits a finished call that an I/O loop has reported. A call that timed out is marked as unconfirmed,
+ * because a defragmentation or membership change may still complete. */
 static void audit_end(struct audit *audit, const struct accounting_end *end, const struct caller *caller)
 {
     bool is_refused = accounting_end_is_refusal(end);
@@ -567,7 +571,8 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
     if (end->method == API_METHOD_AUTHENTICATE)
         charge_admission(node, connection, note->ended - note->began, false);
 
-    /* Calls without an identity were refused at once or wait by design, as for a lock, so they never count as slow. */
+    /* Keep calls without an identity out of the slow log: they were refused at once, or block by design, like
+     * Lock. */
     if (end->identity != NULL)
         slow_log_add(accounting->slow_log,
                      &(struct slow_request){.method = end->method,
@@ -598,8 +603,8 @@ static void kill_connection(void *context, void *owner)
     if (!killing->request->dry_run) connection_kill(connection);
 }
 
-/* Returns the caller if it is etcdtop, otherwise NULL. Its own polling is left out of the lists that it receives. A
- * client cannot hide by posing as etcdtop, because all other clients still see it. */
+/* Returns the caller if it is etcdtop, otherwise NULL. This serves to omit etcdtop's own polling from the
+ * lists sent to it. A client cannot hide by posing as etcdtop, because all other clients still see it. */
 static const struct caller *dashboard_of(struct accounting *accounting, struct node *node,
                                          const struct node_request *request)
 {

@@ -8,10 +8,11 @@
  *     a call that the node cannot judge ─▶ note ─┐                             ▲
  *     the end of a connection ───────────▶ note ─┴─ in batches ────────────────┘
  *
- * All tables belong to the node's thread, because only the node knows the user of a token, its own time, and what
- * a write has changed. So they need no lock, and an ordinary call only carries a pointer there.
+ * All tables belong to the node's thread, because only the node knows the user of a token, the time spent on a
+ * request, and what a write has changed. So the tables need no lock, and an ordinary request only carries a pointer
+ * to its connection.
  *
- * A Lock or Election call counts once for itself, and once for each call that it makes for its caller.
+ * A Lock or Election call counts once for itself, and once for each internal call that it makes.
  */
 #ifndef SERVER_ACCOUNTING_ACCOUNTING_H
 #define SERVER_ACCOUNTING_ACCOUNTING_H
@@ -44,7 +45,8 @@ Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, 
 
 /* ---- loop thread ---- */
 
-/* Stops the loop from posting to the node; accounting_free handles later notes. Call it before the engine stops. */
+/* Stops the loop from sending notes to the node thread. Later notes stay queued until accounting_free. Call
+ * it before the engine stops. */
 void accounting_close_loop(struct accounting *accounting, struct loop *loop);
 
 /* Links a new call to its connection. Call it before any other function here sees the call. */
@@ -68,7 +70,7 @@ struct accounting_end {
 /* Records a finished call that never reached the node, or whose method is accounted on the loop. Copies `end`. */
 void accounting_end_call(struct grpc_call *call, const struct accounting_end *end);
 
-/* Appends the latest user of the call's connection. It takes a lock. */
+/* Appends to `out` the name of the most recent user of the call's connection. Locks a mutex. */
 void accounting_write_user(const struct grpc_call *call, struct buf *out);
 
 /* ---- watch streams, which outlive their calls ---- */
@@ -81,12 +83,14 @@ struct accounting_stream {
     struct ledger_stream *account;  /* node thread; NULL until its first request */
 };
 
-/* Begin and end the stream's reference to its connection. Loop thread. */
+/* Initializes the stream and takes a reference to the call's connection. Loop thread. */
 void accounting_stream_init(struct accounting_stream *stream, struct accounting *accounting,
                             const struct grpc_call *call);
+/* Releases the stream's reference to its connection. Loop thread. */
 void accounting_stream_deinit(struct accounting_stream *stream);
-/* Charge a response to the stream, and close its account, which must happen before `watches` closes. Node thread. */
+/* Charges a sent watch response to the stream's account. Node thread. */
 void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message);
+/* Closes the stream's account. Call it before closing stream->watches. Node thread. */
 void accounting_stream_close(struct accounting_stream *stream);
 
 #endif

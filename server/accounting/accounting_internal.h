@@ -14,7 +14,8 @@
 
 struct accounting_loop;
 
-/* A client's connection. Its I/O loop creates it, and the node's thread frees it on receiving its last note. */
+/* A client's connection. Its I/O loop creates the struct, and the node thread frees it on receiving a note
+ * with is_last set. */
 struct connection {
     /* Used only by the connection's I/O loop. */
     struct grpc_caller shared; /* the transport, each call and each watch stream hold a reference */
@@ -23,15 +24,15 @@ struct connection {
     LIST_ENTRY(connection) link;
     struct tcp_counters counters; /* the kernel's counters at the last sample */
 
-    /* The latest user, guarded by accounting.users. This array also keeps the two threads' fields in different cache
-     * lines. */
+    /* The name of the connection's most recent user, guarded by the mutex accounting.users. The array also
+     * keeps the I/O loop's fields and the node thread's fields in different cache lines. */
     uint8_t user[CALLER_TEXT_MAX];
     size_t user_size;
 
     /* Used only by the node's thread. */
     struct ledger_connection *account; /* NULL until its first request */
     struct caller *caller;             /* the client to which `account` belongs */
-    struct buf token;                  /* the simple token that stands for the account's user; or empty */
+    struct buf token;                  /* cached simple token of the account's user; may be empty */
     bool is_counted;                   /* the handshake has been charged */
 
     atomic_bool is_killed;
@@ -52,8 +53,8 @@ struct note {
     uint64_t bytes_in, bytes_out;
 };
 
-/* The author of a proposal for which no request waits, as after a timeout. If the slot is reused before the entry is
- * applied, only the user named in the entry is known. */
+/* Remembers who made a proposal that no request is waiting for, for example after a timeout. If the slot is
+ * reused before the entry is applied, only the user named in the entry is known. */
 struct pending_author {
     uint64_t proposal; /* the proposal's id; 0: the slot is free */
     enum api_method_id method;

@@ -28,7 +28,8 @@ struct prefix {
     bool is_excluded;
 };
 
-/* The JSON arrays and objects of a line. They are filled side by side while the request is read. */
+/* The JSON arrays and objects of an audit line. Each has its own buffer, so one pass over the request can
+ * fill them all. */
 enum list {
     LIST_KEYS,
     LIST_KEYS_BASE64,
@@ -50,7 +51,7 @@ struct audit {
     bool has_included_prefix;
     const char *member;
 
-    uint64_t member_id, first_proposal; /* first_proposal: the first id used since the start */
+    uint64_t member_id, first_proposal; /* first_proposal: the first proposal id of this run */
     struct audit_past past;
     struct audit_mark now;
     bool is_stopping, is_forced;
@@ -187,8 +188,8 @@ static bool wants_key(const struct audit *audit, struct bytes key)
     return longest == NULL ? !audit->has_included_prefix : !longest->is_excluded;
 }
 
-/* Whether the options include any key of the range. It is enough to test its first key and the borders of the
- * prefixes. */
+/* Whether the prefix options include any key of the range. It is enough to test the range's first key, the
+ * start of each included prefix and the end of each excluded prefix. */
 static bool wants_range(const struct audit *audit, struct bytes key, struct bytes range_end)
 {
     for (size_t i = 0; i < audit->prefix_count; i++) {
@@ -206,8 +207,9 @@ static bool has_first_field(struct bytes request)
     return wire_next(&reader, &field) && field.number == 1 && field.value != 0;
 }
 
-/* Classifies a record; AUDIT_EVENTS means that it gets no line. A write that changes keys is a change even if it
- * also fails, as one beyond the quota does. */
+/* Returns the kind of event that a record describes, or AUDIT_EVENTS if it must not be logged. A write that
+ * changed keys counts as a change even if it returned an error, which can happen when it exceeds the
+ * quota. */
 static enum audit_event event_of(const struct audit_record *record)
 {
     enum api_audit rule = api_method(record->method)->audit;
@@ -222,7 +224,8 @@ static enum audit_event event_of(const struct audit_record *record)
 
 /* ---- keys and fields ---- */
 
-/* Nearly all keys and names are ASCII that needs no escape, and are then only copied. */
+/* Whether the text is printable ASCII that needs no JSON escaping. Nearly all keys and names are, and can
+ * simply be copied. */
 static bool is_plain(struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++)
@@ -340,8 +343,8 @@ static const struct {
     {"targetID", "id", true},
 };
 
-/* Adds a request field to the line if it is allowed. Strings are truncated except in changes, so that a client
- * without permissions cannot produce huge lines. */
+/* Adds a request field to the audit line if allowed_fields lists it. Strings are truncated unless the request
+ * made a change, so that a client without permissions cannot produce huge lines. */
 static void list_field(struct audit *audit, const struct audit_record *record,
                        const ProtobufCFieldDescriptor *descriptor, const struct wire_field *field)
 {
@@ -368,8 +371,8 @@ static void list_field(struct audit *audit, const struct audit_record *record,
     }
 }
 
-/* Adds the keys and allowed fields of a message and its nested messages to the line. Decoding has already limited
- * the depth. A transaction shows only its keys and leases. */
+/* Adds the keys and allowed fields of a message and its nested messages to the line. The recursion is bounded,
+ * because the decoder has already limited the nesting depth. A transaction shows only its keys and leases. */
 static void list_request(struct audit *audit, const struct audit_record *record,
                          const ProtobufCMessageDescriptor *descriptor, struct bytes message)
 {
@@ -418,7 +421,8 @@ static bool has_changed(const struct audit_record *record, struct bytes key)
     return false;
 }
 
-/* Lists what a transaction with changes has asked to read, in either branch, but not the keys that it has changed. */
+/* Adds to the audit line the keys and ranges that either branch of a transaction reads. Single keys that the
+ * transaction changed are skipped. */
 static void list_reads(struct audit *audit, const struct audit_record *record,
                        const Etcdserverpb__TxnRequest *txn)
 {
@@ -437,7 +441,8 @@ static void list_reads(struct audit *audit, const struct audit_record *record,
 
 /* ---- the line ---- */
 
-/* Formatting a time takes longer than the rest of a line, so it is done once a second. */
+/* Appends the current time to the line. Formatting a time costs more than the rest of the line, so the text
+ * is cached for a second and only its microseconds are updated. */
 static void write_time(struct audit *audit)
 {
     enum { DIGITS = 6 };
@@ -522,7 +527,8 @@ static void clear_lists(struct audit *audit)
     audit->key_count = audit->listed_count = audit->listed_bytes = 0;
 }
 
-/* Logs the reads of a transaction that also wrote in a line of their own, so that a write cannot hide a read. */
+/* Writes a separate audit line for the reads of a transaction that also changed keys. Otherwise a client
+ * could hide a read by combining it with a write. */
 static void add_reads_of_change(struct audit *audit, const struct audit_record *record)
 {
     Etcdserverpb__TxnRequest *txn =
@@ -558,7 +564,7 @@ void audit_drop_refusal(struct audit *audit)
     if (audit_wants(audit, AUDIT_REFUSAL)) audit_file_drop(audit->file);
 }
 
-/* ---- completeness ---- */
+/* ---- detecting gaps in the audit log ---- */
 
 /* Logs that changes between two revisions may be missing. Both ends are included, because changes to leases, users
  * and members do not raise the revision. */
@@ -599,7 +605,8 @@ void audit_take_position(struct audit *audit, const struct node_position *positi
 enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index,
                                          int64_t revision)
 {
-    /* An entry is applied again if the database had not committed it when the member was killed. */
+    /* Skip entries that an earlier run has audited. After a crash, the entries that the database had not
+     * committed are applied a second time. */
     int64_t last = audit->past.last_revision;
     bool is_recorded = index <= audit->past.whole.index || audit->now.revision < last;
     audit->now = (struct audit_mark){index, revision != 0 ? revision : audit->now.revision};

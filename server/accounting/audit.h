@@ -5,9 +5,9 @@
  * A line shows only a request's keys and the fields that allowed_fields in audit.c lists. So no value or password
  * can get into it, whatever fields requests may gain.
  *
- * Each member logs the entries that it proposed, even before a restart, when it applies them. It recognizes them by
- * their ids. If its state skips entries, through a snapshot or because a crash lost the last lines, a line marks
- * those revisions as a gap. tests/sim/test_sim_audit.c checks this. */
+ * When a member applies an entry, it logs the entry only if it was the proposer. The proposal id shows this, even
+ * after a restart. If a snapshot skips entries, or a crash loses the last lines, the member writes a line that
+ * marks those revisions as a gap. tests/sim/test_sim_audit.c checks this. */
 #ifndef SERVER_ACCOUNTING_AUDIT_H
 #define SERVER_ACCOUNTING_AUDIT_H
 
@@ -26,14 +26,15 @@ struct audit_options {
     const char *path, *rotation;
     const char *events;
     const char *prefixes, *excluded_prefixes;
-    bool force_new_cluster; /* members are removed without a request */
+    bool force_new_cluster; /* logged as a gap, because it removes members without a request */
 };
 
 /* Checks the options and opens the file. Sets *audit to NULL if no path is configured. */
 struct error *audit_open(const struct audit_options *options, const struct logger *logger,
                          struct audit **audit) __attribute__((warn_unused_result));
-/* Start and stop the thread that writes the file. `audit` may be NULL. */
+/* Starts the thread that writes the file. `audit` may be NULL. */
 struct error *audit_start(struct audit *audit) __attribute__((warn_unused_result));
+/* Stops the writer thread and frees `audit`, which may be NULL. */
 void audit_close(struct audit *audit);
 /* Sets the member's id, and reads how far earlier runs have logged. `folder` is DATA-DIR/member. */
 void audit_set_member(struct audit *audit, uint64_t id, const char *folder);
@@ -71,7 +72,8 @@ enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal,
 bool audit_wants(const struct audit *audit, enum audit_event event);
 /* Writes a line, if the options ask for it. */
 void audit_add(struct audit *audit, const struct audit_record *record);
-/* Counts a refusal that gets no line, if the options ask for refusals. Any thread; `audit` may be NULL. */
+/* Counts a refused request as a dropped audit line, if refusals are being audited. Any thread; `audit` may be
+ * NULL. */
 void audit_drop_refusal(struct audit *audit);
 
 #endif

@@ -34,7 +34,7 @@ struct audit_file {
     struct log_rotation *output;
     char *path;       /* NULL: the output is not a regular file */
     char *mark_path;  /* the path of member/audit; NULL before audit_file_read_past */
-    uint32_t foreign; /* checksum of the file's last line from before this data directory */
+    uint32_t foreign; /* checksum of the last line that an earlier data directory logged */
     size_t piece_max; /* the most bytes in one write, unless a single line is longer */
     pthread_t thread;
     bool is_started;
@@ -45,14 +45,14 @@ struct audit_file {
     struct buf waiting;
     struct audit_span waiting_span, lost_span;
     struct audit_mark end; /* the position at closing; index 0: unknown */
-    uint64_t lost;         /* lines since the last batch that are not in `waiting` */
-    bool is_full;          /* `waiting` takes no more lines, so all lost ones come after it */
+    uint64_t lost;         /* lines dropped instead of queued since the last batch */
+    bool is_full;          /* drop lines until the next batch, so the gap follows `waiting` */
     bool is_idle, is_closing;
     int64_t stuck_at; /* monotonic time at which the current write counts as stuck; 0: no write */
 
     /* Used only by the writer thread. */
     struct buf batch;
-    uint64_t unreported; /* lines that were lost after the file's last one */
+    uint64_t unreported; /* lost lines that no "dropped" line has reported yet */
     struct audit_span unreported_span;
     bool is_torn; /* the file ends within a line */
     bool is_failing;
@@ -132,10 +132,10 @@ static void write_lines(struct audit_file *file, struct bytes lines, struct audi
     metric_add(&file->dropped, bytes_count(lines, '\n'));
 }
 
-/* ---- from one run to the next ---- */
+/* ---- state kept across restarts ---- */
 
-/* Saves in member/audit how far the log is complete. The size is fixed, so this works on a full disk. If it fails,
- * the next run only reports a wider gap. */
+/* Saves in member/audit the position up to which the audit log is complete. That file has a fixed size, so it
+ * can be overwritten on a full disk. Errors are ignored: the next run merely reports a wider gap. */
 static void write_mark(const struct audit_file *file, struct audit_mark mark)
 {
     char text[MARK_SIZE];
@@ -161,8 +161,8 @@ static bool read_mark(struct audit_file *file, struct audit_mark *mark)
     return true;
 }
 
-/* Waits up to a second for a pipe's reader. Lines that stay in the pipe may never be read, so they do not count as
- * logged. */
+/* Waits up to a second for the reader to empty the output pipe, and returns whether it did. Lines left in the
+ * pipe may never be read, so they do not count as logged. */
 static bool is_drained(const struct audit_file *file)
 {
     for (int i = 0; i < DRAIN_TRIES && log_rotation_is_unread(file->output); i++)
@@ -237,7 +237,8 @@ struct audit_past audit_file_read_past(struct audit_file *file, const char *fold
 
     uint32_t checksum = 0;
     int64_t last = file->path == NULL ? 0 : read_last_revision(file->path, member_id, &checksum);
-    /* A log that is older than the data directory describes other data, as after a restore. */
+    /* Ignore an audit log that is older than the data directory, as after a restore: it describes other
+     * data. */
     if (!past.is_known && !is_written_since_origin(file, folder)) file->foreign = checksum;
     if (checksum != file->foreign) past.last_revision = last;
 
@@ -324,7 +325,7 @@ void audit_file_drop(struct audit_file *file)
     audit_file_add(file, BYTES_EMPTY, (struct audit_span){0});
 }
 
-/* A member that was killed may have left half a line. */
+/* Whether the file's last line lacks its newline, which can happen if the member was killed. */
 static bool ends_within_line(const char *path, off_t size)
 {
     char last = '\n';
@@ -349,8 +350,8 @@ static int stream_of(const char *path)
     return -1;
 }
 
-/* Opens the file or stream. A named pipe is briefly opened for reading too, because opening it would otherwise
- * block. */
+/* Opens the output file or stream. Opening a named pipe for writing blocks until it has a reader, so this
+ * function briefly opens the read end itself. */
 static struct error *open_output(const char *path, const struct log_rotation_options *options,
                                  struct log_rotation **output)
 {
@@ -383,7 +384,7 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     file->is_torn = is_file && ends_within_line(path, status.st_size);
     /* Writes of up to PIPE_BUF are atomic, so the server's log cannot cut into a line on a shared pipe. */
     file->piece_max = is_file ? PIECE_MAX : PIPE_BUF;
-    if (!is_file) log_rotation_set_limit(output, UINT64_MAX); /* a link or a device must not be renamed */
+    if (!is_file) log_rotation_set_limit(output, UINT64_MAX); /* never rotate a link or a device */
 
     pthread_mutex_init(&file->lock, NULL);
     pthread_cond_init(&file->wake, NULL);
@@ -412,7 +413,7 @@ void audit_file_close(struct audit_file *file, const struct audit_mark *end)
     if (file->is_started && pthread_timedjoin_np(file->thread, NULL, &limit) != 0) {
         log_error(file->logger,
                   "writes to the audit log are blocked; stopping without writing its last lines");
-        pthread_detach(file->thread); /* the thread still uses `file`, so that is not freed */
+        pthread_detach(file->thread); /* leak `file`, because the thread still uses it */
         return;
     }
 

@@ -1,15 +1,15 @@
 /* audit_file: appends lines to a file without ever waiting for its disk.
  *
- * Lines wait in memory, up to AUDIT_FILE_WAITING_MAX bytes, for a thread that writes them in batches. Lines that
- * find no room, or cannot be written, are lost and counted. As soon as the file takes lines again, one says so:
+ * Lines are queued in memory, up to AUDIT_FILE_WAITING_MAX bytes, and a thread writes them in batches. If the queue
+ * is full or a write fails, lines are dropped and counted. Once writing works again, a line reports the loss:
  *
  *     {"ts":"2026-01-02T03:04:05.678901Z","event":"dropped","lines":1200,"from_revision":81,"to_revision":1290}
  *
- * When the file is closed with nothing missing, it is synced, and the file member/audit in the data directory notes
- * up to which entry it is whole: "1 INDEX REVISION", where 1 is the format. A second line tells the lines of an
- * earlier data directory from ours. That file may be missing or damaged.
+ * When the log is closed with no unreported loss, it is synced, and DATA-DIR/member/audit records the entry up to
+ * which it is complete: "1 INDEX REVISION", where 1 is the format. A second line holds the checksum of the last log
+ * line from an earlier data directory. member/audit may be missing or damaged.
  *
- * Otherwise the file is not synced. It is rotated if it is a regular file (server/log/log_rotation.h).
+ * The log is not synced at any other time. It is rotated if it is a regular file (server/log/log_rotation.h).
  */
 #ifndef SERVER_ACCOUNTING_AUDIT_FILE_H
 #define SERVER_ACCOUNTING_AUDIT_FILE_H
@@ -36,11 +36,12 @@ struct audit_mark {
 
 struct audit_past {
     bool is_known;           /* an earlier run on this data directory has had an audit log */
-    struct audit_mark whole; /* nothing is missing up to here, unless a line says so */
+    struct audit_mark whole; /* the log has no unreported gap up to this position */
     int64_t last_revision;   /* the last revision that the file mentions; 0: unknown */
 };
 
-/* `path` may also be "stdout", "-" or "stderr". `rotation` is the JSON of log_rotation_parse. */
+/* Opens the audit log. `path` is a file name, "stdout", "-" or "stderr". `rotation` holds the rotation
+ * settings as JSON (see log_rotation_parse). */
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **file) __attribute__((warn_unused_result));
 /* Starts the writer thread. Call it after the process is sandboxed: Landlock does not apply to threads that already
@@ -57,7 +58,8 @@ struct audit_past audit_file_read_past(struct audit_file *file, const char *fold
 /* Queues a copy of the line, which must end with a newline. `revisions` are reported if the line is lost. Any
  * thread. */
 void audit_file_add(struct audit_file *file, struct bytes line, struct audit_span revisions);
-/* Counts a line that the caller had to drop. It must not be the line of a change. Any thread. */
+/* Counts a line that the caller had to drop. Do not use it for a change, because it reports no revisions. Any
+ * thread. */
 void audit_file_drop(struct audit_file *file);
 /* Writes the counters of written and dropped lines. Any thread. */
 void audit_file_write_metrics(struct metrics_writer *writer, struct audit_file *file);

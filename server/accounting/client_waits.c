@@ -10,8 +10,8 @@
 
 /* ---- locks ---- */
 
-/* Whether the key ends in a separator and hex digits. This cheap test rules out most keys without parsing their
- * rows. */
+/* Whether the key ends like a lock key: '/' or '-', then a lease id in hex. This cheap test rules out most
+ * keys without decoding their stored values. */
 static bool ends_like_a_lease(struct bytes key)
 {
     size_t at = key.size;

@@ -12,9 +12,10 @@
 
 enum {
     BATCH_NOTES = 256,
-    /* With this many batches waiting for the node, calls that never reached it go unrecorded. */
+    /* While this many batches are queued for the node thread, calls that end without an identity (refused
+     * before reaching the node, for example) are not recorded. */
     BATCHES_MAX = 64,
-    SAMPLED_MAX = 128, /* connections whose counters a loop reads in a second */
+    SAMPLED_MAX = 128, /* connections whose TCP counters a loop reads per second */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
 };
@@ -297,7 +298,8 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
     *identity =
         (struct node_identity){.kind = end->identity->kind, .text = arena_copy(arena, end->identity->text)};
     note->end.identity = identity;
-    /* Send the note now, while the token is still valid and before the client's next request. */
+    /* Send the note now, so that the node looks up the token while it is still valid, and before the client's
+     * next request. */
     flush(connection->loop);
 }
 

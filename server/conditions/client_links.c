@@ -9,11 +9,12 @@
 #define DECAY_TIME (20.0 * SECOND)
 
 enum {
-    ROUND_TRIP_SLOW_US = 250000, /* above the longest delay of an acknowledgement */
-    GONE_MS = 2000,              /* a client that is silent for this long is gone; its losses do not count */
+    ROUND_TRIP_SLOW_US = 250000, /* high enough that delayed ACKs alone cannot reach it */
+    GONE_MS = 2000,              /* ignore the losses of a client that is silent for this long */
     STUCK_TIMEOUTS = 3,
     FORGOTTEN_MS = 300000,
-    /* More packets between two samples are a bulk transfer, where some loss is normal congestion control. */
+    /* A sample with more packets than this is ignored: in a bulk transfer, some loss is normal congestion
+     * control. */
     BULK_PACKETS = 1000,
 };
 

@@ -19,11 +19,11 @@ struct client_links {
         uint32_t round_trip_us;
         int64_t at, troubled_since, troubled_at;
         int64_t stuck_at,
-            heard_at; /* when packets last went unacknowledged; when others arrived despite that */
+            heard_at; /* last time our packets were stuck; last time theirs still arrived meanwhile */
     } rows[CLIENT_LINKS_MAX];
 };
 
-/* Counts what has happened on one connection between two readings. */
+/* Adds to the host's row the difference between two readings of one connection's TCP counters. */
 void client_links_add(struct client_links *links, struct bytes host, const struct tcp_counters *before,
                       const struct tcp_counters *after, int64_t now);
 void client_links_report(const struct client_links *links, int64_t now, Cetcdpb__Report *report,

@@ -25,8 +25,8 @@ struct occurrences {
     uint64_t count;
 };
 
-/* A recurring warning. Log records belong to the same condition if source line, row of warnings.def and peer are
- * equal. */
+/* A recurring warning. Log records count as the same condition if they come from the same source line, match
+ * the same row of warnings.def and name the same peer. */
 struct condition {
     const char *file; /* NULL: the row is free */
     int line;
@@ -85,7 +85,7 @@ static int64_t last_time(const struct occurrences *occurrences)
 /* ---- From the log ---- */
 
 static const struct warning {
-    const char *text, *error; /* parts of the message, and of its error if not NULL */
+    const char *text, *error; /* substrings to find in the message and (unless NULL) its error */
     const char *ended;        /* if set, the message ends the conditions that contain this text */
     Cetcdpb__Resource resource;
     Cetcdpb__Condition__Kind kind;
@@ -119,7 +119,8 @@ static const struct log_field *find_field(const struct log_record *record, const
     return NULL;
 }
 
-/* Appends the field's text, if the record has one of the keys. */
+/* Finds the record's field that is named by one of `keys`, and appends its text to `out`. Does nothing if
+ * there is no such field. */
 static void append_field(char *out, size_t size, const struct log_record *record, const char *const *keys)
 {
     const struct log_field *field = find_field(record, keys);
@@ -143,8 +144,8 @@ static uint64_t peer_of(const struct log_record *record)
     return strtoull(hex, NULL, 16);
 }
 
-/* Sets an empty `out` to the kind of the logged request, such as "lease_revoke" in "header:<ID:7 >
- * lease_revoke:<...>". The rest may contain keys. */
+/* If `out` is empty, sets it to the kind of the logged request, such as "lease_revoke" in "header:<ID:7 >
+ * lease_revoke:<...>". The rest of the request is omitted because it may contain keys. */
 static void append_request_kind(char *out, size_t size, const struct log_record *record)
 {
     static const char *const keys[] = {"request", NULL};
@@ -201,7 +202,7 @@ static void raise_condition(const struct log_record *record)
     if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
     struct condition *condition = condition_of(record, warning, peer);
 
-    /* This message, taken from etcd, does not say what is wrong. */
+    /* etcd's message "request stats" does not say what is wrong, so add an explanation. */
     bool is_stats = strcmp(record->message, "request stats") == 0;
     snprintf(condition->message, sizeof(condition->message), "%s%s", record->message,
              is_stats ? " of a slow call" : "");
@@ -288,7 +289,8 @@ void conditions_add_stall(int64_t took)
     pthread_mutex_lock(&state.mutex);
     occur(&state.stalls, took);
     pthread_mutex_unlock(&state.mutex);
-    /* Calls that arrived during the stall are timed only from its end, so record the delay that they saw. */
+    /* Count a long stall as a slow call too. Calls that arrived during the stall are timed only from its end,
+     * so their own timing misses the delay. */
     if (took >= SECOND) conditions_add_slow_call(took);
 }
 
@@ -318,7 +320,8 @@ static double weight_of(const struct refusal *refusal, int64_t now)
     return refusal->weight * exp((double)(refusal->at - now) / REFUSALS_DECAY_TIME);
 }
 
-/* A new kind of refusal replaces the rarest. If the mutex is busy, the refusal is skipped so that no I/O loop waits. */
+/* If the table is full, a new kind of refusal replaces the rarest kind. If the mutex is busy, the refusal is
+ * not counted, so that no I/O loop blocks. */
 void conditions_add_refusal(const char *method, unsigned code, const char *error)
 {
     if (pthread_mutex_trylock(&state.mutex) != 0) return;

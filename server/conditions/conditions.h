@@ -1,9 +1,9 @@
 /* conditions: collects this member's current problems into a report (proto/conditions.proto), and stores the latest
  * reports of the other members. `etcdctl diagnose` and etcdtop fetch these reports, so they need no access to logs.
  *
- * Every warning and error of the log raises a condition, unless warnings.def says why not. The rest of a report
- * is measured by server/vitals.c and server/peer/peer_conditions.c. All of it is bounded. A process has one set
- * of conditions, as it has one log. Any thread.
+ * A condition is a logged warning or error with its recent occurrences; warnings.def exempts some messages. The
+ * rest of a report is measured by server/vitals.c and server/peer/peer_conditions.c. All tables have a size limit.
+ * A process has one set of conditions, as it has one log. Any thread.
  */
 #ifndef SERVER_CONDITIONS_CONDITIONS_H
 #define SERVER_CONDITIONS_CONDITIONS_H
@@ -21,16 +21,17 @@ enum {
     CONDITIONS_REPORT_MAX = 65536, /* bytes of an encoded report */
 };
 
-/* Returns a logger that raises conditions, whatever the level of `log`, and passes records on to it. */
+/* Returns a logger that wraps `log` and records warnings and errors as conditions, even those that the level
+ * of `log` filters out. */
 const struct logger *conditions_open(const struct logger *log) __attribute__((returns_nonnull));
-/* Raises conditions without a line in the log, for troubles of the log itself. */
+/* A logger that records conditions but writes nothing to the log. Use it for problems with the log itself. */
 extern const struct logger conditions_unlogged;
-/* Forgets everything. The logger stays usable. */
+/* Clears all conditions and reports. The logger from conditions_open stays usable. */
 void conditions_close(void);
 
 /* Records that the process was not scheduled during the last `took` nanoseconds. */
 void conditions_add_stall(int64_t took);
-/* Records a client's read or write that has just ended after `took` nanoseconds. */
+/* Records a slow client read or write that has just ended after `took` nanoseconds. */
 void conditions_add_slow_call(int64_t took);
 /* Records the change in the TCP counters of a connection from the client at `host`. */
 void conditions_add_client_packets(struct bytes host, const struct tcp_counters *before,
@@ -41,20 +42,22 @@ void conditions_add_refusal(const char *method, unsigned code, const char *error
 void conditions_add_http_refusal(const char *why);
 /* Stores a copy of the measurements from server/vitals.c, which form the base of each report. */
 void conditions_set_vitals(const Cetcdpb__Report *vitals);
-/* Stores a copy of the state of the links to other members. `listeners` lists the peer URLs of those that accept
- * reports, separated by commas. */
+/* Stores a copy of the state of the links to other members. `listeners` lists the peer URLs of the members that
+ * accept reports, separated by commas. */
 void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners);
 void conditions_set_last_words(const char *error);
 /* Stores a copy of another member's report, in place of its previous one. */
 void conditions_hear(const Cetcdpb__Report *report);
 
-/* Return this member's report, another member's (NULL if none has arrived), and the URLs that accept reports, in
- * `arena`. */
+/* Returns this member's report, allocated in `arena`. */
 Cetcdpb__Report *conditions_report(struct arena *arena) __attribute__((returns_nonnull));
+/* Returns a copy of another member's latest report in `arena`, or NULL if none has arrived. */
 Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena);
+/* Returns the comma-separated peer URLs of the members that accept reports, allocated in `arena`. */
 const char *conditions_listeners(struct arena *arena) __attribute__((returns_nonnull));
 
-/* Whether that member's last report is overdue, or says that it does not serve or that its disk hangs. */
+/* Whether another member seems to be in trouble: its report is overdue, or says that the member is not
+ * serving or that its disk hangs. */
 bool conditions_heard_of_trouble(uint64_t member_id);
 
 /* Converts a duration for a field of a report, clamped to the field's range. */

@@ -59,7 +59,7 @@ void run_history_begin(struct run_history *runs, const char *folder, int64_t sta
     write_file(runs);
 }
 
-/* Works on a copy, since another thread may be making a report. */
+/* Modifies a copy of `runs`, because another thread may be reading the original for a report. */
 void run_history_end(const struct run_history *runs, const char *error)
 {
     if (runs->path[0] == 0) return;

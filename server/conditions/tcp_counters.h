@@ -19,7 +19,8 @@ struct tcp_counters {
 
 /* Reads a connection's counters. Returns false if the descriptor is not a TCP socket. */
 bool tcp_counters_read(int socket, struct tcp_counters *counters);
-/* How often the queue of any listener in this network namespace has been full; 0 also if that cannot be read. */
+/* Returns how often a listen queue has overflowed in this network namespace, or 0 if the counter cannot be
+ * read. */
 uint64_t tcp_counters_overflows(void);
 
 #endif

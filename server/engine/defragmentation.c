@@ -16,8 +16,9 @@ static void end(struct defragmentation *defragmentation)
     defragmentation->done(defragmentation, error);
 }
 
-/* Waits briefly for lists that still read the old file. After a longer reader, such as a snapshot, the next commit or
- * the periodic cleanup closes it. Runs on a helper thread. */
+/* Closes the old database file, waiting up to two seconds for range reads that still use it. If a reader such
+ * as a snapshot takes longer, a later commit or the periodic cleanup closes the file. Runs on a helper
+ * thread. */
 static void close_old_file(uv_work_t *work)
 {
     enum { PAUSE_MS = 10, PAUSES_MAX = 200 };

@@ -16,7 +16,7 @@ struct defragmentation {
     struct backend *backend;
     struct loop *loop;           /* loop on which `done` runs */
     const struct logger *logger; /* logs the start and the result */
-    /* `error` is owned by the callee; NULL means success. */
+    /* Called when the defragmentation ends. Takes ownership of `error`, which is NULL on success. */
     void (*done)(struct defragmentation *defragmentation, struct error *error);
 
     /* Private to defragmentation.c. */

@@ -18,7 +18,7 @@
 /* How often the file is saved while there are no new revisions, to advance its known_until. */
 #define IDLE_SAVE_INTERVAL (10 * SECOND)
 
-/* One write to the file, on libuv's pool. */
+/* The state of a write to member/times, which runs on libuv's thread pool. */
 struct saving {
     uv_work_t work;
     bool is_under_way, has_failed;
@@ -56,7 +56,8 @@ struct revision_clock {
 static void fall_behind(struct revision_clock *clock, bool is_leaderless)
 {
     struct revision_times *times = &clock->times;
-    /* A follower notices only after an election timeout or two that it is cut off. */
+    /* Move known_until back if the leader was lost: a follower takes up to two election timeouts to notice
+     * that it is cut off. */
     int64_t noticed_late = clock->state == CURRENT && is_leaderless ? 2 * clock->config.election_timeout : 0;
     int64_t last_change = revision_times_find(times, revision_times_newest(times)).latest;
     if (noticed_late > 0)
@@ -65,7 +66,8 @@ static void fall_behind(struct revision_clock *clock, bool is_leaderless)
     if (clock->state != STARTING) clock->state = is_leaderless ? LEADERLESS : BEHIND;
 }
 
-/* Returns whether the member is current. One that has just won an election is, because it has all committed entries. */
+/* Updates clock->state and returns whether the member is current (see revision_clock.h). A member that has
+ * just won an election is current, because it has all committed entries. */
 static bool update_state(struct revision_clock *clock, int64_t now)
 {
     struct node_metrics *node = clock->node;
@@ -84,8 +86,8 @@ static bool update_state(struct revision_clock *clock, int64_t now)
     return clock->state == CURRENT;
 }
 
-/* Records and returns the period of a revision that is being applied. One that is replayed after a restart keeps its
- * period. */
+/* Records and returns the time interval in which the revision being applied was written. A revision that is
+ * replayed after a restart keeps its recorded interval. */
 static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
 {
     struct revision_times *times = &clock->times;
@@ -165,7 +167,8 @@ static bool prepare_saving(struct revision_clock *clock, bool is_last)
     return is_due;
 }
 
-/* Writes the periods before the header, because the header claims that they are complete up to its time. */
+/* Writes the periods first and the header last, because the header states the time up to which the periods
+ * are complete. */
 static struct error *write_file(struct saving *saving, const char *path)
 {
     struct fs_file *file;

@@ -27,16 +27,19 @@ struct revision_clock_config {
 /* Callbacks that receive the node's changes to the database, with their times. They run on the node thread. */
 struct revision_listener {
     void (*row_changed)(void *context, const struct changes_operation *operation);
-    /* All rows of an entry have been reported. Only the position and the times of `entry` are set. */
+    /* Called after row_changed has reported all rows of an entry. Only the position and the times of `entry`
+     * are set. */
     void (*entry_applied)(void *context, const struct changes_entry *entry);
-    /* The database has jumped to `mark` without reported changes: at the start, and after a snapshot. */
+    /* Called when the database jumps to `mark` without row_changed calls: at startup, and after a
+     * snapshot. */
     void (*begins_at)(void *context, const struct changes_mark *mark);
     void *context;
 };
 
-/* Create the clock and set its listener, both before engine_start. */
+/* Creates the clock. Call it before engine_start. */
 struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **clock)
     __attribute__((warn_unused_result));
+/* Sets the clock's listener. Call it before engine_start. */
 void revision_clock_listen(struct revision_clock *clock, const struct revision_listener *listener);
 /* Stops the timer and waits for a save in progress. Call it on the loop's thread, before engine_stop. */
 void revision_clock_stop(struct revision_clock *clock);

@@ -11,7 +11,8 @@
 
 #include <stdlib.h>
 
-/* A request travels to the node thread and back to the exchange's loop. */
+/* The state of one /debug/vars request. It is posted to the node thread, and then back to the request's I/O
+ * loop. */
 struct inquiry {
     struct http_exchange *exchange;
     struct engine_task ask;

@@ -35,7 +35,8 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
         }
     }
 
-    /* Reveal nothing if another member has authentication: this one may have missed that it was enabled. */
+    /* Send an empty answer if another member has authentication enabled: this member may not have applied
+     * that change yet. */
     for (size_t i = 0; i < waiting.n_others; i++)
         if (waiting.others[i]->has_authentication) cetcdpb__waiting__init(&waiting);
     respond(exchange, &waiting);

@@ -10,7 +10,7 @@
 
 struct discovery_service {
     const char *own_key; /* the key under which this member registers */
-    bool enrolls_once;   /* a member that has registered at an earlier start is refused */
+    bool enrolls_once;   /* fail if an earlier start has already registered this member */
     /* Reads the size of the cluster, unparsed, into `memory`. Sets *size to NULL if there is none. */
     struct error *(*read_size)(struct discovery_service *service, struct arena *memory, const char **size);
     /* Adds all registered members to `registry`. */
@@ -18,7 +18,7 @@ struct discovery_service {
                                   struct discovery_registry *registry);
     /* Registers this member. `urls` is "name=url,name=url". May be repeated after a temporary error. */
     struct error *(*enroll)(struct discovery_service *service, const char *urls);
-    /* Returns when the members may have changed since they were last read, or when the service has failed. */
+    /* Blocks until the member list may have changed since read_members, or until the service fails. */
     void (*wait)(struct discovery_service *service);
     void (*close)(struct discovery_service *service);
 };
@@ -27,11 +27,12 @@ struct discovery_service {
 struct error *discovery_duplicate_id(const struct discovery_service *service)
     __attribute__((returns_nonnull));
 
-/* Open the service at --discovery (v2) or --discovery-endpoints (v3) for the member with this ID. The service is
- * allocated in `memory`; on success, the caller must close it. */
+/* Opens the service at --discovery for the member with this ID. The service is allocated in `memory`; on
+ * success, the caller must close it. */
 struct error *discovery_v2_open(const struct options *options, uint64_t id, const struct logger *logger,
                                 struct arena *memory, struct discovery_service **service)
     __attribute__((warn_unused_result));
+/* Like discovery_v2_open, for the service at --discovery-endpoints. */
 struct error *discovery_v3_open(const struct options *options, uint64_t id, const struct logger *logger,
                                 struct arena *memory, struct discovery_service **service)
     __attribute__((warn_unused_result));

@@ -24,7 +24,7 @@
 #include <jansson.h>
 #include <strings.h>
 
-/* A connection that has died silently delays the start by no more than this. */
+/* The timeout of a long poll. It limits how long a silently dropped connection can delay startup. */
 #define WAIT_TIMEOUT (30 * SECOND)
 
 enum { ANSWER_MAX = 8 << 20, REDIRECTS_MAX = 10 };
@@ -178,7 +178,8 @@ static void send_to(struct service_v2 *v2, const struct place *place, struct exc
     http1_client_free(client);
 }
 
-/* Sends the request and follows redirections, until there is an answer from a service that works. */
+/* Sends the request and follows redirects. Network failures and the statuses 429 and 5xx give
+ * ERROR_UNAVAILABLE. */
 static struct error *ask(struct service_v2 *v2, struct exchange *exchange)
 {
     struct place place = place_of_key(v2->place, exchange->key, exchange->query, exchange->memory);
@@ -196,8 +197,8 @@ static struct error *ask(struct service_v2 *v2, struct exchange *exchange)
                      v2->place.host);
 }
 
-/* Sets *node to the node in the answer, which the caller must release, or to NULL if the service refuses with
- * the code `expected`. Everything else is an error. */
+/* Sends the request and sets *node to the response's "node" object, which the caller must release. Sets *node
+ * to NULL if the response has the errorCode `expected`. Any other response is an error. */
 static struct error *ask_for_node(struct service_v2 *v2, struct exchange *exchange, int expected,
                                   json_t **node)
 {
@@ -245,7 +246,8 @@ static struct error *read_size(struct discovery_service *service, struct arena *
     return NULL;
 }
 
-/* A member's key is the last part of the node's key: a service may hide where it stores the folder. */
+/* Adds the member that a JSON node describes to the registry. Only the last component of the node's key is
+ * used, because the service may store the folder under a different path than its URL shows. */
 static struct error *add_member(struct discovery_registry *registry, struct arena *memory, const json_t *node)
 {
     const char *path = arena_string(memory, text_of(node, "key")), *key = path_base_name(path);
@@ -307,7 +309,7 @@ static void wait_for_change(struct discovery_service *service)
         .query = arena_printf(memory, "recursive=true&wait=true&waitIndex=%" PRIu64, v2->index + 1),
         .timeout = WAIT_TIMEOUT,
     };
-    error_free(ask(v2, &exchange)); /* the next read reports a lasting failure */
+    error_free(ask(v2, &exchange)); /* if the failure persists, the next read reports it */
     arena_free(memory);
 }
 

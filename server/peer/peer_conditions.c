@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define INTERVAL        SECOND
-#define CHANGE_DELAY    (20 * MILLISECOND) /* the streams of a link open and close together */
+#define CHANGE_DELAY    (20 * MILLISECOND) /* lets all streams of a link open or close first */
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
 #define CUT             (4 * SECOND)    /* a link that is silent for this long counts as cut */
@@ -69,8 +69,8 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     link->measured_at = now;
 
     for (size_t i = 0; i < PEER_STREAMS; i++) read_socket(link, &peer->writers[i], now, entry);
-    /* Take the lower round trip: the kernel's includes delayed acknowledgements, and a request's includes the peer's
-     * work. */
+    /* Use the lower of two round-trip times, since both overestimate: the kernel's includes delayed ACKs, and
+     * a request's includes the peer's processing time. */
     int64_t request = link->round_trip != 0 ? link->round_trip : peer->prober.smoothed;
     if (request != 0 && request / MICROSECOND < entry->round_trip_us)
         entry->round_trip_us = (uint32_t)(request / MICROSECOND);
@@ -123,7 +123,7 @@ static void send_report(struct peer *peer, struct bytes report, int64_t now)
     static const struct http1_client_handler handler = {.on_done = on_report_sent};
     struct peer_link *link = &peer->link_state;
     if (link->client != NULL && !http1_client_is_idle(link->client)) return;
-    if (link->has_failed) peer_conditions_stop(peer); /* the member may have moved */
+    if (link->has_failed) peer_conditions_stop(peer); /* reconnect: the peer's address may have changed */
     if (link->client == NULL) link->client = peer_client(peer, peer->url);
     if (link->client == NULL) return;
     link->told_at = now;
@@ -195,8 +195,9 @@ static bool has_descriptors(void)
     return count == 8;
 }
 
-/* Uses a loop of its own, because the peer loop may be what has failed. After a failure and a timeout, that loop is
- * leaked, so that a hanging DNS lookup cannot delay the exit. */
+/* Sends the final report on a temporary event loop, because the peer loop may be what has failed. If sending
+ * a fatal error times out, the temporary loop is leaked, so that a hanging DNS lookup cannot delay the
+ * exit. */
 void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id)
 {
     static const struct http1_client_handler handler = {.on_done = on_last_words_told};
@@ -230,8 +231,8 @@ void peers_tell_last_words(const char *urls, const struct transport_security *se
 /* ---- Receiving reports ---- */
 
 /* Returns the id of the member that sent a report, or 0. A report of a fatal error is matched by name, because its
- * sender may not know its id, or may run on another member's data. Failing that, it is attributed to the only member
- * that has never started, which has no name yet. */
+ * sender may not know its id, or may run on another member's data. A member that has never started has no name yet.
+ * If there is exactly one such member, it is taken as the sender of a report with no id and no matching name. */
 static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *report, struct bytes cluster_id)
 {
     uint64_t sender = report->member_id;
@@ -268,7 +269,8 @@ static void serve_report(struct http_exchange *exchange)
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
-        /* Log the error too: with authentication, a member without a quorum gives out no reports. */
+        /* Also log the peer's fatal error. With authentication on and no quorum, nobody can log in to fetch
+         * the report. */
         if (report->last_words[0] != 0)
             log_warn(peers->logger, "another member has stopped on an error",
                      LOG_HEX("remote-peer-id", report->member_id),

@@ -3,8 +3,8 @@
  * client port.
  *
  * Only an accepted connection counts as a sign of life. A timeout does not, because a firewall may hide that port.
- * An exiting process may accept one last connection, so the connection is kept open and dialed again if it closes,
- * until two in a row have closed at once. */
+ * An exiting process may accept one last connection, so the check keeps the connection open and reconnects if it
+ * closes. It stops reconnecting once two connections in a row have closed immediately. */
 #include "server/peer/peer_internal.h"
 
 #include "cluster/url.h"

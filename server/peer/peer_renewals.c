@@ -1,4 +1,4 @@
-/* POST /leases/renewals: the leader renews many leases for another member, in one round. etcd lacks this.
+/* POST /leases/renewals: the leader renews many leases for another member, in one request. etcd lacks this.
  *
  * The request is a sequence of lease IDs, and the response has a number for each: the new TTL in seconds, 0
  * if the lease does not exist, or PEER_RENEW_AGAIN. All are 64-bit big-endian. As with etcd's POST /leases,
@@ -65,8 +65,9 @@ static void cancel_rest(struct renewals *renewals)
     }
 }
 
-/* Cancels the renewals that lag behind the others: one that waits for its lease's revocation must not delay the
- * response. If none has finished, the node is just slow, and they stay queued because that keeps their leases alive. */
+/* Cancels the unfinished renewals if at least one has finished, so that a renewal waiting for its lease's
+ * revocation cannot delay the response. If none has finished, the node is just slow: the timer is restarted,
+ * because queued renewals keep their leases alive. */
 static void on_timeout(struct loop *loop, struct loop_timer *timer)
 {
     struct renewals *renewals = CONTAINER(timer, struct renewals, timeout);

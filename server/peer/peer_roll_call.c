@@ -6,8 +6,8 @@
  *                              applied what was committed before. etcd 3.4 lacks the path, and gets the benefit of
  *                              the doubt.
  *
- * The request returns to the node as soon as enough members count, so a silent or stuck one delays only a change
- * that needs it. */
+ * The membership change goes back to the node as soon as enough members have answered. So a silent or stuck member
+ * delays the change only if the change depends on that member. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
@@ -27,8 +27,8 @@ static bool counts(const struct roll_call *call, uint64_t id)
     return raft_ids_contain(&call->answered, id) && raft_ids_contain(&call->current, id);
 }
 
-/* The callback of cluster_check_strict. A member that counts is reported as connected forever, because the node has
- * already checked the age of connections. */
+/* Tells cluster_check_strict how long a member has been connected: forever if it answered both requests,
+ * otherwise -1. The real duration is not needed, because the node has already checked it. */
 static int64_t connected_for(void *context, uint64_t id)
 {
     return counts(context, id) ? INT64_MAX : -1;
@@ -64,7 +64,8 @@ static void judge(struct roll_call *call, bool is_over)
 
     const struct cluster *cluster = call->peers->cluster;
     struct node_roll_call *asked = &rpc->request.roll_call;
-    /* An update needs no URLs here: it is checked only if it replaces all of the member's URLs. */
+    /* The new URLs of a member update can be omitted: an update gets here only if it replaces all of the
+     * member's URLs. */
     struct cluster_change change = {.kind = asked->kind, .member.id = asked->member};
     asked->verdict =
         cluster == NULL ? API_ERROR_UNHEALTHY : cluster_check_strict(cluster, &change, connected_for, call);
@@ -114,7 +115,8 @@ void peer_roll_call(struct peers *peers, struct node_request *request)
     call->peers = peers;
     call->rpc = CONTAINER(request, struct rpc, request);
     call->rounds = 2;
-    /* This allows several election timeouts, yet a refusal still reaches a client that waits the usual 5 s. */
+    /* Half the request timeout spans several election timeouts, but is short enough for a refusal to reach a
+     * client with the usual 5 s timeout. */
     int64_t deadline = clock_monotonic() + peers->config.request_timeout / 2;
     peer_round_begin(peers, &probe, BYTES_EMPTY, deadline, call);
     peer_round_begin(peers, &read, BYTES_EMPTY, deadline, call);

@@ -1,6 +1,6 @@
 /* Sends the same GET request to all other members at once. For each member it tries one URL after the other
  * until one responds. A member counts as silent if none does, or if it leaves the cluster in the meantime.
- * Remotes and removed members are not asked. */
+ * Removed members and remotes (peers that are not in the member list) are not asked. */
 #include "server/peer/peer_internal.h"
 
 #include <stdlib.h>

@@ -30,7 +30,7 @@ static const struct number question_numbers[] = {
     {0},
 };
 
-/* An answer in which every field is a number. */
+/* The fields of a struct schedule_answer as 64-bit numbers, for conversion to and from JSON. */
 struct schedule_numbers {
     uint64_t defragmenting, backing_up, free_bytes;
     int64_t backup_interval, backup_age;

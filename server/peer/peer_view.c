@@ -1,9 +1,9 @@
 /* Asks a peer whether it has seen this member run before, which reveals that this member has lost its data
- * (node/fence.c). The request is GET /members; cetcd adds its origin in a header. The node asks again while that
- * peer's messages are waiting, so a failed request is not retried here.
+ * (node/fence.c). The request is GET /members; cetcd adds its origin in a header. A failed request is not retried
+ * here, because the node asks again for as long as it holds back that peer's messages.
  *
- * etcd's protocol also works if only one of two members can open connections. So a peer that keeps sending but
- * cannot be reached is eventually treated as knowing nothing. */
+ * etcd's protocol also works if only one of two members can open connections. So if a peer keeps sending but cannot
+ * be reached, its messages are eventually accepted without this check. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
@@ -90,7 +90,8 @@ static void succeed(struct peer *peer, struct bytes body)
             view.has_started = cluster_member_is_published(&members[i]);
         if (!members[i].is_learner && view.voter_count < CLUSTER_MEMBERS_MAX)
             view.voters[view.voter_count++] = members[i].id;
-        /* A healing member must reach all voters, and its own log may name none of them. */
+        /* While this member recovers from lost data (node/healing.c), connect to each member that the peer
+         * lists. It must reach all voters, and its own log may name none of them. */
         if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);
     }
@@ -99,7 +100,8 @@ static void succeed(struct peer *peer, struct bytes body)
     report(peer, &view);
 }
 
-/* A status below 500 counts as an answer: a proxy that blocks this path would never give a better one. */
+/* Handles the peer's response. Any status below 500 counts as an answer, because retrying would not help if a
+ * proxy blocks this path. */
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer *peer = http1_client_request_context(request);

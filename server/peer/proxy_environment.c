@@ -39,8 +39,8 @@ static bool is_on_this_host(const char *host, const struct ip *ip)
 
 /* ---- NO_PROXY ---- */
 
-/* Whether the address is in a network such as "10.0.0.0/8". *is_network says whether the item is a
- * network. */
+/* Whether `ip` is in the network that `item` names, such as "10.0.0.0/8". Sets *is_network to whether `item`
+ * has that form. */
 static bool is_in_network(char *item, const struct ip *ip, bool *is_network)
 {
     char *slash = strchr(item, '/'), *end;
@@ -141,7 +141,7 @@ struct scheme {
     const char *port;
 };
 
-/* Returns the kind of proxy that the URL names; NULL: an unknown one. */
+/* Returns the scheme of a proxy URL, or NULL if it is unknown. A URL without a scheme counts as http. */
 static const struct scheme *scheme_of(const char *url)
 {
     static const struct scheme schemes[] = {

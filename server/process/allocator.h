@@ -15,7 +15,8 @@
 void allocator_start(void);
 /* Call this after mlockall with MCL_ONFAULT, so that free memory still goes back to the system. */
 void allocator_memory_is_locked(void);
-/* Returns the size of the heap. It is fast enough for a scrape, but not for each request. Any thread. */
+/* Returns the size of the heap. Cheap enough to call for each /metrics scrape, but not for each request. Any
+ * thread. */
 struct mem_usage allocator_usage(void);
 /* Appends the allocator's own statistics, in its own format. Any thread. */
 void allocator_report(struct buf *out);

@@ -11,7 +11,7 @@ enum { OWN_PAGES_FROM = 128 * 1024, KEPT_AT_THE_END = 1024 * 1024 };
  * are returned when they are freed. */
 void allocator_start(void)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_FROM); /* the default; setting it keeps it fixed */
+    (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_FROM); /* the default, but stops glibc from raising it */
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
 }
 

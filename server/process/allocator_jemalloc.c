@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-/* jemalloc reads this before main, and then the variable MALLOC_CONF. */
+/* jemalloc's settings. It reads them before main; the environment variable MALLOC_CONF can override them. */
 const char *malloc_conf =
     "dirty_decay_ms:1000,muzzy_decay_ms:0,max_background_threads:1,"
     "narenas:16,"           /* enough for the busy threads, with any number of processors */
@@ -18,8 +18,8 @@ void allocator_start(void)
     (void)mallctl("background_thread", NULL, NULL, &enabled, sizeof(enabled));
 }
 
-/* Returns pages to the kernel, unlocking them meanwhile because locked pages cannot be discarded. Returns true on
- * failure. */
+/* jemalloc's hook for returning pages to the kernel. Locked pages cannot be discarded, so it unlocks,
+ * discards and relocks them. Returns true on failure. */
 static bool purge_locked(extent_hooks_t *hooks, void *extent, size_t size, size_t offset, size_t length,
                          unsigned arena)
 {
@@ -60,7 +60,7 @@ struct mem_usage allocator_usage(void)
     uint64_t epoch = 1;
     (void)mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch)); /* updates the statistics */
     size_t used = statistic("stats.allocated"), system = statistic("stats.resident");
-    if (system < used) system = used; /* another thread has updated them in between */
+    if (system < used) system = used; /* another thread refreshed the statistics between the reads */
     return (struct mem_usage){.used = used, .free = system - used, .system = system};
 }
 

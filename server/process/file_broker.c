@@ -114,7 +114,7 @@ static bool receive_with(int socket, void *data, size_t size, int *descriptor)
     return received == (ssize_t)size;
 }
 
-/* ---- the broker ---- */
+/* ---- in the broker process ---- */
 
 static void *answer(void *context)
 {
@@ -158,9 +158,10 @@ struct error *file_broker_start(void)
     return broker.count == 0 ? NULL : child_start("etcd-files", serve, NULL, &broker.socket, &broker.process);
 }
 
-/* ---- the member ---- */
+/* ---- in the server process ---- */
 
-/* Receives the answer, then waits until the broker has closed its copy of the file, which would keep a lock alive. */
+/* Receives the broker's answer, then waits for the socket to close. By then the broker has closed its own
+ * descriptor of the file, which could otherwise keep a file lock held. */
 static bool await_answer(int socket, int *status, int *file)
 {
     char nothing;
@@ -182,9 +183,10 @@ bool file_broker_ask(const struct path_call *call, int *result)
     close(ends[1]);
     bool is_answered = is_sent && await_answer(ends[0], &status, &file);
     close(ends[0]);
-    waitpid(broker.process, NULL, WNOHANG); /* reap a killed broker; its spare takes over */
+    waitpid(broker.process, NULL, WNOHANG); /* reap the broker if it was killed; a spare takes over */
 
-    /* The broker was killed during this call, which may have taken effect. */
+    /* No answer means that the broker was killed. Fail instead of retrying, because the operation may have
+     * taken effect. */
     if (is_sent && !is_answered && status == NOT_ALLOWED) status = EIO;
     if (status == 0) *result = call->operation == PATH_OPEN ? file : 0;
     /* EMFILE applies if the file was opened, but no descriptor was free to receive it. */

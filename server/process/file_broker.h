@@ -14,15 +14,16 @@
 
 #include <stdbool.h>
 
-/* Allows the paths with this prefix, and creating their parent folders. End it with '/' to name a folder. Returns
- * the prefix as an absolute path. */
+/* Allows access to the paths that start with `prefix`, and the creation of their parent folders. A prefix
+ * that ends in '/' names a folder. Returns the prefix as an absolute path. */
 const char *file_broker_allow(const char *prefix);
 /* Forks the broker, unless no path is allowed. Call it after file_broker_allow, and before starting any thread. */
 struct error *file_broker_start(void) __attribute__((warn_unused_result));
-/* Whether the paths of this call are allowed. Asks neither the broker nor a file system. Any thread. */
+/* Whether the broker allows the paths of this operation. Only compares strings, and does no I/O. Any
+ * thread. */
 bool file_broker_covers(const struct path_call *call);
-/* Has the broker make the call, and sets *result and errno. Returns false if the path is not allowed, or if the
- * broker and its spare (base/child.h) were both killed. Any thread. */
+/* Asks the broker to perform the file operation, and sets *result and errno. Returns false if the path is not
+ * allowed, or if the broker and its standby process (base/child.h) were both killed. Any thread. */
 bool file_broker_ask(const struct path_call *call, int *result);
 
 #endif

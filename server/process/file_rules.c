@@ -45,10 +45,10 @@ struct __attribute__((packed)) path_beneath {
     int32_t folder;
 };
 
-/* A file that the rules are meant to allow. */
+/* A file that file_rules_try opens to test that the rules allow it. */
 struct sample {
     char *path;
-    bool is_created; /* the trial creates the file; otherwise it only reads it */
+    bool is_created; /* true: test creating the file; false: test reading it */
     bool is_refused;
 };
 
@@ -99,9 +99,10 @@ struct error *file_rules_enforce(struct file_rules *rules)
     return error_system(errno, "Landlock");
 }
 
-/* ---- the trial ---- */
+/* ---- testing the rules before enforcing them ---- */
 
-/* Adds a file for the trial to read, but only a regular one: opening a pipe or a device could have side effects. */
+/* Adds a file for file_rules_try to read. Only regular files are added: opening a pipe or a device could have
+ * side effects. */
 static void add_sample_to_read(struct file_rules *rules, const char *path)
 {
     struct stat status;
@@ -119,7 +120,8 @@ static bool is_refused(const struct sample *sample)
     return sample->is_created && unlink(sample->path) != 0 && errno == EACCES;
 }
 
-/* The trial's thread, to which alone the rules apply. Returns a struct error, or NULL. */
+/* Runs on a temporary thread: enforces the rules on that thread only, and tries each sample file. Returns a
+ * struct error, or NULL. */
 static void *run_trial(void *context)
 {
     struct file_rules *rules = context;
@@ -166,8 +168,8 @@ static bool has_unstable_inodes(const char *path)
     return false;
 }
 
-/* Returns where to attach the rule for `path`: the path itself, or the root of its mount if only that has a stable
- * inode. */
+/* Returns the path to attach a rule to, as a new string. This is `path` itself, or its mount point if the
+ * file system has unstable inodes. */
 static char *find_anchor(const char *path)
 {
     char *anchor = has_unstable_inodes(path) ? realpath(path, NULL) : NULL;
@@ -249,7 +251,8 @@ void file_rules_read_linked(struct file_rules *rules, const char *path)
     free(target);
 }
 
-/* Allows reading the top-level folder above `folder`, such as /opt, /var/lib or /home/USER, which nobody replaces. */
+/* Allows reading the top-level folder that contains `folder`, such as /opt, /var/lib or /home/USER. The rule
+ * then survives the replacement of any folder below that one. */
 static void read_top_folder(struct file_rules *rules, const char *folder)
 {
     char *top = resolve(folder), *end = strchrnul(top + 1, '/');
@@ -280,7 +283,7 @@ void file_rules_write(struct file_rules *rules, const char *folder)
     allow_nearest(rules, folder, WRITING);
 }
 
-/* The file is named .touch, like the one with which etcd tests a folder. */
+/* The test file is named .touch, like the file that etcd creates to check that a folder is writable. */
 void file_rules_expect_writing(struct file_rules *rules, const char *folder)
 {
     ARRAY_ADD(rules->samples, rules->sample_count,

@@ -29,7 +29,7 @@ static void act_by_default(int number, siginfo_t *info, void *context)
     (void)signal(number, SIG_DFL); /* the fault repeats, and the kernel dumps core */
 }
 
-/* Process 1 ignores SIGXCPU, as etcd does. */
+/* As process 1, installs no handler for SIGXCPU, so that the signal is ignored as in etcd. */
 void signals_catch(int number, void (*handler)(int number, siginfo_t *info, void *context))
 {
     struct sigaction old;
@@ -48,7 +48,8 @@ void signals_prepare(void)
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         signals_catch(numbers[i], act_by_default);
 
-    /* From now on the kernel reaps all children. An entry script may have left some that have ended already. */
+    /* Let the kernel reap children from now on. Then reap any zombies that the container's entry script has
+     * left. */
     (void)signal(SIGCHLD, SIG_IGN);
     while (waitpid(-1, NULL, WNOHANG) > 0) continue;
 }

@@ -7,8 +7,9 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* In process 1, lets signals such as SIGTERM end it unless they have a handler, and has its children reaped, so that
- * waitpid reports no status. Call it first in main, and again after removing a handler. */
+/* Does nothing unless this is process 1. There, it makes unhandled signals such as SIGTERM end the process.
+ * It also lets the kernel reap children, so waitpid reports no status. Call it first in main, and again after
+ * removing a handler. */
 void signals_prepare(void);
 /* Sets a handler, unless the signal is ignored or has one already, such as a sanitizer's. */
 void signals_catch(int number, void (*handler)(int number, siginfo_t *info, void *context));

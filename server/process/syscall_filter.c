@@ -101,8 +101,8 @@ enum {
     BINARY_TREE = 2
 };
 
-/* To report a call, the SIGSYS handler must set its result register. On other architectures the call fails
- * unreported. */
+/* A blocked system call is reported by a SIGSYS handler, which must also set the call's result register. That
+ * is implemented for x86-64 and ARM64. Elsewhere the call fails with EPERM and is not reported. */
 #if defined(__x86_64__)
 #define SET_RESULT(context, result) ((context)->uc_mcontext.gregs[REG_RAX] = (result))
 #define ALARM                       SCMP_ACT_TRAP
@@ -114,7 +114,7 @@ enum {
 #define ALARM                       SCMP_ACT_ERRNO(EPERM)
 #endif
 
-/* The processors of IBM Z have the flags of clone as its second argument. */
+/* The index of clone's flags argument. On s390 the flags come second. */
 #ifdef __s390__
 #define CLONE_FLAGS 1
 #else
@@ -157,7 +157,8 @@ static int add_names(scmp_filter_ctx filter)
 }
 
 /* Allows clone without namespaces or vfork, and a few harmless ioctls. clone3 stays refused because a filter cannot
- * read its flags; glibc then uses clone. A child of vfork has no signal handlers, and would die at its execve. */
+ * read its flags; glibc then uses clone. vfork is refused because its child has no signal handlers, so SIGSYS would
+ * kill the child at execve. */
 static int add_arguments(scmp_filter_ctx filter)
 {
     static const scmp_datum_t requests[] = {FIONBIO, FIONREAD,     FIOCLEX,    TIOCOUTQ,
@@ -178,7 +179,8 @@ void syscall_filter_prepare(bool will_enforce)
     if (uv_version() < LIBUV_WITH_RINGS) return;
     if (!optional_call_is_allowed(OPTIONAL_IO_URING)) (void)setenv("UV_USE_IO_URING", "0", 1);
 
-    /* If this fails, so does syscall_filter_enforce, which reports it. */
+    /* Block io_uring_setup with a small filter. Errors are ignored: syscall_filter_enforce will fail too, and
+     * report them. */
     if (!will_enforce || !optional_call_is_allowed(OPTIONAL_SECCOMP)) return;
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
     if (filter == NULL) return;
@@ -199,7 +201,8 @@ struct error *syscall_filter_enforce(void (*on_alarming)(const char *name))
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, BINARY_TREE);
-    /* Before Linux 5.16, a filter would also turn on a costly defence against speculation. */
+    /* Opt out of the costly Speculative Store Bypass mitigation, which Linux before 5.16 turns on with any
+     * filter. */
     if (seccomp_api_get() >= LEVEL_WITH_SSB) (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
 
     int failure = add_names(filter);

@@ -10,7 +10,8 @@
 void syscall_filter_prepare(bool will_enforce);
 
 /* Installs the filter; fails if the kernel has no seccomp. Calls that suggest an attack, such as execve, are
- * reported to `on_alarming` with a static name. It runs in a signal handler, perhaps in a forked process. */
+ * reported to `on_alarming` with a static name. That callback runs in a signal handler, perhaps in a forked
+ * process. */
 struct error *syscall_filter_enforce(void (*on_alarming)(const char *name))
     __attribute__((warn_unused_result));
 

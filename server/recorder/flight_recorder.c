@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #define FLUSH_TIMEOUT (500 * MILLISECOND)
-#define EVENT_PERIOD  (3 * SECOND) /* after a burst, one event per topic is recorded in this time */
+#define EVENT_PERIOD  (3 * SECOND) /* after a burst, record one event per topic per period */
 
 enum { EVENTS_BURST = 40, SAMPLE_BYTES_MAX = 8 << 20, EVENT_BYTES_MAX = 2 << 20, THINNED_SAMPLES = 30 };
 
@@ -82,8 +82,8 @@ static struct item *take_item(void)
     return item;
 }
 
-/* Waits briefly until the queue is written or, after closing, until the thread has ended. The caller holds the
- * mutex. */
+/* Waits up to FLUSH_TIMEOUT until the queue is written or, if the recorder is closed, until its thread has
+ * ended. The caller holds the mutex. */
 static void await_thread(void)
 {
     int64_t end = (state.busy_since != 0 ? state.busy_since : clock_monotonic()) + FLUSH_TIMEOUT;
@@ -199,7 +199,8 @@ void flight_recorder_set_clock_ahead(int64_t ahead)
     state.clock_ahead = ahead;
 }
 
-/* Limits the rate of each topic's events. Sets *repeated to how many were dropped since the last recorded one. */
+/* Returns whether the topic's rate limit allows another event. Sets *repeated to the number of the topic's
+ * events dropped since the last recorded one. */
 static bool admit(uint32_t topic, uint64_t *repeated)
 {
     pthread_mutex_lock(&state.mutex);

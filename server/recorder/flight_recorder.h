@@ -4,8 +4,8 @@
  *     server/sampler.h ───────┐
  *     the log (log_events.h) ─┴─▶ queue ─▶ the recorder's thread ─▶ flight/writer.h ─▶ member/flight/
  *
- * Only that thread touches the disk, also for readers. While the disk hangs, the queue keeps every second for some
- * minutes, and then fewer. A process has one recorder, as it has one log. Any thread. */
+ * The recorder's thread does all disk I/O, including reads. If the disk hangs, the queue keeps every sample for
+ * some minutes, and then only one in 30. A process has one recorder, as it has one log. Any thread. */
 #ifndef SERVER_RECORDER_FLIGHT_RECORDER_H
 #define SERVER_RECORDER_FLIGHT_RECORDER_H
 
@@ -17,12 +17,12 @@
 /* Returns a logger that records events, whatever the level of `log`, and passes all records on to `log`. After a
  * fatal record it waits briefly for the disk. It stays usable after flight_recorder_close. */
 const struct logger *flight_recorder_open(const struct logger *log) __attribute__((returns_nonnull));
-/* Queues events without a line in the log. */
+/* A logger that records events but writes nothing to the log. */
 extern const struct logger flight_recorder_unlogged;
 /* Starts the writer thread; call it once the data directory may be changed. Returns false if the recorder is closed
  * or the thread cannot start. */
 bool flight_recorder_start(const char *member_folder, const Cetcdpb__FlightHead *head);
-/* Stops the recorder. It waits for the queue to be written, but at most until half a second after the current write
+/* Stops the recorder and waits for the queue to be written. Gives up half a second after the current write
  * began. */
 void flight_recorder_close(void);
 
@@ -33,7 +33,7 @@ void flight_recorder_add(const struct flight_entry *entry, struct arena *arena);
 
 struct flight_recorder_read {
     Cetcdpb__FlightReadRequest request;
-    void (*done)(struct flight_recorder_read *read); /* on the recorder's thread; it may only post a task */
+    void (*done)(struct flight_recorder_read *read); /* runs on the recorder's thread; may only post a task */
     Cetcdpb__FlightReadResponse *response;
     struct arena *arena; /* holds the response; the caller frees it */
     TAILQ_ENTRY(flight_recorder_read) link;

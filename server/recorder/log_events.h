@@ -15,8 +15,8 @@ bool log_events_wants(const struct log_record *record);
 /* Returns a hash that groups similar records for rate limiting. It ignores the numbers in the message, but separates
  * records that have a duration of a second or more. */
 uint32_t log_events_topic(const struct log_record *record);
-/* Converts a record to an event in `arena`. `repeated` counts dropped similar records, and becomes a field unless it
- * is 0. */
+/* Converts a log record to an event in `arena`. `repeated` is the number of similar records that were
+ * dropped; it is added as a field unless it is 0. */
 Cetcdpb__FlightEvent *log_events_convert(const struct log_record *record, uint64_t repeated,
                                          struct arena *arena) __attribute__((returns_nonnull));
 

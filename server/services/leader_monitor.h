@@ -11,9 +11,10 @@
 
 #include "grpc/grpc_server.h"
 
-/* Starts monitoring a stream. It may be finished at any time from now on, so its handler must clean up in on_close. */
+/* Starts monitoring a stream. From now on the monitor may end the call at any time, so the call's handler
+ * must clean up in on_close. */
 void leader_monitor_add(struct grpc_call *call);
-/* Must be called when the call ends. Does nothing if it is not monitored. */
+/* Stops monitoring a call, if it is monitored. Must be called when the call ends. */
 void leader_monitor_remove(struct grpc_call *call);
 
 #endif

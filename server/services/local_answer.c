@@ -5,7 +5,7 @@
 
 /* A call that waits for the node's permission check. It is allocated in the call's arena. */
 struct local_call {
-    struct rpc rpc; /* first: it is the call's context, which call_observer reads */
+    struct rpc rpc; /* must be first: call_observer reads the call's context as a struct rpc */
     const void *request;
     local_answer_fn *answer;
 };

@@ -2,7 +2,8 @@
 
 #include "base/container.h"
 
-/* One I/O loop's count of messages in this turn, and its queue of waiting streams. */
+/* The number of messages that an I/O loop has handled in its current iteration (turn), and its queue of
+ * waiting streams. */
 struct message_budget {
     TAILQ_HEAD(, message_budget_waiter) waiting;
     struct loop_deferred work;
@@ -47,7 +48,7 @@ static void run_waiting(struct loop *loop, struct loop_deferred *work)
     budget->count = 0;
     while (budget->count < MESSAGE_BUDGET && (waiter = TAILQ_FIRST(&budget->waiting)) != NULL) {
         message_budget_cancel(waiter);
-        budget->count++; /* ends the loop even if the stream only waits again */
+        budget->count++; /* so that this loop ends even if each stream just requeues itself */
         waiter->run(waiter);
     }
     if (!TAILQ_EMPTY(&budget->waiting)) loop_defer_to_next_turn(loop, work);

@@ -1,8 +1,8 @@
-/* message_budget: keeps the turns of a loop short while many streams have much to do.
+/* message_budget: keeps each iteration (turn) of an event loop short while many streams are busy.
  *
  * Thousands of watchers may be created at the same moment, or receive the same event. In a single turn of the
  * loop, their messages would delay all other requests by many milliseconds. So each turn handles a limited
- * number of messages. The streams that have more wait in a queue, and continue in the next turns, while new
+ * number of messages. Streams with messages left over wait in a queue, and continue in the next turns, while new
  * requests are served in between.
  */
 #ifndef SERVER_SERVICES_MESSAGE_BUDGET_H
@@ -22,13 +22,15 @@ struct message_budget_waiter {
 
 enum { MESSAGE_BUDGET = 128 };
 
-/* Counts a message that the loop handles in this turn. Returns false if the turn has handled enough: the
- * caller leaves this message, or the following ones, to a later turn with message_budget_wait. */
+/* Counts one message against the budget of this loop iteration. Returns false if the budget is used up. The
+ * caller should then defer its remaining messages with message_budget_wait. */
 bool message_budget_take(struct loop *loop);
-/* For a stream that only gets its messages after `run` has returned: counts up to `wanted` in advance, and
- * returns how many. Otherwise all waiting streams would run, each for one message and one write. */
+/* Reserves budget for up to `wanted` messages, and returns the number reserved. Use it for a stream whose
+ * messages arrive only after its `run` callback has returned. Without a reservation, all waiting streams
+ * would be resumed at once, and each would handle just one message per write. */
 size_t message_budget_reserve(struct loop *loop, size_t wanted) __attribute__((warn_unused_result));
-/* Calls run in one of the next turns. Does nothing if the stream already waits. */
+/* Queues the stream, so that a later loop iteration calls waiter->run. Does nothing if it is already
+ * queued. */
 void message_budget_wait(struct loop *loop, struct message_budget_waiter *waiter);
 /* Removes the stream from the queue, if it is queued. */
 void message_budget_cancel(struct message_budget_waiter *waiter);

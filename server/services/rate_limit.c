@@ -122,8 +122,8 @@ static struct refusals *find_refusals(struct rate_limiter *limiter, const char *
 
 /* ---- a call ---- */
 
-/* Returns the time until the allowance meets the terms, at most a second. The call's own prepayment does not count
- * as debt. The caller holds the lock. */
+/* Returns how long until the client's allowance has refilled enough to satisfy `terms`, at most a second.
+ * What this call was charged at admission does not count as debt. The caller holds the lock. */
 static int64_t delay_of(const struct rate_limit *rate_limit, struct client *client, enum charge_terms terms)
 {
     int64_t limit = rate_limit->limiter->limit;
@@ -135,7 +135,8 @@ static int64_t delay_of(const struct rate_limit *rate_limit, struct client *clie
     return 1 + (int64_t)((double)missing / (double)limit * (double)SECOND);
 }
 
-/* Subtracts `change` from the client's allowance and returns 0, or returns the delay until the terms are met. */
+/* Subtracts `change` from the client's allowance and returns 0. If the client has more debt than `terms`
+ * permit, subtracts nothing and returns how long to wait. */
 static int64_t settle(const struct rate_limit *rate_limit, int64_t change, enum charge_terms terms)
 {
     struct rate_limiter *limiter = rate_limit->limiter;
@@ -164,7 +165,8 @@ int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum ch
     return 0;
 }
 
-/* The work of a read includes its response, but that of a write does not. */
+/* Charges the larger of the read work and the response size. The read work already covers the response of a
+ * read, but not the response of a write. */
 int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,
                                   enum charge_terms terms)
 {
@@ -198,8 +200,8 @@ static bool lets_read_on(struct node_rate_limit *node_rate_limit)
     return !rate_limit->is_refusable || settle(rate_limit, 0, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
 }
 
-/* Names the client by its certificate or address. The connection's certificate is used, which also covers the JSON
- * gateway. */
+/* Names the client by its certificate's common name, or else by its address. The certificate is taken from
+ * the connection, so this also works for calls through the JSON gateway. */
 static void name_connection(struct rate_limit *rate_limit, const struct grpc_call *call)
 {
     const char *common = grpc_call_connection_name(call);

@@ -44,8 +44,8 @@ struct rate_limit {
     bool is_refusable, is_admitted;
 };
 
-/* `limiter` may be NULL. Calls that a Lock or Election call makes are always admitted, because these have to
- * delete their keys. */
+/* Initializes the rate limit of a call. `limiter` may be NULL. The internal calls of Lock and Election are
+ * always admitted, because those services must be able to delete their keys. */
 void rate_limit_init(struct rate_limit *rate_limit, struct rate_limiter *limiter,
                      const struct grpc_call *call, size_t request_size);
 /* Returns the value for node_request.rate_limit. */
@@ -54,8 +54,8 @@ void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user);
 
 enum charge_terms { CHARGE_ALWAYS, CHARGE_UNLESS_DEEP_IN_DEBT, CHARGE_UNLESS_IN_DEBT };
 
-/* Charges the bytes to the client and returns 0. If `terms` forbid that now, returns the time after which to try
- * again. */
+/* Charges the bytes to the client and returns 0. If the client has more debt than `terms` permit, charges
+ * nothing and returns how long to wait before retrying. */
 int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum charge_terms terms);
 /* Like rate_limit_charge, for the work and the response of a request that the node has finished. */
 int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,

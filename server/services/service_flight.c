@@ -11,10 +11,10 @@
 
 /* The state of one FlightRead call. It is allocated in the call's arena, and holds a reference to the call. */
 struct flight_call {
-    struct rpc rpc; /* first: it is the call's context, which call_observer reads */
+    struct rpc rpc; /* must be first: call_observer reads the call's context as a struct rpc */
     struct flight_recorder_read read;
     struct loop_task deliver;
-    struct loop_timer timeout; /* set while the recorder has the read */
+    struct loop_timer timeout; /* armed while the recorder's read is pending */
     bool is_canceled;
 };
 

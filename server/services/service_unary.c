@@ -3,12 +3,13 @@
  *     read, list   node ─▶ size ─▶ rate ─▶ room ─▶ answer
  *     write        room ─▶ size ─▶ node ─▶ rate ─▶ answer
  *
- * An answer that can be asked for again is checked afterwards. It is refused if it is too large or the client
- * is deep in debt, and it is dropped and read again if the connection has no room for it.
+ * A read can be repeated, so it is checked after the node has run it. It is refused if its answer is too large
+ * ("size") or the client is far over its rate limit ("rate"). If the connection lacks buffer space ("room"), the
+ * answer is dropped and the read is repeated later.
  *
- * A write must do the same on every member, whatever its limits are, and its answer is owed once it is made.
- * So it is checked in advance: it waits for room, and a trial reads what it would return. Afterwards the answer
- * can only be delayed.
+ * A write must have the same effect on every member, whatever that member's limits, and must be answered once it is
+ * applied. So it is checked in advance: it waits for buffer space, and a read-only trial measures what it would
+ * return. Afterwards the answer can only be delayed.
  */
 #include "server/services/service.h"
 
@@ -18,20 +19,20 @@
 #include "server/services/rate_limit.h"
 
 enum {
-    FREE_ANSWER = 4096,     /* bytes; a smaller answer is sent whatever the client's debt is */
+    FREE_ANSWER = 4096,     /* answers of up to this many bytes are sent even over the rate limit */
     KEY_BYTES_MAX = 2 << 20 /* the largest key and value that the default --max-request-bytes allows */
 };
 
 /* The state of a unary call, in the call's arena. It holds a reference to the call while `asking` or `delay` is set. */
 struct unary {
-    struct rpc rpc; /* first: it is the call's context, which call_observer reads */
+    struct rpc rpc; /* must be first: call_observer reads the call's context as a struct rpc */
     struct grpc_call *call;
     enum api_method_id method;
     enum answer_kind kind;
-    struct rpc *asking;            /* `rpc` or the trial, while the node has it */
+    struct rpc *asking;            /* the request pending at the node: `rpc`, the trial or NULL */
     struct rate_limit *rate_limit; /* NULL: the call is not limited */
     uint64_t trial_work;           /* the trial's read work, which is charged only if the write fails */
-    struct loop_timer delay;       /* set while the answer of a write waits for the allowance */
+    struct loop_timer delay;       /* armed while the rate limit delays the answer of a write */
 };
 
 static const struct service_context *context_of(const struct unary *unary)
@@ -69,7 +70,8 @@ static void fail(const struct unary *unary, const struct node_request *request)
 
 /* ---- the answer ---- */
 
-/* Moves the references to all parts but the first from the response to the call. */
+/* Sends the response and finishes the call. The call takes a new reference to request->response, and takes
+ * over the references in request->response_rest. */
 static void reply(struct grpc_call *call, struct node_request *request)
 {
     struct blob_list *rest = &request->response_rest;
@@ -90,8 +92,8 @@ static bool exceeds(uint64_t amount, uint64_t limit)
     return limit != 0 && amount > limit;
 }
 
-/* Whether a list response exceeds --max-range-bytes or --max-range-keys. Ranges are checked by the node instead, but
- * a list may also come from the leader. */
+/* Whether a list response exceeds --max-range-bytes or --max-range-keys. The node checks ranges itself. Lists
+ * are checked here because they may come from the leader instead of the local node. */
 static bool is_too_long_a_list(const struct unary *unary)
 {
     const struct service_context *context = context_of(unary);
@@ -162,7 +164,8 @@ static bool needs_trial(const struct unary *unary)
                                 context_of(unary)->max_range_bytes));
 }
 
-/* Whether a transaction reads back too much of its own puts, which a trial cannot see. Reading them once is always
+/* Whether a transaction would exceed --max-range-bytes by reading values that it puts itself. The trial
+ * cannot measure these reads, because it writes nothing. Reading back up to the request's own size is always
  * allowed. */
 static bool reads_back_too_much(const struct unary *unary)
 {
@@ -171,9 +174,9 @@ static bool reads_back_too_much(const struct unary *unary)
     return bytes > request->raw.size && exceeds(bytes, context_of(unary)->max_range_bytes);
 }
 
-/* Submits or refuses the write after its trial. Most errors are left to the write, which finds them in etcd's order.
- * A bad revision is refused here: the write might skip that nested branch and return a response that was never
- * measured. */
+/* Submits or refuses a write after its trial read. Most errors of the trial are ignored, so that the write
+ * itself reports errors in the same order as etcd. But a bad revision refuses the write: the write might skip
+ * the nested branch that failed, and return a response whose size was never measured. */
 static void on_trial(struct rpc *trial)
 {
     struct unary *unary = trial->context;

@@ -22,7 +22,8 @@ static char *variable(const struct reading *reading, const char *name)
     return value.size == 0 ? NULL : arena_string(reading->arena, value);
 }
 
-/* Returns the name of the variable for an exporter setting: the one for traces if it is set, else the general one. */
+/* Returns the name OTEL_EXPORTER_OTLP_TRACES_<setting> if that variable is set, otherwise
+ * OTEL_EXPORTER_OTLP_<setting>. */
 static const char *of_exporter(const struct reading *reading, const char *setting)
 {
     const char *name = arena_printf(reading->arena, "OTEL_EXPORTER_OTLP_TRACES_%s", setting);
@@ -46,7 +47,8 @@ static int64_t number(const struct reading *reading, const char *name, int64_t u
     return usual;
 }
 
-/* Decodes percent escapes in *text. Returns false, and leaves it unchanged, if one is malformed. */
+/* Decodes the percent escapes in *text. If an escape is malformed, returns false and leaves *text
+ * unchanged. */
 static bool unescape(const struct reading *reading, struct bytes *text)
 {
     for (size_t i = 0; i < text->size; i++)

@@ -5,8 +5,8 @@
  *     OTEL_BSP_           SCHEDULE_DELAY, EXPORT_TIMEOUT, MAX_QUEUE_SIZE, MAX_EXPORT_BATCH_SIZE
  *     OTEL_               RESOURCE_ATTRIBUTES, SERVICE_NAME
  *
- * As in etcd, the options decide about address and sampling, and a malformed value or item is skipped. It
- * causes a warning, which never shows the value: headers hold secrets.
+ * As in etcd, the address and the sampling rate come from the server's options. A malformed value or item is
+ * skipped with a warning. The warning omits the value, because headers hold secrets.
  */
 #ifndef SERVER_TRACING_OTEL_ENVIRONMENT_H
 #define SERVER_TRACING_OTEL_ENVIRONMENT_H
@@ -30,7 +30,7 @@ struct otel_environment {
     size_t queue_max, batch_max;        /* numbers of spans */
 };
 
-/* The result lives in `arena`. `service` and `instance` replace the attributes service.name and
+/* Reads the OTEL_* variables into `arena`. `service` and `instance` override the attributes service.name and
  * service.instance.id, unless they are "". */
 struct otel_environment otel_environment_read(struct arena *arena, const char *service, const char *instance,
                                               const struct logger *logger);

@@ -6,8 +6,8 @@
  * sampled at random.
  *
  * A span is recorded at the end of its call. Spans are sent in batches of 512, or after five seconds. While
- * the collector cannot be reached at most 2048 spans are kept, and further ones are dropped. Variables change
- * these numbers and add headers, attributes and TLS (otel_environment.h).
+ * the collector cannot be reached at most 2048 spans are kept, and further ones are dropped. Environment variables
+ * change these numbers and add headers, attributes and TLS (otel_environment.h).
  */
 #ifndef SERVER_TRACING_TRACER_H
 #define SERVER_TRACING_TRACER_H
@@ -28,13 +28,13 @@ enum { TRACER_RATE_MAX = 1000000 };
 struct tracer_config {
     struct loop *loop;              /* the loop of the connection to the collector */
     const char *address;            /* "host:port" */
-    const char *service, *instance; /* "" leaves the attribute to the variables */
+    const char *service, *instance; /* "": use the value from the OTEL_* variables */
     uint64_t rate;                  /* how many of a million calls without a trace context are traced */
     const struct logger *logger;
 };
 
-/* Warns and returns NULL if the variables ask for TLS with files that cannot be used: the headers must not be
- * sent in plain text instead. */
+/* Creates a tracer. If the OTEL_* variables name unusable TLS files, logs a warning and returns NULL. It does
+ * not fall back to plain text, because the headers may hold secrets. */
 struct tracer *tracer_new(const struct tracer_config *config) __attribute__((warn_unused_result));
 /* Sends the remaining spans, for at most a second, and frees the tracer. All calls must have ended, and its
  * loop must not be running. NULL is allowed. */
