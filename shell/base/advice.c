@@ -12,8 +12,8 @@ static bool has_two_letters_swapped(const char *known, struct bytes typed)
            memcmp(known + at + 2, typed.data + at + 2, typed.size - at - 2) == 0;
 }
 
-/* The distance between a known name and the typed one: 1 if one begins with the other, SIZE_MAX if they have
- * too little in common. */
+/* Returns the edit distance between a known name and the typed one. A prefix of the known name counts as 1.
+ * Returns SIZE_MAX if the names have too little in common. */
 static size_t distance_to(const char *known, struct bytes typed)
 {
     enum { NEAR = 2 };
@@ -108,7 +108,7 @@ const char *advice_on_foreign_command(struct bytes name)
     return NULL;
 }
 
-/* The child with the most similar name, or one that begins with it; NULL if none is similar. */
+/* Returns the subcommand that `name` most likely misspells or abbreviates, or NULL. */
 static const struct command *nearest_child(const struct command *parent, struct bytes name)
 {
     const struct command *best = NULL;

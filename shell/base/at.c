@@ -4,7 +4,8 @@
 #include "client/times.h"
 #include "net/loop.h"
 
-/* Replaces --command-timeout before that is read: a background watch may be the first command of a session. */
+/* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
+ * command of a session. */
 #define BACKGROUND_TIMEOUT (5 * SECOND)
 
 static int fail(struct shell *shell, const char *flag, struct error *error)

@@ -12,12 +12,12 @@
         name, 0, FLAG_STRING, "", help ": 10m, 14:32 or 2026-01-02T14:32:05Z", NULL                          \
     }
 
-/* Reads the flags, of which at most one may be given. The other's value is 0. The time is in nanoseconds since
- * 1970, rounded down to the millisecond if it was given as an age. */
+/* Reads the time flag and the revision flag. At most one may be given; a missing flag yields 0. *time is in
+ * nanoseconds since 1970, rounded down to the millisecond if it was given as an age. */
 int at_read(struct shell *shell, const struct invocation *line, const char *time_flag,
             const char *revision_flag, int64_t *time, int64_t *revision) __attribute__((warn_unused_result));
 
-/* The revision at the time that the flag names, in the cluster of `client`. */
+/* Asks the cluster of `client` which revision it had at the time given in `time_flag`. */
 int at_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
            const char *time_flag, int64_t *revision) __attribute__((warn_unused_result));
 

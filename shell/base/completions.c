@@ -83,7 +83,8 @@ static struct bytes segment_of(const struct completions *completions, struct byt
     return slash == NULL ? key : bytes_of(key.data, (size_t)(slash - key.data) + 1);
 }
 
-/* Where the search continues: after everything below the segment, or after this one key. */
+/* Returns the key at which the search continues. It skips all keys under a segment that ends in a slash, and
+ * otherwise just the one key. */
 static struct bytes key_after(struct completions *completions, struct bytes segment)
 {
     if (bytes_ends_with(segment, BYTES_LITERAL("/")) && segment.size > completions->typed.size)

@@ -1,7 +1,7 @@
 /* completions: the words that Tab can insert.
  *
- * Keys are offered one path segment at a time, and the common beginning is that of all keys, not just of the first
- * page. There is no I/O here, so the caller reads the pages:
+ * Keys are offered one path segment at a time, and their common prefix is computed over all matching keys, not just
+ * the first page. There is no I/O here, so the caller reads the pages:
  *
  *     while (completions_want_keys(&completions, access, &request))
  *         completions_take_keys(&completions, response or NULL);
@@ -26,7 +26,7 @@ struct completions {
     size_t count;
     bool is_cut;     /* the list omits some candidates */
     const char *gap; /* why the list may be incomplete, such as a refusal; or NULL */
-    /* the common beginning of all candidates, including those that were cut off; valid unless count is 0 */
+    /* the common prefix of all candidates, including those omitted from `words`; valid if count > 0 */
     struct bytes common;
     bool has_all_keys;
     struct bytes part_end; /* the end of the range in the last request */
@@ -52,8 +52,8 @@ struct next_word {
 /* Classifies the partial word `typed`, which follows the words `before`. */
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena);
 
-/* Returns false if no more keys are needed. The request borrows from the arena, and is only for keys that
- * `access` allows; NULL allows all. */
+/* Fills in the request for the next page of keys, or returns false if no more are needed. The request points
+ * into the arena. It covers only keys that `access` allows; NULL allows all. */
 bool completions_want_keys(struct completions *completions, const struct access *access,
                            Etcdserverpb__RangeRequest *request);
 /* Adds the keys of a response. Pass NULL if the request failed. */

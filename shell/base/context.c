@@ -123,7 +123,7 @@ struct error *contexts_read(struct contexts *contexts, struct arena *arena, char
     *contexts = (struct contexts){.path = find_path(arena, environment),
                                   .current = "",
                                   .items = arena_alloc(arena, sizeof(*contexts->items))};
-    /* After su, the home may be that of another user. */
+    /* Treat an unreachable file as missing: after su, HOME may still be another user's directory. */
     if (contexts->path == NULL || access(contexts->path, F_OK) != 0) return NULL;
     const struct document_value *root = NULL;
     struct error *error = read_document(contexts->path, arena, &root);
@@ -339,7 +339,8 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
         options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
     if (is_guessed && is_verified) return NULL;
     if (is_guessed) {
-        /* Another user's process could advertise any address, and a CA that signs anything. */
+        /* Check which user is behind the endpoint: another user's process could advertise any address, and a
+         * CA that signs anything. */
         uid_t owner = shell->guess.stranger;
         if (owner == 0) (void)host_find_owner(options->endpoints[0], &owner);
         if (peer_users_has(&options->recipients, owner)) return NULL;
@@ -356,7 +357,8 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
     return NULL;
 }
 
-/* Keeps shell->guess up to date, and returns whether this line connects anew to the endpoint in it. */
+/* Updates shell->guess, the endpoint that was assumed rather than named by the user. Returns whether this
+ * command opens a new connection to that endpoint. */
 static bool follows_guess(struct shell *shell, const struct flag_set *flags, bool is_ours)
 {
     const struct flag_value *endpoints = flag_find(flags, "endpoints");

@@ -1,5 +1,5 @@
-/* context: which cluster a command line means if it names no endpoints: a named context, or the member on this
- * host (tools/host/host.h).
+/* context: chooses the cluster for a command line without endpoints. That is either a named context, or the member on
+ * this host (tools/host/host.h).
  *
  * Contexts are kept in $XDG_CONFIG_HOME/etcdctl/contexts.yaml, or below ~/.config:
  *
@@ -11,7 +11,7 @@
  *         cacert: /home/me/prod/ca.crt
  *         far-members: tokyo-1,tokyo-2
  *
- * Their entries are global options. Passwords and tokens are never kept. */
+ * A context's entries are etcdctl's global options. Passwords and tokens are never stored. */
 #ifndef SHELL_BASE_CONTEXT_H
 #define SHELL_BASE_CONTEXT_H
 
@@ -24,7 +24,7 @@ struct invocation;
 
 enum { CONTEXTS_MAX = 1000 };
 
-/* The global options that a context has. */
+/* The global options that a context can store. */
 enum context_option {
     CONTEXT_ENDPOINTS,
     CONTEXT_CACERT,
@@ -68,13 +68,14 @@ struct context *contexts_find(const struct contexts *contexts, const char *name)
 struct error *contexts_refuse(const struct contexts *contexts, const char *name)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* Sets the options that --context or --local stand for. Without these and without endpoints, a command with
- * COMMAND_FINDS_CLUSTER takes the current context, or else the local member. Options on the line stay. Sets
- * shell->found. SHELL_OK, or an exit code after the error was printed. */
+/* Sets the connection options that --context or --local stand for, and sets shell->found. Options typed on
+ * the command line are kept. Given neither flag and no endpoints, a command with COMMAND_FINDS_CLUSTER uses
+ * the current context, or else the local member. Returns SHELL_OK, or an exit code after printing the
+ * error. */
 int context_apply(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
-/* Keeps passwords and tokens from untrusted local processes when endpoints are discovered, on this host or in the
- * member list. Credentials go to endpoints that the user named; any other local socket must belong to one of
- * host_trusted_users.
+/* Prevents passwords and tokens from reaching an untrusted local process when endpoints are discovered, on this host
+ * or in the member list. Credentials go to endpoints that the user named; any other local socket must belong to one
+ * of host_trusted_users.
  *
  * Fails if the discovered endpoint is untrusted, and sets options->recipients for later connections. One-shot
  * commands that etcd also has are guarded only with --local. */

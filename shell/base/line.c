@@ -99,7 +99,8 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
         if (quote == '"' && peek(reader, 0) == '\\' && peek(reader, 1) >= 0) reader->at++;
     if (peek(reader, 0) < 0) return stays_open(reader, (char)quote, start - 1);
     struct bytes inside = bytes_of(reader->text.data + start, reader->at++ - start);
-    /* A quote on a later line with text right after it probably opens a new string. */
+    /* If the closing quote is on a later line and text follows it directly, it probably opens another string,
+     * and the real closing quote is missing. */
     if (!ends_word(peek(reader, 0)) && strchr("\"'\\;)", peek(reader, 0)) == NULL &&
         bytes_find_byte(inside, '\n') != NULL)
         return mistake_at(reader, start - 1, "this quote does not seem to be closed on this line");
@@ -238,7 +239,8 @@ static void skip_comment(struct reader *reader)
     while (peek(reader, 0) >= 0 && peek(reader, 0) != '\n') reader->at++;
 }
 
-/* Within a statement, #fff is a word, and so is # as the value of a put. */
+/* Whether a comment starts here. Within a statement, # is ordinary text if it begins a word such as #fff, or
+ * if it is the value of a put. */
 static bool at_comment(const struct reader *reader, const struct line_statement *statement)
 {
     if (peek(reader, 0) != '#') return false;
@@ -307,7 +309,7 @@ static bool add_span(struct reader *reader, struct line_statement *item, const c
     return found;
 }
 
-/* The key or the value of a comparison. etcd also accepts Go's `...` there. */
+/* Reads the key or the value of a comparison. Like etcd, it also accepts Go's raw strings, `...`. */
 static enum line_outcome add_operand(struct reader *reader, struct line_statement *item, struct buf *word)
 {
     skip_blanks(reader);
@@ -341,7 +343,7 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
     outcome = has_value ? add_operand(reader, item, word) : LINE_COMPLETE;
     if (outcome == LINE_COMPLETE && item->words.count <= LINE_VALUE)
         return mistake(reader, "the comparison has no value");
-    /* read_word joins what follows a quote without a blank. */
+    /* Refuse text directly after the closing quote, as in "a"b, which read_word has joined to the value. */
     bool is_joined =
         outcome == LINE_COMPLETE && reader->text.data[reader->mark.at] == '"' &&
         text_go_unquote(bytes_of(reader->text.data + reader->mark.at, reader->at - reader->mark.at), word) !=
@@ -680,7 +682,7 @@ bool line_words_before(struct bytes text, struct arena *arena, struct words *wor
     *words = (struct words){0};
     while (text.size > 0 && is_blank(text.data[text.size - 1])) text.size--;
     *in_file = text.size > 0 && (text.data[text.size - 1] == '<' || text.data[text.size - 1] == '>');
-    /* After a mistake, the statements before it are still valid, and nothing more is needed here. */
+    /* Ignore syntax errors: completion needs only the words that were parsed before the error. */
     enum line_outcome outcome = line_parse(text, arena, line, &reason);
     buf_deinit(&reason);
     (void)outcome;

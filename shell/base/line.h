@@ -15,13 +15,14 @@
  * --flag="...".
  *
  * An operator counts at the beginning of a word; `;` also counts at the end of one. In the middle of a word,
- * `&` and `=` are text, because URLs contain them. `;`, `|`, `>` and `<` are refused there: both readings are
- * likely, and one of them might delete the wrong keys.
+ * `&` and `=` are text, because URLs contain them. `;`, `|`, `>` and `<` are refused there: they could be meant as
+ * text or as operators, and a bad guess might delete the wrong keys.
  *
  * In a transaction, `and`, `&&`, `;` or a line break stands between comparisons, and `;` or a line break between
  * operations. Without quotes, `then`, `else` and `end` are always keywords there.
  *
- * There is no I/O here. Any bytes are accepted; the result is statements, a request for more, or a reason. */
+ * There is no I/O here. Any bytes are accepted; the result is statements, a request for more text, or an error
+ * message. */
 #ifndef SHELL_BASE_LINE_H
 #define SHELL_BASE_LINE_H
 
@@ -65,7 +66,7 @@ struct line_statement {
     const char *input_file;  /* the file after <, or NULL */
     const char *output_file; /* the file after > or >>, or NULL */
     const char *program;     /* the text after |, for /bin/sh; or NULL */
-    const char *variable;    /* gets the result of the command, or NULL. NAME=TEXT becomes \set NAME TEXT */
+    const char *variable;    /* receives the command's output, or NULL. NAME=TEXT becomes \set NAME TEXT */
     struct line_part *parts; /* the three parts of a transaction, else NULL */
 };
 
@@ -91,24 +92,26 @@ enum line_outcome line_parse(struct bytes text, struct arena *arena, struct line
 /* Like line_parse, for the one line of a longer text that begins at `at`. */
 enum line_outcome line_parse_at(struct bytes text, size_t at, struct arena *arena, struct line *line,
                                 struct buf *reason) __attribute__((warn_unused_result));
-/* Adds the comparison that fills the text from *at on. Returns false with the reason, and its offset in *at. */
+/* Parses the rest of the text, from offset *at, as one comparison and adds it to `part`. On an error, returns
+ * false with the message in `reason` and the error's offset in *at. */
 bool line_parse_comparison(struct bytes text, size_t *at, struct arena *arena, struct line_part *part,
                            struct buf *reason);
 
 struct line_statement *line_add_item(struct line_part *part, struct arena *arena, size_t at);
 void line_add_word(struct line_statement *statement, struct arena *arena, struct bytes word,
                    struct line_mark mark);
-/* Whether all $ and ` in a word come from escapes in its typed text, as in "\x24". Such a word counts as one in '...'. */
+/* Whether `word` contains $ or ` only because `typed`, its source text, has escapes such as "\x24". Such a
+ * word is treated as single-quoted, so it is not expanded. */
 bool line_escapes_dollars(struct bytes typed, struct bytes word);
-/* The size of the name of a variable at the start of the text; 0 if there is none. */
+/* Returns the length of the variable name at the start of the text, or 0 if there is none. */
 size_t line_name_size(struct bytes text);
 
 /* Returns the words of the unfinished statement at the end of `text`, for Tab completion. Sets *in_file after > or
  * <. Returns false after |, where a program follows. */
 bool line_words_before(struct bytes text, struct arena *arena, struct words *words, bool *in_file);
 
-/* Appends `word` so that line_parse reads it as one word again. `quote`: an open quote that stands before it
- * (0: none). */
+/* Appends `word`, quoted if necessary, so that line_parse reads it back as one word. `quote` is the opening
+ * quote that the user has already typed, or 0. */
 void line_quote_word(struct buf *out, struct bytes word, char quote);
 
 #endif

@@ -17,8 +17,8 @@ const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const 
 /* Whether the first word of the command may be a name: with --by-name, and always in the interactive shell
  * and in files of commands. */
 bool members_may_be_named(const struct shell *shell, const struct invocation *line);
-/* Finds the id of the named member. A word that is not a name may be an id, unless --by-name was given.
- * SHELL_OK, or an exit code after the error was printed. */
+/* Finds the id of the member named `word`. If no member has that name, `word` is parsed as an id, unless
+ * --by-name was given. Returns SHELL_OK, or an exit code after printing the error. */
 int members_find(struct shell *shell, const struct invocation *line, const char *word, uint64_t *id)
     __attribute__((warn_unused_result));
 

@@ -34,8 +34,8 @@ struct progress {
         "progress", 0, FLAG_BOOL, "false", "on a terminal, show progress", NULL                              \
     }
 
-/* `what` is a verb such as "saving"; borrowed. Commands without PROGRESS_FLAG show their progress only in the
- * interactive shell. */
+/* `what` is a verb such as "saving", and must stay valid until progress_end. Commands without PROGRESS_FLAG show
+ * their progress only in the interactive shell. */
 void progress_begin(struct progress *progress, struct shell *shell, const struct invocation *line,
                     const char *what, enum progress_unit unit);
 /* Updates the numbers shown. Any thread may call it. */

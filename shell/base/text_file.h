@@ -1,4 +1,4 @@
-/* text_file: reads the lines of a file or pipe as editors save them.
+/* text_file: reads the lines of a file or pipe in the encodings that editors use.
  *
  * A byte order mark is dropped, and UTF-16, which PowerShell writes, becomes UTF-8. Other bytes stay as they
  * are. A file belongs to one thread. */
@@ -20,8 +20,8 @@ struct text_file {
     bool ended;
 };
 
-/* The path is borrowed. "-" is standard input, from which `start` was already read. After an error, there is
- * nothing to close. */
+/* Opens a file, and keeps a pointer to `path`. The path "-" means standard input; `start` then holds any
+ * bytes that the caller has already read from it. After an error, there is nothing to close. */
 struct error *text_file_open(struct text_file *file, const char *path, struct bytes start)
     __attribute__((warn_unused_result));
 void text_file_close(struct text_file *file);
@@ -29,7 +29,8 @@ void text_file_close(struct text_file *file);
  * malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
-/* Fails if `line`, which was just read, is a whole file whose lines end in a carriage return alone. */
+/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
+ * whole file. */
 struct error *text_file_check_breaks(const struct text_file *file, struct bytes line)
     __attribute__((warn_unused_result));
 

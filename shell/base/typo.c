@@ -40,7 +40,7 @@ static struct character character_at(struct bytes word, size_t at)
     if (at >= word.size) return character;
     character.size = text_utf8_decode(bytes_skip(word, at), &character.code_point);
     if (character.size == 0) {
-        /* Windows-1252 has its typographic signs in single bytes. */
+        /* The byte is not valid UTF-8. Check for the dashes, quotes and no-break space of Windows-1252. */
         uint8_t byte = word.data[at];
         enum sign sign = byte == 0x96 || byte == 0x97   ? SIGN_DASH
                          : byte >= 0x91 && byte <= 0x94 ? SIGN_QUOTE
@@ -168,7 +168,7 @@ bool typo_is_command(struct bytes line)
     size_t size = 0;
     while (size < line.size && line.data[size] != ' ' && line.data[size] != '\t') size++;
     struct bytes name = bytes_of(line.data, size);
-    /* Only these commands count without arguments; the other names could be passwords. */
+    /* Only these commands are recognised without arguments. Any other single word could be a password. */
     if (advice_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
     if (size == line.size) return false;
     for (size_t i = 0; command_root.children[i] != NULL; i++)

@@ -1,8 +1,8 @@
-/* typo: recognises words that were probably not intended: what a word processor or a web page has done
- * to dashes, quotes and spaces, and comments or options in the place of a range's end.
+/* typo: recognises words that were probably not intended: dashes, quotes and spaces mangled by a word processor or
+ * web page, and comments or options that would be taken as a range end.
  *
- * The functions are for words without quotes round them; quotes say that a word is meant. They return NULL,
- * or a sentence in the arena that says what is wrong and what to write. There is no I/O here. */
+ * Pass only unquoted words: quotes show that the user means the word as typed. The checks return NULL, or a sentence
+ * in the arena that says what is wrong and what to write. There is no I/O here. */
 #ifndef SHELL_BASE_TYPO_H
 #define SHELL_BASE_TYPO_H
 

@@ -5,9 +5,9 @@
 
 #include "shell/base/shell.h"
 
-/* Sets shell->style.values. SHELL_OK, or an exit code after the error was printed. */
+/* Sets shell->style.values from the flags. Returns SHELL_OK, or an exit code after printing the error. */
 int values_prepare(struct shell *shell, const struct flag_set *flags) __attribute__((warn_unused_result));
-/* The options of the session, for what is shown outside of a command. */
+/* Returns the session's display options, for values that are shown outside a command. */
 struct value_options values_of_session(const struct shell *shell);
 
 #endif

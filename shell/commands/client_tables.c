@@ -9,7 +9,8 @@
 
 #include <inttypes.h>
 
-/* Clients choose most of these texts, so each cell is escaped and kept on one line. An empty cell shows "-". */
+/* Ends a cell, escaping its text and keeping it on one line, because clients control most of these texts. An
+ * empty cell shows "-". */
 static void end_cell(struct text_table *table)
 {
     for (size_t i = 0; i < table->text.size; i++)

@@ -22,7 +22,7 @@ struct bundle {
     int64_t since;    /* nanoseconds since 1970 */
 };
 
-/* A member chooses its name, so only plain characters of it are used for its folder. */
+/* Replaces special characters by "_", so that any member name is safe as a directory name. */
 static void sanitize_name(char *name)
 {
     for (; *name != 0; name++)

@@ -10,8 +10,8 @@
 
 #include <inttypes.h>
 
-/* Request at least this many clients from each member. A member picks its busiest by any measure, while the command
- * sorts by one. */
+/* Request at least this many clients from each member, even with a lower --limit. A member ranks its clients
+ * across all measures, so a short list could miss the top clients for the --sort measure. */
 enum { ASKED_LEAST = 1000 };
 
 #define CLUSTER_FLAG                                                                                         \

@@ -63,7 +63,8 @@ static int run_list(struct shell *shell, const struct invocation *line)
     return SHELL_OK;
 }
 
-/* Takes an option from the line. A context is used from any folder, so paths become absolute. */
+/* Copies an option from the command line into the context. Paths are made absolute, because the context may
+ * be used from any directory. */
 static struct error *take_option(struct arena *arena, const struct flag_value *value,
                                  enum context_option option, struct context *context)
 {

@@ -1,4 +1,5 @@
-/* cp and mv: copy or rename a key, or all keys with a prefix, by a plan (transfer/plan.h). */
+/* cp and mv: copy or rename a key, or all keys with a prefix. Both build and apply a plan
+ * (transfer/plan.h). */
 #include "api/keys.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
@@ -16,7 +17,8 @@ static const struct flag copy_flags[] = {
     {0},
 };
 
-/* The plan has two changes for each key: its target, then its source, which cp only guards. */
+/* The state of a cp or mv. The plan has two changes for each key: the first writes the target, and the second
+ * deletes the source (mv) or only checks that it is unchanged (cp). */
 struct copy {
     struct plan plan;
     struct bytes from, to;

@@ -1,4 +1,4 @@
-/* diagnose: names what is wrong with the cluster, by etcdtop's rules, and tells what has happened to it. */
+/* diagnose: reports the cluster's current problems, using etcdtop's rules, and a timeline of past events. */
 #include "base/duration.h"
 #include "shell/base/environment.h"
 #include "shell/base/progress.h"
@@ -49,7 +49,7 @@ static bool take_progress(void *context, uint64_t done, uint64_t total)
 
 /* ---- From files ---- */
 
-/* Returns whether all bundles were made of a healthy cluster. */
+/* Reports the verdict stored in each bundle. Returns whether all of them say that the cluster was healthy. */
 static bool report_bundles(struct diagnosis *diagnosis, json_t *list)
 {
     struct buf text = {0};
@@ -133,7 +133,8 @@ static void find_member_line(void *context, const struct log_line *line)
     *(bool *)context |= line->author == LOG_AUTHOR_MEMBER;
 }
 
-/* Whether the input holds an etcd log. It only peeks, since the input may belong to a loop around this command. */
+/* Whether the input holds an etcd log. The input is not consumed, since a shell loop around this command may
+ * be reading it. */
 static bool has_log_waiting(int input)
 {
     uint8_t head[16384];

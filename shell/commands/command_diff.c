@@ -40,7 +40,7 @@ struct comparison {
     uint64_t removed, added, changed;
 };
 
-/* The differences are the items of one array, which finish() closes. */
+/* Writes one difference as an item of a JSON array. The first item opens the array; finish() closes it. */
 static void write_json(const struct comparison *comparison, const struct record *before,
                        const struct record *after, struct buf *out)
 {
@@ -82,7 +82,7 @@ static struct error *show(struct comparison *comparison, const struct record *be
     return error;
 }
 
-/* Both sets are sorted by key. A key that comes first in one set is missing in the other. */
+/* Walks both sorted sets of keys in step, as in a merge, and prints and counts their differences. */
 static struct error *compare(struct comparison *comparison, struct keys *const sides[2])
 {
     struct record before, after;
@@ -168,7 +168,7 @@ static struct error *find_revision(struct keys_origin *origin, const char *time)
     return times_revision_at(origin->client, time, origin->timeout, &origin->revision);
 }
 
-/* `times` has the text of --at for each side, or "". */
+/* Opens both sides and compares them. `times` holds the values of --at and --to-at, or "". */
 static struct error *compare_origins(struct comparison *comparison, struct keys_origin origins[2],
                                      const char *const times[2])
 {

@@ -157,7 +157,8 @@ static bool is_changed(const struct edit *edit)
     return !bytes_equal(edit->after.value, old_value(edit));
 }
 
-/* Shows the changes and what they break, and asks. *is_broken: the value no longer parses. */
+/* Shows the changes, warns of a syntax error, and asks whether to store the value. Sets *is_broken if the
+ * value is no longer valid JSON or YAML. */
 static bool confirm(struct edit *edit, bool goes_back, bool *is_broken)
 {
     struct shell *shell = edit->shell;
@@ -195,7 +196,8 @@ static void show_version(struct edit *edit, const char *heading, struct bytes va
     buf_deinit(&text);
 }
 
-/* Shows the other writer's change and the user's. A retry then compares against `now`, which the user has seen. */
+/* Reports that someone else changed the key during the edit, and shows both versions. A retry then compares
+ * against `now`, the key's current state, which the user has just seen. */
 static int report_conflict(struct edit *edit, const struct record *now)
 {
     struct shell *shell = edit->shell;
@@ -299,7 +301,8 @@ static int check_revision(struct edit *edit, int64_t opened)
     const struct record *now = edit->before;
     if (opened == (now != NULL ? now->mod_revision : 0)) return SHELL_OK;
 
-    /* If that revision is compacted, both versions are shown whole. */
+    /* Read the value that the user started from, as the base for both diffs. If it has been compacted, both
+     * versions are shown in full. */
     struct records then = {0};
     if (opened > 0)
         error_free(keys_read_range(plan_paced(edit->shell), edit->after.key, BYTES_EMPTY, opened, SIZE_MAX,

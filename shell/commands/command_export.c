@@ -48,7 +48,7 @@ static struct error *flush(struct target *target)
     return NULL;
 }
 
-/* If the keys themselves are written to the terminal, a progress line would disturb them. */
+/* Whether the exported keys go to the terminal, where a progress line would garble them. */
 static bool is_on_terminal(const struct target *target)
 {
     const struct shell *shell = target->shell;
@@ -56,7 +56,8 @@ static bool is_on_terminal(const struct target *target)
     return shell->streams.manner == SHELL_CONVERSING ? shell->style.on_terminal : isatty(STDOUT_FILENO) == 1;
 }
 
-/* On the terminal of the interactive shell, Secrets are masked without --decode, too. */
+/* Appends one record to the output. On the interactive shell's terminal, Kubernetes Secrets are masked even
+ * without --decode. */
 static void write_record(struct target *target, struct record record, enum record_form form, bool revisions)
 {
     const struct output_style *style = &target->shell->style;

@@ -1,4 +1,4 @@
-/* import: makes the keys of the cluster equal to those of a file, by a plan (transfer/plan.h). */
+/* import: writes the keys of a file to the cluster. It builds and applies a plan (transfer/plan.h). */
 #include "api/keys.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
@@ -80,7 +80,8 @@ static struct error *compare_with_prefix(struct import *import)
     return NULL;
 }
 
-/* Fails unless all leases exist. The output of get has no TTLs, so they cannot be granted again. */
+/* Fails unless all leases exist. A missing lease cannot be recreated, because the output of get has no
+ * TTLs. */
 static struct error *require_leases(struct plan *plan)
 {
     TRY(plan_check_leases(plan));
@@ -124,7 +125,8 @@ static struct error *make_plan(struct import *import)
     return plan->grants_leases ? NULL : require_leases(plan);
 }
 
-/* A line that was lost from the file must not erase a value. */
+/* Fails if a record without a value would erase an existing value: its line may have been lost from the
+ * file. */
 static int check_missing_values(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {

@@ -18,7 +18,8 @@
 
 #define POLL_INTERVAL (500 * MILLISECOND)
 #define PROBE_TIMEOUT (2 * SECOND)
-/* How long to retry a refused membership change. The server counts a peer only after 5 s of connection. */
+/* How long to retry a refused membership change. The server counts a peer as healthy only after it has been
+ * connected for 5 s. */
 #define RETRY_DURATION (20 * SECOND)
 
 struct replacement {
@@ -59,8 +60,8 @@ static const char *title_of(const struct replacement *replacement, const Etcdser
 
 /* ---- looking at the cluster ---- */
 
-/* Reads the member list, from a working voter once one is known: the endpoints may include the replaced member, and
- * a learner refuses the call. */
+/* Reads the member list. Once a working voter is known, the request goes to that voter: --endpoints may
+ * include the member being replaced, and a learner refuses the call. */
 static int read_members(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
@@ -109,7 +110,8 @@ static const char *find_endpoint(struct replacement *replacement, const Etcdserv
     return NULL;
 }
 
-/* The voters other than `subject`, which may be NULL, must be a quorum by themselves. */
+/* Checks that a majority of the voters other than `subject` (may be NULL) respond. Sets replacement->endpoint
+ * to one of the responding voters. */
 static int check_quorum(struct replacement *replacement, const Etcdserverpb__Member *subject)
 {
     const Etcdserverpb__MemberListResponse *list = replacement->list;
@@ -140,7 +142,7 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       answering, others, silent);
 }
 
-/* Sets *found to the member that the command is about, or NULL. */
+/* Sets *found to the member to replace, or to the learner that an earlier run added for it, or to NULL. */
 static int find_subject(struct replacement *replacement, const Etcdserverpb__Member **found)
 {
     const Etcdserverpb__MemberListResponse *list = replacement->list;
@@ -225,8 +227,8 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
     }
 }
 
-/* Removing a working member needs --force, and no other learner: by default a cluster allows one, so the member
- * could not be added again. */
+/* Checks that a working member may be removed: --force must be given, and there must be no other learner. By
+ * default a cluster allows only one learner, so the replacement could not be added. */
 static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     if (!flag_bool(&replacement->line->flags, "force"))
@@ -356,7 +358,7 @@ static int promote(struct replacement *replacement, uint64_t id)
     return status;
 }
 
-/* Whether the member is the learner that an earlier run added. One that started but no longer answers must be
+/* Whether the member is the learner that an earlier run added. A learner that started but no longer answers must be
  * replaced again. */
 static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
 {

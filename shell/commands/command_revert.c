@@ -1,5 +1,5 @@
-/* revert: puts keys back as they were, from the cluster's history or from stored data, by a plan
- * (transfer/plan.h). */
+/* revert: restores keys to an earlier state, read from the cluster's history or from a backup. It builds and
+ * applies a plan (transfer/plan.h). */
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
@@ -49,8 +49,8 @@ static struct error *read_range(struct paced paced, Etcdserverpb__RangeRequest r
     return paced_error(paced_range(paced, &request, arena, response));
 }
 
-/* Diverged histories never rejoin. So if the backup and the cluster share a write at or after the revision, they
- * agree up to that revision. */
+/* Samples the cluster's writes at or after revert->revision, and sets *agree if the backup has them too.
+ * Diverged histories never rejoin, so a shared write shows that both agree up to that revision. */
 static struct error *compare_samples(const struct revert *revert, struct paced stored, bool *agree)
 {
     struct shell *shell = revert->plan.shell;
@@ -73,8 +73,8 @@ static struct error *compare_samples(const struct revert *revert, struct paced s
     return NULL;
 }
 
-/* Checks that the revision has the same keys in the backup and in the cluster. It does not if the backup is from
- * another cluster, or from before a restore. */
+/* Checks that the backup and the cluster have the same keys at revert->revision. The keys differ if the
+ * backup is from another cluster, or from before a restore. */
 static struct error *check_history(const struct revert *revert, struct paced stored)
 {
     struct shell *shell = revert->plan.shell;
@@ -105,7 +105,7 @@ static struct error *read_old_keys(struct revert *revert, struct paced paced)
     revert->revision = flag_int(&revert->line->flags, "rev");
     struct error *error =
         at[0] != 0 ? times_revision_at(paced.client, at, paced.timeout, &revert->revision) : NULL;
-    /* A snapshot has no times, but the cluster that it is from may still know them. */
+    /* A snapshot does not record the times of revisions, so ask the live cluster, which may still know. */
     bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && paced.client != shell->client;
     if (asks_cluster) {
         struct error *again = times_revision_at(shell->client, at, shell->command_timeout, &revert->revision);
@@ -149,8 +149,9 @@ static struct error *read_stored(struct revert *revert, const char *path)
 
 /* ---- The plan ---- */
 
-/* A key that differs only in its lease goes back to the former one, unless that has ended: its owner has probably
- * taken a new lease, and without one the key would never expire. */
+/* Filters the changes that would restore only a key's old lease. They stay in the plan only with --overwrite,
+ * and only if that lease still exists. If it has ended, the key's owner has probably taken a new lease, and a
+ * key restored without a lease would never expire. */
 static void filter_lease_changes(struct revert *revert, bool overwrites)
 {
     struct plan *plan = &revert->plan;

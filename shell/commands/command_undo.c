@@ -1,4 +1,4 @@
-/* undo: takes back what the journal of the session remembers. */
+/* undo: reverts the newest change in the session's journal (transfer/journal.h). */
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/journal.h"

@@ -11,7 +11,8 @@
 
 #define INTERVAL SECOND
 
-/* The options that are needed to run a command again by hand, without passwords, which are asked for. */
+/* Builds the etcdctl command and connection options for the commands that a report suggests. Passwords are
+ * left out; etcdctl prompts for them. */
 static struct report_program program_of(struct shell *shell, const struct invocation *line)
 {
     struct buf name = {0}, endpoints = {0};
@@ -22,7 +23,7 @@ static struct report_program program_of(struct shell *shell, const struct invoca
         struct buf value = {0};
         const struct flag_value *flag = flag_find(&line->flags, repeated[i]);
         if (flag == NULL || !flag->changed) continue;
-        if (getenv(environment_name(flag->flag, shell->arena)) != NULL) continue; /* that still applies */
+        if (getenv(environment_name(flag->flag, shell->arena)) != NULL) continue; /* set by the environment */
         flag_value_text(&value, flag);
         const char *text = host_unpinned(shell->arena, buf_string(&value));
         size_t size = strcspn(text, strcmp(repeated[i], "user") == 0 ? ":" : "");

@@ -10,7 +10,7 @@
 #include "tools/triage/report/report.h"
 
 struct inspection {
-    struct postmortem postmortem; /* must be first: the hooks cast their context to either type */
+    struct postmortem postmortem; /* must be first: hooks cast one context pointer to both structs */
     struct shell *shell;
     struct examination *examination;
     struct report_program program;

@@ -11,7 +11,7 @@ struct member_peer_urls {
     size_t count;
 };
 
-/* Splits and checks --peer-urls. SHELL_OK, or an exit code after the error was printed. */
+/* Splits and checks --peer-urls. Returns SHELL_OK, or an exit code after printing the error. */
 int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
 
 extern const struct command command_member_replace;

@@ -16,7 +16,8 @@ static bool is_bare(struct bytes word)
     return word.size > 0 && !advice_is_listed("then else end", word, true);
 }
 
-/* Between single quotes there are no escapes. */
+/* Whether the word can be written in single quotes, which allow no escapes. `double_quoted` is the same word
+ * in Go's quoted form. */
 static bool fits_single_quotes(struct bytes word, struct bytes double_quoted)
 {
     size_t escapes = 0;

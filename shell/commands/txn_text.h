@@ -11,18 +11,19 @@
 void txn_text_word(struct buf *out, struct bytes word);
 /* Like txn_text_word, but always writes quotes. */
 void txn_text_quoted(struct buf *out, struct bytes word);
-/* Writes a comparison or an operation. With `marks`, a $NAME that was typed as a variable remains one. */
+/* Writes a comparison or an operation. If `marks` is given, a $NAME that was typed as a variable is written
+ * so that it still expands. */
 void txn_text_item(struct buf *out, enum line_part_name part, const struct words *words,
                    const struct line_mark *marks);
 /* Writes the comparisons and operations as `txn if ... then ... else ... end`, without the word txn. */
 void txn_text_statement(struct buf *out, const struct line_part *parts);
 
-/* Writes the beginning of the value in quotes, or what it is if it is no text. A Secret is masked. */
+/* Writes the beginning of a text value in quotes, or a description of any other value. A Secret is masked. */
 void txn_text_value(struct buf *out, const struct record *record, const struct value_options *options);
-/* Writes the number that a comparison with this target sees. NULL: the key does not exist. */
+/* Writes the key's version, revision or lease, as `target` selects. `record` is NULL for a missing key. */
 void txn_text_number(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                      const struct record *record);
-/* Writes the value or the number that a comparison with this target sees. */
+/* Writes the field of the record that `target` selects: its value, version, revision or lease. */
 void txn_text_compared(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                        const struct record *record, const struct value_options *options);
 

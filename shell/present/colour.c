@@ -145,7 +145,7 @@ bool colour_is_wanted(int descriptor)
 
 void colour_write(struct buf *out, const struct coloured *coloured, bool has_colours)
 {
-    /* Neither yellow nor blue, which are hard to read on white and on black. */
+    /* The terminal's SGR codes. Yellow is avoided as hard to read on white, and blue on black. */
     static const char *const codes[COLOURS] = {
         [COLOUR_DIM] = "2",     [COLOUR_KEYWORD] = "1",   [COLOUR_NAME] = "36",
         [COLOUR_STRING] = "32", [COLOUR_NUMBER] = "35",   [COLOUR_GOOD] = "32",

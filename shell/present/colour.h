@@ -34,7 +34,7 @@ void coloured_printf(struct coloured *coloured, enum colour colour, const char *
     __attribute__((format(printf, 3, 4)));
 /* Colours the bytes from `start` up to `end`. */
 void coloured_paint(struct coloured *coloured, size_t start, size_t end, enum colour colour);
-/* Where the colour of the byte at `start` ends. */
+/* Returns the offset at which the run of one colour that begins at `start` ends. */
 size_t coloured_run_end(const struct coloured *coloured, size_t start);
 
 /* If a JSON object or array begins at `start`, colours it and returns its end. Else returns `start`. */

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 enum {
-    /* For more pairs of lines than this, the whole changed part is shown. */
+    /* The limit on old lines times new lines. A larger part is shown as entirely changed. */
     PAIRS_MAX = 4 * 1000 * 1000,
-    /* Each line takes 40 bytes, and a few kilobytes of gzip may hold many millions. */
+    /* Limits memory: each line takes 40 bytes, and a few kilobytes of gzip may hold millions of lines. */
     LINES_MAX = 2 * 1000 * 1000,
     COLUMNS = 80,
 };
@@ -33,7 +33,8 @@ static void add(struct difference *difference, char sign, struct bytes text)
     difference->lines[difference->count++] = (struct difference_line){sign, text};
 }
 
-/* Compares by the longest common subsequence. lengths[i][j] is the one of the lines from i and from j on. */
+/* Compares lines by their longest common subsequence (LCS). lengths[i][j] is the length of the LCS of
+ * before[i..] and after[j..]. */
 static void compare_middle(struct difference *difference, struct lines before, struct lines after,
                            size_t lines_max)
 {
@@ -76,7 +77,7 @@ static size_t find_unique(struct lines lines, struct bytes text)
     return found;
 }
 
-/* Long texts are first divided at a line that each has exactly once, as in patience diff. */
+/* Compares two texts. Long texts are first split at a line that occurs once in each, as in patience diff. */
 static void compare_in_parts(struct difference *difference, struct lines before, struct lines after,
                              size_t lines_max)
 {
@@ -169,7 +170,7 @@ struct field_changes {
     const char *arrow;
 };
 
-/* A text of several lines, such as a file in a ConfigMap, is compared by its lines. */
+/* Writes one changed field. A multi-line text, such as a file in a ConfigMap, is shown as a line diff. */
 static void write_field(void *context, const struct value_change *change)
 {
     const struct field_changes *changes = context;

@@ -14,9 +14,10 @@ struct difference {
     size_t count;
 };
 
-/* The lines of both texts in order, with `context` common lines around each change. The search for common lines
- * takes quadratic time. So if a part without a unique common line has more than `lines_max` lines in one text, or
- * millions of pairs of lines, all of it counts as changed. */
+/* Returns the changed lines of both texts in order, with `context` common lines around each change. The
+ * search for common lines takes quadratic time, so long texts are split at unique common lines. A part that
+ * still has more than `lines_max` lines in one text, or millions of pairs of lines, is reported as entirely
+ * changed. */
 struct difference difference_of(struct bytes before, struct bytes after, size_t context, size_t lines_max);
 
 enum { DIFFERENCE_CONTEXT = 2 };
@@ -30,8 +31,8 @@ void difference_lines(struct buf *out, struct bytes before, struct bytes after);
  * their sizes. */
 void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,
                        const struct value_options *options, const char *arrow);
-/* Writes one changed key: "~ KEY" followed by the indented result of difference_values. Without `before` "+
- * KEY", without `after` "- KEY". Control characters are made visible. */
+/* Writes one changed key: "~ KEY" followed by the indented result of difference_values. Writes "+ KEY" if `before` is
+ * NULL, and "- KEY" if `after` is NULL. Control characters are made visible. */
 void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
                     const struct value_options *options);
 /* Appends the lines, each indented by `blanks` spaces. */

@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-/* The rows of a response. `others` is the sum of the shares beyond the limit. */
+/* The rows to print for a response. `others` sums up the prefixes that exceed the row limit. */
 struct report {
     const Cetcdpb__UsageResponse *response;
     const struct usage_detail *detail;

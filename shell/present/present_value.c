@@ -12,7 +12,8 @@ static struct value *decode(const Mvccpb__KeyValue *kv, int64_t revision, const 
     return value_decode(message_bytes(kv->key), message_bytes(kv->value), revision, options);
 }
 
-/* Text may contain control characters, because they are made visible when it is written to a terminal. */
+/* Prints UTF-8 text as it is, and other bytes as a hex dump. Control characters may stay in the text, because
+ * they are escaped later, when it is written to the terminal. */
 static void print_bytes_on_terminal(struct buf *out, struct bytes bytes)
 {
     if (text_is_utf8(bytes) && bytes_find_byte(bytes, 0) == NULL) {

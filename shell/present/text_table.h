@@ -28,7 +28,7 @@ struct text_table {
     struct buf text; /* write a cell here, then call text_table_end_cell */
 };
 
-/* NULL ends the titles. A leading ">" aligns that column to the right. */
+/* Creates a table from a NULL-terminated list of titles. A leading ">" aligns that column to the right. */
 struct text_table text_table_of(const char *const *titles);
 #define TEXT_TABLE(...) text_table_of((const char *const[]){__VA_ARGS__, NULL})
 /* Adds a column to a table that has no rows yet. */

@@ -45,7 +45,7 @@ static void *pass_output(void *context)
     return NULL;
 }
 
-/* Returns 0 or an errno. */
+/* Starts the program with /bin/sh in a new session. Returns 0 or an errno. */
 static int spawn(const char *program, int input, int output, pid_t *process)
 {
     posix_spawn_file_actions_t actions;

@@ -18,9 +18,9 @@
 
 #include <string.h>
 
-/* ---- \ls: what Tab would offer ---- */
+/* ---- \ls: lists keys one path segment deep, like Tab completion ---- */
 
-/* Prints the segments below the prefix, a portion at a time, and counts them. */
+/* Prints the path segments below the prefix, one page at a time, and adds their number to *count. */
 static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
 {
     struct arena *arena = arena_new();
@@ -103,9 +103,9 @@ static void add_event(struct history *history, const Mvccpb__Event *event)
     if (copy != NULL) ARRAY_ADD_IN(history->arena, history->events, history->count, (Mvccpb__Event *)copy);
 }
 
-/* Collects events up to the last change of the key, or until a progress report shows that the watch has
- * passed `now`, the newest revision at its start. In etcd, the headers of events contain the store's revision,
- * not the progress of the watch. */
+/* Watches the key from revision `from`, and collects its events. Stops at `last_change`, or when a progress
+ * notification shows that the watch has reached `now`, the newest revision at its start. The headers of
+ * events cannot show that: in etcd they contain the store's revision, not the watch's progress. */
 static struct client_error *collect_from(struct repl *repl, struct bytes key, int64_t from, int64_t now,
                                          int64_t last_change, struct history *history)
 {
@@ -161,7 +161,7 @@ static struct client_error *collect(struct repl *repl, struct bytes key, struct 
     client_error_free(error);
     error = collect_from(repl, key, history->compacted, now, last_change, history);
 
-    /* The compaction has removed the event of this value, but the value itself still exists. */
+    /* Read the key at the compaction revision, too: that value still exists, though its event may be gone. */
     request.revision = history->compacted;
     struct client_error *ignored = repl_call(repl, CLIENT_RANGE, &request.base, 0, history->arena, &response);
     bool has_oldest =

@@ -34,7 +34,7 @@ static struct {
     uint8_t last;    /* the last byte given to readline */
     int64_t arrival; /* when the newest bytes arrived */
 
-    /* The line that is being read. */
+    /* These fields describe the line that is being read: */
     int64_t start;
     size_t keys, reads;
     bool has_marked_paste, has_unmarked_paste;
@@ -110,7 +110,7 @@ static size_t printable_size(void)
     return size;
 }
 
-/* Takes text off the queue, with LF for each kind of line break. */
+/* Moves `size` bytes from the input queue to `text`. Converts CR and CRLF to LF, and drops zero bytes. */
 static void take_text(size_t size, struct buf *text)
 {
     for (size_t i = 0; i < size; i++) {
@@ -135,7 +135,8 @@ static void insert(size_t size)
     insert_text(&text);
 }
 
-/* Waits a moment for the rest of a sequence that has begun. */
+/* Whether the input queue starts with `sequence`. If only part of it has arrived, waits briefly for the
+ * rest. */
 static bool begins_with(struct bytes sequence)
 {
     while (input.queue.size < sequence.size && bytes_starts_with(sequence, buf_bytes(&input.queue)) &&
@@ -191,7 +192,9 @@ static bool is_slow_paste(void)
     return input.reads > 3 && is_faster_than_typing();
 }
 
-/* A terminal ends pasted lines with CR. One whole line with LF comes from a program that waits for the outcome. */
+/* Whether the queued input starts an unmarked paste, that is, text follows a line break. It may wait for more
+ * text after CR, with which a terminal ends pasted lines. A whole line that ends in LF needs no wait: it
+ * comes from a program that is waiting for the result. */
 static bool begins_unmarked_paste(void)
 {
     uint8_t first = input.queue.data[0];
@@ -229,8 +232,8 @@ static bool begins_key(void)
                                                RL_STATE_NUMERICARG | RL_STATE_MOREINPUT);
 }
 
-/* Inserts a character that is not ASCII, or a byte that begins none. readline would hold such a byte back, and end
- * the line without it. */
+/* Inserts one non-ASCII character, or one byte that is not valid UTF-8. readline would buffer such a byte,
+ * and end the line without it. */
 static void insert_character(void)
 {
     enum { CHARACTER_SIZE_MAX = 4 };
@@ -368,7 +371,7 @@ bool repl_input_drop(void)
         for (size_t i = 0; i < input.queue.size; i++) has_text = has_text || input.queue.data[i] > ' ';
         buf_clear(&input.queue);
     }
-    /* An unfinished line cannot be read while the terminal collects lines. */
+    /* Also discard an unfinished line, which read() does not return in canonical mode. */
     tcflush(STDIN_FILENO, TCIFLUSH);
     return has_text;
 }

@@ -2,8 +2,8 @@
  *
  * A paste must reach the parser whole. Most terminals mark it with escape sequences (bracketed paste). An unmarked
  * paste, as from screen or a serial console, is detected by its speed: more text follows a line break at once. It
- * ends when the terminal is quiet for a moment. Either kind becomes one edited line; an unmarked paste that ends in
- * a line break is also entered.
+ * ends when the terminal is quiet for a moment. Either kind becomes one line in readline. An unmarked paste that ends
+ * in a line break is also submitted.
  *
  * There is one terminal, so the state is static. */
 #ifndef SHELL_REPL_REPL_INPUT_H
@@ -16,7 +16,7 @@ void repl_input_open(int interrupt_descriptor);
 void repl_input_close(void);
 
 void repl_input_begin_line(void);
-/* Whether bytes have been read that readline has not had yet. */
+/* Whether bytes have been read from the terminal, but not yet passed to readline. */
 bool repl_input_is_waiting(void);
 /* Gives readline the next key, or a whole paste. Call it if bytes are waiting, or the terminal is readable. */
 void repl_input_feed(void);
@@ -26,7 +26,7 @@ bool repl_input_has_paste(void);
 /* Whether the next key ends the line. */
 bool repl_input_ends_line(void);
 
-/* ---- For the editor of transactions, which takes a paste without marks key by key, as etcd does ---- */
+/* ---- For the transaction editor, which reads an unmarked paste key by key, as etcd does ---- */
 
 enum repl_key {
     REPL_KEY_NONE, /* no key, or one that readline has handled */
@@ -48,7 +48,7 @@ enum repl_key repl_input_key(struct buf *pasted);
 bool repl_input_follows(int milliseconds);
 /* Whether text or a line break, not an editing key, arrives within this time. It reads ahead. */
 bool repl_input_text_follows(int milliseconds);
-/* From now on, nothing beyond the end of a line is read: it may be meant for the program that runs next. */
+/* Stops reading ahead past the end of a line, since later input may be meant for the next program. */
 void repl_input_keep_to_lines(void);
 
 /* Drops what was typed or pasted ahead, and returns whether there was any text. */

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "client/access_query.h"
 
-/* Tab notices a new permission after this time. */
+/* How long Tab completion caches the user's permissions. */
 #define ACCESS_AGE_MAX (5 * SECOND)
 
 const struct access *repl_access(struct repl *repl)

@@ -88,7 +88,7 @@ void repl_release_held(struct repl *repl)
 
 static void write_notice(struct repl *repl, enum colour colour, struct bytes bytes)
 {
-    /* Notices stay in order with the output. */
+    /* While output is buffered for the pager, buffer notices too, so that both stay in order. */
     if (repl->output.holds) {
         coloured_add(&repl->output.held, colour, bytes);
         return;
@@ -206,7 +206,8 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
         *output = *outer;
         return false;
     }
-    /* A command that ends by itself must not be canceled because its program was quicker. */
+    /* Only a possibly endless command is interrupted when the program after | exits (see on_child_end). Other
+     * commands must run to completion. */
     output->pipe = may_be_endless && output->is_program ? fileno(output->file) : 0;
 
     bool owns_terminal = repl->frontend->write == NULL;
@@ -240,7 +241,8 @@ static size_t rows_of(struct bytes text, size_t columns)
     return rows;
 }
 
-/* Other pagers than less may print the codes of colours as text. So may busybox's less, which has no -V. */
+/* Whether the pager is a less that shows colours. Other pagers may print colour codes as text. So may
+ * busybox's less, which is recognised by its lack of -V. */
 static bool pager_shows_colours(void)
 {
     /* NOLINTNEXTLINE(cert-env33-c): the user's own pager */
@@ -301,7 +303,7 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
     if (output->is_own && !output->is_program) close_file(repl, is_whole);
     int program_status = output->is_own && output->is_program ? close_program(repl) : SHELL_OK;
     if (program_status != SHELL_OK) status = program_status;
-    /* A reader such as head may leave before the end. */
+    /* EPIPE is not an error: a reader such as head may exit early. */
     if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted())
         status = repl_fail(repl, "the output is incomplete: %s", strerror(output->failure));
     struct coloured held = output->held;

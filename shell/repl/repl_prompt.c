@@ -7,11 +7,12 @@
 
 #include <stdlib.h>
 
-/* The prompt waits at most this long for an answer, and an answer is reused for this long. */
-#define PROMPT_TIMEOUT  (300 * MILLISECOND)
+/* How long the prompt waits for a member's status. */
+#define PROMPT_TIMEOUT (300 * MILLISECOND)
+/* How long a prompt is cached. */
 #define PROMPT_LIFETIME SECOND
 
-/* An endpoint that has not answered is asked for its member again after this time. */
+/* How long to wait before retrying the status request to an endpoint that did not answer. */
 #define RETRY_INTERVAL (30 * SECOND)
 
 enum { NAMES_SHOWN_MAX = 3 };
@@ -49,7 +50,8 @@ static const char *member_name(struct repl *repl, uint64_t id)
     return name_of(names, id);
 }
 
-/* Finds out which member is behind each endpoint. Their advertised addresses may be others. */
+/* Asks each endpoint for its member id. The member list is not enough, because the advertised addresses may
+ * differ from the endpoints. */
 static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResponse *status,
                                struct arena *arena)
 {
@@ -141,7 +143,7 @@ const char *repl_prompt(struct repl *repl)
 {
     int64_t now = client_now();
     if (repl->prompt_time != 0 && now - repl->prompt_time < PROMPT_LIFETIME) return buf_string(&repl->prompt);
-    /* The client reconnects rarely after a long outage, but here a user is waiting. */
+    /* Reconnect at once: after a long outage the client's backoff is long, and a user is waiting. */
     if (repl->is_out_of_contact) blocking_run(repl->shell->session, connect_now, NULL);
     struct arena *arena = arena_new();
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;

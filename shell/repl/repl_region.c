@@ -82,7 +82,7 @@ static void flush(struct buf *out)
 static void leave_rows(struct repl_region *region, struct buf *out, const struct txn_row *rows, size_t count)
 {
     write_rows(region, out, rows, count);
-    /* A program may expect its next text directly after a newline. */
+    /* End with a bare newline: a program that reads the output may expect the next text directly after it. */
     move_to_row(region, out, count - 1);
     buf_append_byte(out, '\n');
     region->count = region->cursor_row = region->cursor_column = 0;

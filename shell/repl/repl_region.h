@@ -18,8 +18,9 @@ struct repl_region {
     size_t columns; /* the terminal's width at the last draw */
 };
 
-/* Shows as many rows around the cursor as the terminal has, and says how many that leaves out. The `footer` last rows of
- * the layout get up to half of them. With `prints_all`, the rows above are printed once, into the terminal's scrollback. */
+/* Draws as many rows around the cursor as fit on the terminal, and a count of the hidden rows. The last
+ * `footer` rows of the layout stay visible, and may take up to half the height. With `prints_all`, the hidden
+ * rows above are printed once, into the terminal's scrollback. */
 void repl_region_draw(struct repl_region *region, const struct txn_layout *layout, size_t footer,
                       bool prints_all);
 /* Shows all rows, and leaves the cursor below them. The region is then empty. */

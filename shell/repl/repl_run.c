@@ -44,7 +44,7 @@ static enum line_outcome parse(struct bytes text, const struct script_context *c
                                struct script *script)
 {
     enum line_outcome outcome = script_parse(text, context, arena, script);
-    /* Whether a script is a dry run is settled before it begins. */
+    /* Refuse \dry-run inside a script: the mode must be known before the script starts. */
     for (size_t i = 0;
          outcome == LINE_COMPLETE && (!context->is_typed || script->count > 1) && i < script->count; i++) {
         if (!is_named(&script->statements[i].line, "\\dry-run")) continue;
@@ -136,12 +136,12 @@ bool repl_may_write(const struct line_statement *statement, struct arena *arena)
            (invocation_traits(&line).properties & (COMMAND_ONLY_READS | COMMAND_CHANGES_CLUSTER)) == 0;
 }
 
-/* Checks the files that a script needs before it starts, so that it does not delete keys and then fail to import
- * their new values. */
+/* The state of the preflight check, which verifies a script's input files before the script starts. Otherwise
+ * a script could delete keys and then fail to import their new values. */
 struct preflight {
     struct repl *repl;
     bool may_miss;   /* allow missing files: the script may create them, or handles failures */
-    bool may_change; /* the script writes files, so later ones cannot be checked yet */
+    bool may_change; /* the script writes files, so the files it reads later cannot be checked yet */
 };
 
 static int refuse_statement(struct repl *repl, const struct script *script, const char *name,
@@ -156,12 +156,13 @@ static int refuse_statement(struct repl *repl, const struct script *script, cons
 static int preflight_script(struct preflight *preflight, const struct script *script, const char *name,
                             int depth);
 
-/* With a depth of -1, the file may never run. Then only its text is checked, not the files that it needs. */
+/* Checks a script that is included with \i. A depth of -1 means that it might not run; then only its text is
+ * checked, not the files that it needs. */
 static int preflight_file(struct preflight *preflight, const char *path, int depth, struct arena *arena)
 {
     struct repl *repl = preflight->repl;
     struct stat file;
-    /* A pipe can be read only once. */
+    /* Skip anything but a regular file: a pipe can be read only once. */
     if (stat(path, &file) != 0 || !S_ISREG(file.st_mode)) {
         preflight->may_miss = true;
         return SHELL_OK;
@@ -247,7 +248,7 @@ static int open_input(struct repl *repl, const char *path, struct bytes given)
     return path != NULL && repl->input < 0 ? repl_fail(repl, "%s: %s", path, strerror(errno)) : SHELL_OK;
 }
 
-/* The file of `txn < FILE` gets the checks of a script. */
+/* Reads the file of `txn < FILE`, checks it like a script, and writes the transaction to `input`. */
 static int read_transaction(struct repl *repl, const char *path, struct arena *arena, struct buf *input)
 {
     struct bytes text;
@@ -271,7 +272,7 @@ static int run_words(struct repl *repl, const struct words *words)
     return script_is_own(words) ? repl_meta(repl, words) : shell_run(repl->shell, words);
 }
 
-/* Runs the command with its output in `result`. */
+/* Runs the command, and captures its output in `result`. */
 static int run_quietly(struct repl *repl, const struct line_statement *statement, struct buf *result)
 {
     struct shell_streams *streams = &repl->shell->streams, before = *streams;
@@ -333,7 +334,8 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
     return status;
 }
 
-/* A dry run writes no files and starts no programs. Returns whether the rest of the statement may run. */
+/* Removes > FILE and | PROGRAM from a statement in a dry run, and prints what they would do. Returns whether
+ * the command itself may run. */
 static bool trim_for_dry_run(struct run *run, struct line_statement *statement, const struct command *command)
 {
     bool runs = command != NULL
@@ -438,8 +440,8 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
     return status;
 }
 
-/* After `context use`, a file connects only when a statement needs it: it may just set up contexts, for clusters that
- * it cannot log in to. */
+/* Runs a statement, connecting first if it needs the cluster. In a script, `context use` does not connect at
+ * once, because the script may only be setting up contexts for clusters that it cannot log in to. */
 static int run_on_cluster(struct run *run, struct line_statement *statement, struct bytes answers,
                           struct buf *input, struct arena *arena)
 {
@@ -477,7 +479,7 @@ static int run_statement(struct run *run, const struct script_statement *source)
                                  : run_on_cluster(run, &statement, source->answers, &input, arena);
     if (refusal != NULL && session_effect_of(&source->line, arena).changes_cluster)
         repl->has_missed_cluster = true;
-    /* A command that failed may have changed what the prompt shows. */
+    /* Refresh the prompt after a failure, since the state that it shows may have changed. */
     if (status != SHELL_OK) repl->prompt_time = 0;
     buf_deinit(&input);
     arena_free(arena);
@@ -650,13 +652,13 @@ static int run_file(struct run *run, bool is_dry)
     struct repl *repl = run->repl;
     struct shell_streams outer = repl->shell->streams;
     int outer_input = repl->input;
-    /* There is nobody to answer questions. */
+    /* A script file runs without confirmation prompts. */
     repl->shell->streams.manner = SHELL_SCRIPTED;
     repl->shell->streams.confirm = NULL;
     repl->depth++;
     int status = run_script(run, is_dry);
     repl->depth--;
-    /* As in psql, a file does not end the shell of the user who runs it. */
+    /* As in psql, `exit` in a file ends only that file, not the interactive shell that runs it. */
     if (repl->quits && repl->has_terminal && repl->depth == 0) {
         if (status == SHELL_OK) status = repl->exit_code;
         repl->quits = false;

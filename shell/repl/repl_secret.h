@@ -1,8 +1,8 @@
-/* repl_secret: the one rule by which lines with a password stay out of histories, titles and the journal.
+/* repl_secret: detects lines that may contain a password, to keep them out of histories, titles and the journal.
  *
- * A line is judged twice. The parser finds the commands that take a password. Then the words of the whole text are read
- * without any syntax, so that no quote, comment, prefix or program around a command can hide it, and with room for a
- * typo in each. A line that the parser does not understand gets no benefit of the doubt. There is no I/O here. */
+ * A line is checked twice. First, the parser finds the commands that take a password. Then the words of the whole
+ * text are scanned regardless of syntax, so that no quote, comment, prefix or program can hide such a command. The
+ * scan allows one typo per word, and is stricter if the parser did not understand the line. There is no I/O here. */
 #ifndef SHELL_REPL_REPL_SECRET_H
 #define SHELL_REPL_REPL_SECRET_H
 
@@ -10,10 +10,10 @@
 #include "base/buf.h"
 
 bool repl_is_secret(const char *line);
-/* The line itself or, if it is secret, the name of its command and a mask. */
+/* Returns the line or, if it may contain a password, only its command name and a placeholder. */
 const char *repl_without_secret(const char *line, struct arena *arena);
-/* Whether the line `earlier` sets a variable that `secret` uses. If so, appends it to `secret`; walk the history
- * backwards to follow a chain of variables. */
+/* Whether the line `earlier` sets a variable that the text in `secret` uses. If so, appends `earlier` to
+ * `secret`, so that a caller walking the history backwards follows a chain of variables. */
 bool repl_secret_comes_from(struct buf *secret, const char *earlier);
 
 #endif

@@ -93,7 +93,7 @@ struct client_error *repl_call(struct repl *repl, enum client_rpc rpc, const Pro
                                int64_t patience, struct arena *arena, void *response)
 {
     struct shell *shell = repl->shell;
-    bool is_automatic = patience != 0; /* for the prompt or Tab, and no command */
+    bool is_automatic = patience != 0; /* a call for the prompt or Tab, not for a command */
     if (patience == 0) patience = flag_int(&shell->session_flags, "command-timeout");
     const struct client_call_options options = {.deadline = client_deadline_after(patience),
                                                 .is_automatic = is_automatic};

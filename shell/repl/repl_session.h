@@ -18,7 +18,7 @@ struct repl;
 struct repl_frontend {
     void *context;
     /* Receives all output, possibly from other threads. If it is set, the frontend owns the terminal, and no
-     * statement or piped program can read that. NULL: the session uses the standard streams. */
+     * statement or piped program can read from the terminal. NULL: the session uses the standard streams. */
     void (*write)(void *context, struct bytes text);
 
     /* These interact with the user; struct shell_streams documents them. */
@@ -30,13 +30,13 @@ struct repl_frontend {
     /* Lets the frontend run a statement itself, after expansion and the read-only check. Returns true and sets
      * *status if it did. */
     bool (*take_over)(void *context, const struct line_statement *statement, int *status);
-    /* Called after the cluster or the user has changed. If it is set, such a change needs a member that answers, and
-     * drops the journal and the entered passwords. */
+    /* Called after the session has switched to another cluster or user. If this callback is set, a switch
+     * succeeds only if a member answers, and it clears the undo journal and the entered passwords. */
     void (*on_switch)(void *context);
 };
 
-/* Creates a session for a frontend that has `write`. Both arguments are borrowed. Call shell_inherit before the
- * first line. Returns NULL if the process has no descriptors left. */
+/* Creates a session for a frontend that has `write`. `shell` and `frontend` must outlive the session. Call
+ * shell_inherit before the first line. Returns NULL if the process has no descriptors left. */
 struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend, bool utf8)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
@@ -78,8 +78,9 @@ const char *repl_expand_home(const char *path, struct arena *arena);
 const char *repl_meta_name(size_t index);
 /* The full name of the command that `name` abbreviates; "" if there is not exactly one. */
 const char *repl_meta_full_name(const char *name);
-/* The kind of argument that the command takes, or its choices (separated by blanks, or NULL). */
+/* Returns the kind of argument that the shell's own command `name` takes. */
 enum word_kind repl_meta_takes(const char *name);
+/* Returns the allowed values of the command's argument, separated by spaces; or NULL. */
 const char *repl_meta_choices(const char *name);
 
 #endif

@@ -38,14 +38,14 @@ static void on_interrupt(int number)
     if (running != NULL) repl_interrupt(running);
 }
 
-/* An empty handler, unlike SIG_IGN, is not inherited by other programs. */
+/* Ignores SIGPIPE. An empty handler, unlike SIG_IGN, is not inherited by the programs that the shell runs. */
 static void on_broken_pipe(int number)
 {
     (void)number;
 }
 
-/* The program behind | may end long before the command has more output, and a watch might then wait for ever.
- * The handler closes the pipe. */
+/* Handles SIGCHLD: interrupts the command if the program after | has closed its end of the pipe. Otherwise a
+ * watch would notice only at its next write, which may never come. */
 static void on_child_end(int number)
 {
     (void)number;
@@ -97,8 +97,9 @@ static void on_line(char *line)
     rl_callback_handler_remove();
 }
 
-/* Ctrl-C must not discard typed input in the kernel, because readline might then wait for input that poll()
- * has already reported. The input is discarded when the interrupt is handled. */
+/* Prepares the terminal for readline, and sets NOFLSH so that Ctrl-C does not flush the kernel's input queue.
+ * Otherwise readline could block on input that poll() has already reported. The shell discards the input
+ * itself when it handles the interrupt. */
 static void prepare_terminal(int meta)
 {
     struct termios settings;
@@ -121,7 +122,8 @@ static void clear_edited_line(void)
     fflush(rl_outstream);
 }
 
-/* Where the cursor is after this text. Returns false if readline shows the text in a way of its own. */
+/* Advances *row and *column over the text. Returns false if readline would display it specially, as it does
+ * control characters. */
 static bool advance(struct bytes text, size_t columns, size_t *row, size_t *column)
 {
     for (size_t at = 0, size = 0; at < text.size; at += size) {
@@ -289,7 +291,8 @@ bool repl_confirm(void *context, const char *question)
 
 /* ---- History ---- */
 
-/* Removes the lines of this session that have set the variables of a line with a password. */
+/* `line` contains a password, possibly in a variable. Removes this session's history entries that set the
+ * variables it uses. */
 static void forget_sources(struct repl *repl, const char *line)
 {
     struct buf secret = {0};

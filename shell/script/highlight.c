@@ -44,7 +44,7 @@ static void take_until(struct lexer *lexer, const char *set, enum colour colour)
     coloured_paint(lexer->coloured, start, lexer->at, colour);
 }
 
-/* A word ends at white space or at one of `ends`. */
+/* Colours one word and advances past it. The word ends at white space or at a character in `ends`. */
 static void take_word(struct lexer *lexer, const char *ends)
 {
     size_t start = lexer->at;
@@ -95,7 +95,7 @@ static void paint_command_name(struct lexer *lexer, size_t start)
     lexer->command = command_child(group, word);
     bool is_known = lexer->command != NULL || (group == &command_root && script_is_own_name(word));
     bool may_be_known = lexer->at == lexer->text.size && begins_a_name(group, word);
-    /* Variables, capitals and the values of options are left to the parser. */
+    /* Do not mark the word as unknown if it may be a variable, a name in capitals or an option's value. */
     for (size_t i = 0; i < word.size; i++)
         may_be_known =
             may_be_known || ((word.data[i] < 'a' || word.data[i] > 'z') && (i == 0 || word.data[i] != '-'));

@@ -1,7 +1,7 @@
 /* highlight: colours a line while it is being typed.
  *
- * It follows the syntax of base/line.h, but accepts any bytes and judges only the names of commands. What a line
- * means is for the parser alone to say. There is no I/O here. */
+ * It follows the syntax of base/line.h, but accepts any bytes and validates only command names. It has no effect on
+ * how the line is parsed. There is no I/O here. */
 #ifndef SHELL_SCRIPT_HIGHLIGHT_H
 #define SHELL_SCRIPT_HIGHLIGHT_H
 

@@ -43,7 +43,7 @@ bool script_is_own(const struct words *words)
 
 /* ---- Normalising commands ---- */
 
-/* Lines copied from a manual begin with "$ ETCDCTL_API=3 ./etcdctl". */
+/* Removes a prefix such as "$ ETCDCTL_API=3 ./etcdctl", with which lines copied from a manual begin. */
 static void drop_program_name(struct line_statement *statement)
 {
     struct words *words = &statement->words;
@@ -60,7 +60,7 @@ static void drop_program_name(struct line_statement *statement)
     statement->marks += at + 1;
 }
 
-/* Users of SQL and Redis write commands in capitals. */
+/* Converts a command name in capitals, as users of SQL and Redis write it, to lower case. */
 static void lower_name(struct words *words, struct arena *arena)
 {
     struct bytes name = words->items[0];
@@ -71,7 +71,7 @@ static void lower_name(struct words *words, struct arena *arena)
     words->items[0] = bytes_of(lower, name.size);
 }
 
-/* Manuals also contain sh's `export ENDPOINTS=...`. That sets a variable, and does not export keys. */
+/* Rewrites sh's `export NAME=VALUE`, as copied from a manual, to \set, so that it does not export keys. */
 static void turn_export_into_set(struct line_statement *statement, struct arena *arena)
 {
     size_t at = statement->words.count == 3 && strcmp(word_string(&statement->words, 0), "$") == 0;
@@ -143,8 +143,8 @@ static struct bytes take_line(struct script_parser *parser)
     return bytes_trim(line, WHITE_SPACE);
 }
 
-/* In a file, the lines after a command answer its questions for passwords. If the author forgot them, they are
- * the next commands. */
+/* Takes the lines after a command in a file as the answers to its password prompts. Refuses a line that is
+ * blank or looks like a command, since the author has probably forgotten the password. */
 static bool take_passwords(struct script_parser *parser, struct script_statement *statement,
                            const struct invocation *line)
 {
@@ -177,7 +177,8 @@ static void note_variables(struct script_parser *parser, const struct line_state
         variables_declare(&parser->variables, statement->variable)->is_set = false;
     if (strcmp(name, "\\set") == 0 && statement->words.count > 2) {
         const char *variable = word_string(&statement->words, 1), *text = word_string(&statement->words, 2);
-        /* A constant value is used in later checks. One that starts with a dash is left for script_expand to report. */
+        /* Remember a constant value for checking later statements. A value that starts with a dash is left
+         * for script_expand to report. */
         variables_set(&parser->variables, variable, statement->words.items[2]);
         variables_declare(&parser->variables, variable)->is_set =
             statement->link == LINE_ALWAYS && strchr(text, '$') == NULL && text[0] != '-';
@@ -229,7 +230,7 @@ static bool add_statements(struct script_parser *parser, struct line *line, size
     if (script->count > first) script->is_one_line = first == 0 && bytes_trim(rest, WHITE_SPACE).size == 0;
     for (size_t i = first; i < script->count; i++) {
         if (!complete_statement(parser, &script->statements[i])) return false;
-        /* What follows is never run, and need not be commands. */
+        /* Skip the text after an exit: it never runs, and need not be valid commands. */
         if (is_exit(&script->statements[i].line)) parser->at = script->text.size;
     }
     return true;
@@ -350,7 +351,8 @@ void script_explain(struct buf *out, const struct script *script, const char *na
 
 /* ---- Variables ---- */
 
-/* An empty variable must not widen a prefix, and no variable may become an option. */
+/* Expands the variables in a statement's words. Returns NULL, or an error message if a variable is unset, is
+ * empty (which could widen a prefix), or would turn its word into an option. */
 static const char *expand_words(struct line_statement *statement, bool allows_empty, bool has_options,
                                 const struct variables *variables, struct arena *arena)
 {
@@ -425,7 +427,7 @@ const char *script_expand(struct line_statement *statement, const struct variabl
     return refusal;
 }
 
-/* ---- A line of the editor of transactions ---- */
+/* ---- One line from the transaction editor ---- */
 
 bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
                        struct arena *arena, struct script *script, struct words *words)

@@ -24,7 +24,7 @@ struct script_statement {
     size_t number;              /* the line number */
     bool begins_line;
     const char *needs;    /* the file after <, or that of an import; or NULL */
-    struct bytes answers; /* the lines with its passwords */
+    struct bytes answers; /* the following lines that answer its password prompts */
 };
 
 struct script_message {
@@ -43,7 +43,7 @@ struct script {
     struct script_message mistake; /* set after LINE_MISTAKE and LINE_OPEN */
     int status;                    /* the exit code for the mistake */
     char open;                     /* what is unclosed; see struct line */
-    /* The only mistake is that the text ends within the blocks of a `txn` in its first line. */
+    /* The only error is that the text starts with a `txn` and ends before its three blocks do. */
     bool is_unfinished_transaction;
 };
 
@@ -77,12 +77,12 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
 void script_explain(struct buf *out, const struct script *script, const char *name,
                     struct script_message message);
 
-/* Whether the words are a command of the interactive shell itself, and not of the table. */
+/* Whether the words are a built-in of the interactive shell, such as \set, and not an etcdctl command. */
 bool script_is_own(const struct words *words);
 bool script_is_own_name(struct bytes name);
 
-/* Replaces the variables in a statement, which is about to run. *input gets its transaction as the three blocks
- * that `txn` reads. Returns NULL, or why it must not run. */
+/* Expands the variables in a statement that is about to run. If the statement has a transaction, writes it to
+ * `input` as the three blocks that `txn` reads. Returns NULL, or why the statement must not run. */
 const char *script_expand(struct line_statement *statement, const struct variables *variables,
                           struct arena *arena, struct buf *input);
 

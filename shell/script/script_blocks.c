@@ -1,5 +1,6 @@
-/* etcd's form of a transaction: comparisons, operations for success and operations for failure, each ended by a
- * blank line. One blank line more or less gives other lines another meaning, so what is in doubt is refused. */
+/* Parses etcd's form of a transaction: comparisons, success operations and failure operations, each ended by
+ * a blank line. A missing or extra blank line changes the meaning of other lines, so ambiguous input is
+ * refused. */
 #include "shell/script/script_internal.h"
 
 #include "api/json_scan.h"
@@ -26,7 +27,7 @@ static struct bytes json_at(struct bytes line)
     return is_word ? bytes_of(line.data, size) : BYTES_EMPTY;
 }
 
-/* Splits an operation into words as etcd does: there are no operators here. */
+/* Splits an operation into words as etcd does. Shell operators such as ; and | are ordinary text here. */
 static bool read_operation(struct script_parser *parser, struct bytes line, struct line_part *part)
 {
     struct line_statement *item = line_add_item(part, parser->arena, offset_of(parser, line));
@@ -101,7 +102,8 @@ bool script_read_item(struct script_parser *parser, struct bytes line, enum line
     return good;
 }
 
-/* Manuals show a transaction with the prompts of `txn -i`. Returns whether the part has one. */
+/* Skips the `txn -i` prompt for this part, which text copied from a manual may include. Returns whether the
+ * prompt was there. */
 static bool skip_prompt(struct script_parser *parser, enum line_part_name part)
 {
     struct script_parser ahead = *parser;
@@ -161,8 +163,8 @@ static bool check_early_end(struct script_parser *parser, const struct line_stat
         EXPLICIT_FORM);
 }
 
-/* Handles text that ends inside a transaction. On a terminal the editor can finish it, unless it contains etcd's
- * prompts. */
+/* Handles text that ends inside a transaction, and returns whether it is acceptable. If not, notes whether
+ * the user can finish it in the transaction editor. That is not offered for text with etcd's prompts. */
 static bool end_early(struct script_parser *parser, const struct line_statement *statement,
                       enum line_part_name part, bool has_prompt)
 {

@@ -25,7 +25,8 @@ struct check {
     struct invocation line;
 };
 
-/* The index of the last word with this text. Flags are parsed from copies of the words. */
+/* Returns the index of the last word equal to `word`. It compares text, not pointers, because the flag parser
+ * copies the words. */
 static size_t index_of(const struct check *check, struct bytes word)
 {
     size_t index = check->words.count - 1;
@@ -99,7 +100,7 @@ static bool check_dollars(struct check *check, size_t index, struct expansion ex
     if (expansion.unknown.size == 0 || check->parser->includes) return true;
     const char *unknown = arena_printf(arena, "there is no variable $%s; use '...' for a literal $",
                                        arena_string(arena, expansion.unknown));
-    /* Once there are variables, an unknown one is a misspelled one. */
+    /* If any variable is defined, treat an unknown name as a typo, not as literal text. */
     if (check->parser->variables.first != NULL) return refuse(check, SHELL_FAILED, index, unknown);
     const char *dollar = strchr(word, '$');
     if (dollar != NULL && (dollar[1] == '{' || ((dollar == word || strchr("/=", dollar[-1]) != NULL) &&
@@ -181,7 +182,8 @@ static bool refuse_flag(struct check *check, struct buf *mistake)
     return false;
 }
 
-/* Leaves line.command NULL if there is nothing more to check. */
+/* Finds the command and parses its flags into check->line. Leaves line.command NULL if there is nothing more
+ * to check, as for --help. */
 static bool parse_command(struct check *check, struct buf *reason)
 {
     struct arena *arena = check->parser->scratch;
@@ -238,7 +240,8 @@ static size_t count_own_words(const struct invocation *line)
     return line->words.count - (line->command == &command_watch ? line->flags.separated.count : 0);
 }
 
-/* Returns the position of the range end among the arguments. Returns 0 if there is none, or if --range confirms it. */
+/* Returns the position of the range end among the arguments. Returns 0 if there is none, or if --range says
+ * that it is intended and needs no typo check. */
 static size_t range_end_of(const struct invocation *line)
 {
     const struct flag_value *is_meant = flag_find(&line->flags, "range");
@@ -246,7 +249,8 @@ static size_t range_end_of(const struct invocation *line)
     return line->command->range_end < count_own_words(line) ? line->command->range_end : 0;
 }
 
-/* Finds `--prev-kv true`, whose second word is not the option's. */
+/* Refuses `--prev-kv true` and the like. A boolean flag takes no separate value, so "true" would become a key
+ * or a range end. */
 static bool check_switches(const struct check *check)
 {
     for (size_t i = 1; i < check->words.count; i++) {
@@ -325,7 +329,7 @@ static bool check_typos(struct check *check)
 
 /* ---- The number of words, and the request ---- */
 
-/* An option with a few choices is misspelled if its value is none of them. */
+/* Refuses a value of --write-out or --format that is not among the option's choices. */
 static bool check_choices(const struct check *check)
 {
     const struct flag_set *flags = &check->line.flags;
@@ -441,7 +445,8 @@ static bool check_command(struct check *check)
     bool good = parse_command(check, &reason) &&
                 (check->line.command == NULL ||
                  (check_typos(check) && check_choices(check) && check_words(check, &reason)));
-    /* Other programs' commands such as use and move also abbreviate ours, so suggest the equivalent instead. */
+    /* Commands of other programs, such as use and move, may parse as abbreviations of etcdctl's commands. If
+     * such a line is invalid, suggest the etcdctl equivalent instead. */
     if (!good && !check->in_transaction && advice_on_foreign_command(check->words.items[0]) != NULL) {
         buf_clear(&reason);
         refuse_name(check, check->words.items[0], &reason);
@@ -524,7 +529,8 @@ static bool check_comparison(struct check *check)
     return mistake == NULL || refuse(check, SHELL_BAD_INPUT, wrong, mistake);
 }
 
-/* Adds the operation to `request`, unless it is known only when the script runs. */
+/* Checks one operation of a transaction. Adds it to `request`, unless it uses a variable whose value is known
+ * only at run time. */
 static bool check_operation(struct check *check, struct bytes text, Etcdserverpb__TxnRequest *request,
                             struct buf *reason)
 {

@@ -1,9 +1,9 @@
-/* variables: the named texts of a session, and their replacement in words.
+/* variables: the string variables of a session, and their expansion in words.
  *
  * $NAME and ${NAME} are replaced in words without quotes and in "...". The result stays one word. A name that is
- * not set stays as it is, so that $5 or $HOME in a value means what it did before there were variables.
+ * not set stays as it is, so that $5 or $HOME in a value remains literal text.
  *
- * Zero-initialised means that there are none. There is no I/O here. */
+ * A zeroed struct variables is empty. There is no I/O here. */
 #ifndef SHELL_SCRIPT_VARIABLES_H
 #define SHELL_SCRIPT_VARIABLES_H
 
@@ -28,7 +28,7 @@ void variables_set(struct variables *variables, const char *name, struct bytes v
 /* Copies all variables of `from`, with their values. */
 void variables_copy(struct variables *variables, const struct variables *from);
 
-/* What variables_expand found in a word. Each name is the first such variable, or empty. */
+/* What variables_expand found in a word. Each name field holds the first variable of its kind, if any. */
 struct expansion {
     size_t count;         /* the number of references to declared variables */
     struct bytes unknown; /* an undeclared name, left unexpanded */

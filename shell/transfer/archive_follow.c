@@ -102,7 +102,7 @@ static struct error *hash_keys(void *context, int64_t revision, uint32_t *sum)
         const Etcdserverpb__RangeResponse *page;
         error = call(context, CLIENT_RANGE, &pager.request.base, &page);
         if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && pager.request.limit > 1) {
-            /* The page may be larger than the cluster allows. */
+            /* Retry with fewer keys: the page may be larger than the cluster allows. */
             error_free(error);
             pager.request.limit = (pager.request.limit + 7) / 8;
             continue;

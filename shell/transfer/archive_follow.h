@@ -15,8 +15,8 @@ struct archive_follow_options {
     const char *metrics_address; /* "host:port"; "": none */
 };
 
-/* Follows until it is interrupted, and tells on the error stream what happens. Returns an error only if it could
- * not begin. */
+/* Archives the cluster's changes until interrupted, and logs to the error stream. Returns an error only if it
+ * could not start. */
 struct error *archive_follow(struct shell *shell, const struct archive_follow_options *options)
     __attribute__((warn_unused_result));
 

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* Revisions and ids of leases that are made up begin here, far above the real revisions. */
+/* Simulated revisions and lease ids start at this number, far above any real revision. */
 #define SIMULATED_REVISION_BASE ((int64_t)1 << 62)
 
 struct touched_key {
@@ -112,7 +112,7 @@ void dry_run_apply(struct dry_run *dry_run, struct plan *plan)
     plan->transactions = 1;
 }
 
-/* ---- Requests. Their responses have only what a command needs to go on ---- */
+/* ---- Simulated requests. The responses have only the fields that commands need ---- */
 
 static struct error *refusal(enum api_error error)
 {
@@ -127,7 +127,8 @@ static struct error *read_range(struct dry_run *dry_run, ProtobufCBinaryData key
     return plan_read(&plan, message_bytes(key), message_bytes(range_end), records);
 }
 
-/* Fails if the lease does not exist. `keys` are those that it has in the cluster. */
+/* Fails if the lease does not exist in the dry run. Appends the lease's keys in the real cluster to `keys`,
+ * which may be NULL. */
 static struct error *read_lease(struct dry_run *dry_run, int64_t id, struct words *keys)
 {
     const struct touched_lease *lease;
@@ -170,7 +171,7 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
     response->count = (int64_t)found.count;
     response->kvs = arena_alloc(arena, (found.count + 1) * sizeof(*response->kvs));
 
-    /* Without an order and a filter, etcd sorts only the first keys: one more than the limit. */
+    /* Like etcd, sort only the first limit + 1 keys if the request has neither a sort order nor a filter. */
     bool is_filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
                        request->min_create_revision != 0 || request->max_create_revision != 0;
     if (request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE && !is_filtered &&

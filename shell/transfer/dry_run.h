@@ -1,17 +1,17 @@
 /* dry_run: runs commands against a copy of the keys that they change, and shows the outcome as a plan.
  *
  * Between dry_run_begin and dry_run_end, shell_call sends no write. Puts, deletions, transactions and leases
- * take effect here, and later commands see them; what they have not touched is read from the cluster. Every
- * other call is refused. Only commands with COMMAND_RUNS_DRY may run meanwhile: others use their client
- * directly. It belongs to the shell's thread. */
+ * are simulated in memory, and later commands see them. Untouched keys are read from the cluster. Every other call is
+ * refused. Only commands with COMMAND_RUNS_DRY may run meanwhile: others use their client directly. It belongs to the
+ * shell's thread. */
 #ifndef SHELL_TRANSFER_DRY_RUN_H
 #define SHELL_TRANSFER_DRY_RUN_H
 
 #include "shell/transfer/plan.h"
 
-/* Sets shell->dry_run. */
+/* Starts a dry run, and sets shell->dry_run. */
 void dry_run_begin(struct shell *shell);
-/* Prints what would have changed, and its summary. */
+/* Ends the dry run, and prints the changes that it would have made and a summary. */
 void dry_run_end(struct shell *shell);
 bool dry_run_has_changes(const struct dry_run *dry_run);
 
@@ -20,7 +20,7 @@ bool dry_run_has_changes(const struct dry_run *dry_run);
         "dry-run", 0, FLAG_BOOL, "false", "change nothing, show what would change", NULL                     \
     }
 
-/* A command with that flag and without a plan begins:
+/* A command that has DRY_RUN_FLAG but builds no plan (plan.h) starts with:
  *
  *     if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line); */
 bool dry_run_is_wanted(const struct shell *shell, const struct invocation *line);

@@ -12,7 +12,7 @@ enum { NAME_SHOWN_MAX = 70 };
 struct journal_change {
     struct bytes key;
     const struct record *before; /* NULL: the key did not exist */
-    int64_t revision;            /* its mod_revision afterwards; 0: it was deleted */
+    int64_t revision;            /* the key's mod_revision after the change; 0: deleted */
 };
 
 /* The changes that one command made. */
@@ -73,7 +73,8 @@ static int by_key(const void *a, const void *b)
     return bytes_compare(((const struct journal_change *)a)->key, ((const struct journal_change *)b)->key);
 }
 
-/* The ranges that one transaction deletes may overlap. */
+/* Sorts the changes by key and removes duplicates, which arise if a transaction deletes overlapping
+ * ranges. */
 static void sort_without_repetitions(struct entry *entry)
 {
     if (entry->count == 0) return;
@@ -85,8 +86,8 @@ static void sort_without_repetitions(struct entry *entry)
     entry->count = unique;
 }
 
-/* Adds the entry to the journal, evicting old ones if necessary. After an error, it records only that the command
- * cannot be undone. Takes ownership of both. */
+/* Adds the entry to the journal, evicting old entries if necessary. If `error` is set, records only that the
+ * command cannot be undone. Takes ownership of `entry` and `error`. */
 static void store_entry(struct journal *journal, struct entry *entry, struct error *error)
 {
     if (error != NULL) {
@@ -187,7 +188,7 @@ static void add_put(void *context, size_t index, const struct record *before)
               writes->revision);
 }
 
-/* All responses begin with their header. */
+/* Returns the header of any response. The cast works because the header is always the first field. */
 static const Etcdserverpb__ResponseHeader *header_of(const ProtobufCMessage *response)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
@@ -302,14 +303,14 @@ static struct error *check_cluster(struct shell *shell, const struct entry *entr
                          "`%s` went to another cluster (%llx): switch to it with \\endpoints to undo it",
                          entry->name, (unsigned long long)entry->cluster);
 
-    /* Clusters that were set up alike have the same ID. */
+    /* Compare the contexts too, because clusters with the same initial configuration have the same ID. */
     const char *context = context_of(shell);
     if (context[0] == 0 || entry->context[0] == 0 || strcmp(context, entry->context) == 0) return NULL;
     return error_new(ERROR_OTHER, "`%s` was run in another context: \\connect %s to undo it", entry->name,
                      entry->context);
 }
 
-/* The changes of the plan are those of the entry, in the same order. */
+/* Builds the plan that undoes an entry. plan->changes[i] corresponds to entry->changes[i]. */
 static struct error *plan_undo(struct plan *plan, const struct entry *entry)
 {
     TRY(check_cluster(plan->shell, entry));
@@ -327,7 +328,8 @@ static struct error *plan_undo(struct plan *plan, const struct entry *entry)
     return plan_check_leases(plan);
 }
 
-/* Undo gives the restored keys new revisions. Update the older entries, or they would report a conflict. */
+/* Updates older entries with the new revisions that an undo gave the restored keys. Otherwise undoing those
+ * entries would report a conflict. */
 static void renumber(const struct entry *undone, const struct plan *plan)
 {
     for (struct entry *older = TAILQ_NEXT(undone, link); older != NULL; older = TAILQ_NEXT(older, link))

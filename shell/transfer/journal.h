@@ -1,8 +1,8 @@
 /* journal: what the commands of a session have changed, for \undo.
  *
- * After each write, the journal reads what its keys were one revision earlier. So the write itself stays as
- * it was typed, and a later compaction takes nothing away. The journal is in memory; when it is full, the
- * oldest entries go. It belongs to the shell's thread. */
+ * After each write, the journal reads the affected keys at the previous revision and keeps a copy. So the write
+ * request is sent unmodified, and undo still works after a compaction. The journal is in memory; when it is full, the
+ * oldest entries are dropped. It belongs to the shell's thread. */
 #ifndef SHELL_TRANSFER_JOURNAL_H
 #define SHELL_TRANSFER_JOURNAL_H
 
@@ -24,11 +24,11 @@ bool journal_has_last_command(const struct journal *journal);
 /* Notes a successful put, delete or transaction that did not go through shell_call. */
 void journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
                       const ProtobufCMessage *response);
-/* Notes the changes that were applied. `cluster` is its id, or 0 if that is unknown. */
+/* Records the changes of a plan that were applied. `cluster` is the cluster's id, or 0 if unknown. */
 void journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster);
 
-/* Takes back the newest entry, or only shows how. Keys that somebody has changed since are left alone. Call
- * it as a command, after shell_open. Returns the exit code. */
+/* Undoes the newest entry or, with `only_shows`, prints what that would change. Keys that somebody has
+ * changed since are left alone. Call it from a command, after shell_open. Returns the exit code. */
 int journal_undo(struct shell *shell, bool only_shows);
 
 #endif

@@ -59,7 +59,7 @@ static struct error *fetch_page(struct keys *keys)
     arena_reset(keys->page_arena);
     Etcdserverpb__RangeResponse *page = NULL;
     TRY(paced_error(paced_range(paced_of(keys), request, keys->page_arena, &page)));
-    /* After a stretch of large values, the pages grow again slowly. */
+    /* If paced_range had to shrink the page, keep that size as the cap. Otherwise raise the cap slowly. */
     keys->limit_max = request->limit < asked ? request->limit : keys->limit_max + keys->limit_max / 8 + 1;
     if (keys->limit_max > LIMIT_MAX) keys->limit_max = LIMIT_MAX;
 

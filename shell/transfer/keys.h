@@ -20,7 +20,7 @@ struct keys_origin {
     struct blocking_client *client; /* reads a cluster, a snapshot or an archive */
     int64_t timeout;                /* for each call to the cluster, in nanoseconds */
     int64_t revision;               /* 0: the current revision */
-    bool leases;                    /* request the granted time of leases */
+    bool leases;                    /* also read the granted TTL of each key's lease */
 };
 
 struct error *keys_open(const struct keys_origin *origin, struct keys **keys)
@@ -29,9 +29,9 @@ struct error *keys_open(const struct keys_origin *origin, struct keys **keys)
 void keys_close(struct keys *keys);
 /* Reads the next record, which is valid until the next call. After the last one, record->key.data is NULL. */
 struct error *keys_next(struct keys *keys, struct record *record) __attribute__((warn_unused_result));
-/* The number of keys (0: unknown) and their revision (0: from a file). Available after the first
- * keys_next. */
+/* Returns the total number of keys, or 0 if unknown. Valid after the first keys_next. */
 uint64_t keys_count(const struct keys *keys);
+/* Returns the revision that is being read, or 0 for a file. Valid after the first keys_next. */
 int64_t keys_revision(const struct keys *keys);
 
 /* Appends the keys of a range at a revision (0: now). Fails with ERROR_LIMIT if the arena grows beyond `bytes_max`. */

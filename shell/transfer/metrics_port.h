@@ -1,4 +1,4 @@
-/* metrics_port: serves /metrics over plain HTTP for a command that runs for long, on a thread of its own. */
+/* metrics_port: serves /metrics over plain HTTP, on its own thread, for a long-running command. */
 #ifndef SHELL_TRANSFER_METRICS_PORT_H
 #define SHELL_TRANSFER_METRICS_PORT_H
 

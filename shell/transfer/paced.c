@@ -8,7 +8,8 @@
 
 #define PAUSE_FIRST (20 * MILLISECOND)
 #define PAUSE_MAX   (500 * MILLISECOND)
-/* How long a call is retried under the rate limit, which refuses a client until its last response is paid off. */
+/* How long a rate-limited call is retried. After a large response, the server refuses a client until its rate
+ * allowance has made up for that response. */
 #define WAIT_MAX (600 * SECOND)
 
 enum { LOOKUPS_MAX = 128, LOOKUP_ATTEMPTS = 20 };
@@ -122,7 +123,7 @@ struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest 
         error = paced_call(paced, CLIENT_RANGE, &request->base, arena, response);
     }
     if (!client_error_is(error, API_ERROR_RANGE_TOO_LARGE)) return error;
-    /* One value is larger than an answer may be. Streams have no such limit. */
+    /* A single value exceeds the limit on a response's size. Use RangeStream, which has no such limit. */
     client_error_free(error);
     return paced_call(paced, CLIENT_RANGE_STREAM, &request->base, arena, response);
 }

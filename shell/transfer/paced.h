@@ -1,7 +1,7 @@
 /* paced: the calls of commands that read or write many keys, within the limits of the server.
  *
- * A server does not tell its limits. So a call that the rate limit refuses is repeated after a pause, and a
- * caller whose request or answer is too large tries again with half as much. Responses are in the arena. */
+ * A server does not publish its limits. So a rate-limited call is retried after a pause, and a call whose request or
+ * response is too large is retried with half as many keys. Responses are in the arena. */
 #ifndef SHELL_TRANSFER_PACED_H
 #define SHELL_TRANSFER_PACED_H
 
@@ -28,7 +28,7 @@ struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest 
 
 /* Is called for each key in turn. `found` is NULL if the key does not exist, and valid during the call. */
 typedef void paced_found_fn(void *context, size_t index, const struct record *found);
-/* Reads single keys, many in each call, as they were at `revision` (0: now). */
+/* Reads the given keys at `revision` (0: now), in batches, and calls `found` for each key. */
 struct client_error *paced_look_up(struct paced paced, const struct bytes *keys, size_t count,
                                    int64_t revision, paced_found_fn *found, void *context)
     __attribute__((warn_unused_result));
@@ -38,13 +38,14 @@ struct record paced_record(const Mvccpb__KeyValue *kv);
 /* Wraps a range, put or delete request, which is borrowed, as an operation of a transaction. */
 Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena);
 
-/* Whether a smaller request may succeed. Nothing was written. */
+/* Whether the request or its response was too large. If so, nothing was written, and a smaller request may
+ * succeed. */
 bool paced_is_too_large(const struct client_error *error);
 /* Whether a write may have been made in spite of the error. */
 bool paced_is_uncertain(const struct client_error *error);
 /* Sleeps, and returns false if interrupted. */
 bool paced_pause(struct paced paced, int64_t nanoseconds);
-/* Converts and frees the error, which may be NULL. An uncertain one gets the kind ERROR_UNAVAILABLE. */
+/* Converts a client error (may be NULL) and frees it. The kind is ERROR_UNAVAILABLE if paced_is_uncertain. */
 struct error *paced_error(struct client_error *error) __attribute__((warn_unused_result));
 /* Like paced_error, but the caller chooses the kind. */
 struct error *paced_error_as(enum error_kind kind, struct client_error *error)

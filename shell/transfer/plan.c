@@ -55,7 +55,8 @@ static void set_before(void *context, size_t index, const struct record *found)
     if (found == NULL) return;
     *before = *found;
     before->key = change->key;
-    /* When a file is imported again, most values are the same. */
+    /* Share the bytes of an unchanged value to save memory. In a repeated import, most values are
+     * unchanged. */
     bool is_known = change->after != NULL && bytes_equal(change->after->value, found->value);
     before->value = is_known ? change->after->value : arena_copy(plan->shell->arena, found->value);
 }

@@ -1,4 +1,4 @@
-/* plan: changes of keys that are worked out first, can be shown, and are then applied.
+/* plan: a list of key changes that is computed first, can be shown, and is then applied.
  *
  * import, cp, mv, revert, \undo and --dry-run all make a plan:
  *
@@ -11,7 +11,7 @@
  * Each transaction is guarded: it compares the revisions of its keys with those in the plan. Transactions
  * are as large as the server accepts. If an answer is lost, the keys are read again, so nothing is written
  * twice. What was applied goes into the shell's journal (journal.h). During a dry run (dry_run.h), a plan
- * reads and writes that in place of the cluster.
+ * reads and writes the simulated keys instead of the cluster.
  *
  * The memory of a plan is in the shell's arena. */
 #ifndef SHELL_TRANSFER_PLAN_H
@@ -36,8 +36,8 @@ enum plan_state {
 
 struct plan_change {
     struct bytes key;
-    const struct record *before; /* NULL: the key does not exist. Its mod_revision is the guard */
-    const struct record *after;  /* NULL: the key is deleted. Equal to `before`: it is only a guard */
+    const struct record *before; /* NULL: no such key. The txn compares its mod_revision */
+    const struct record *after;  /* NULL: delete the key. Same pointer as `before`: only compare */
     bool with_next;              /* belongs in one transaction with the next change */
     bool loses_lease;            /* the lease of `after` has ended, so the key is put without one */
     enum plan_state state;
@@ -59,7 +59,7 @@ struct plan {
     enum plan_conflicts conflicts;
     enum { PLAN_IN_BATCHES, PLAN_ATOMIC_IF_IT_FITS, PLAN_ATOMIC } extent;
     size_t operations_max; /* operations per transaction */
-    /* Leases that do not exist are granted with their id and ttl, and all are kept alive up to the end. */
+    /* Grant missing leases with their recorded id and TTL, and keep all leases alive during plan_apply. */
     bool grants_leases;
     bool is_undo;              /* do not record this plan in the journal */
     struct progress *progress; /* updated by plan_apply; may be NULL */
@@ -103,8 +103,8 @@ size_t plan_show_conflicts(const struct plan *plan);
  * have been applied. */
 struct error *plan_apply(struct plan *plan) __attribute__((warn_unused_result));
 
-/* What a command does with a finished plan: shows it, asks if somebody is there, applies it and prints the
- * summary. Returns the exit code, which is a failure if a key is in conflict. */
+/* Shows the plan, asks for confirmation if the shell is interactive, applies the plan and prints a summary.
+ * Returns the exit code, which is a failure if a key is in conflict. */
 int plan_confirm_and_apply(struct plan *plan, const char *question);
 
 #endif

@@ -59,7 +59,7 @@ static struct client_error *hold_lease(struct run *run, const struct record *rec
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     Etcdserverpb__LeaseGrantResponse *response = NULL;
     request.id = record->lease;
-    /* A lease that had ended when its key was exported gets the shortest time. */
+    /* A lease that had already ended when its key was exported gets the minimum TTL. */
     request.ttl = record->ttl > 0 ? record->ttl : 1;
     struct client_error *error =
         paced_call(run->paced, CLIENT_LEASE_GRANT, &request.base, run->arena, &response);
@@ -73,7 +73,8 @@ static struct client_error *hold_lease(struct run *run, const struct record *rec
     return NULL;
 }
 
-/* Empties the inbox, which would otherwise pause the renewals. Fails if a lease has ended after all. */
+/* Drains the queue of keep-alive responses, which would pause the renewals when full. Fails if a lease has
+ * expired or was revoked. */
 static struct error *check_renewals(struct run *run)
 {
     struct blocking_event event;
@@ -251,7 +252,7 @@ static void use_usual_batches(struct run *run)
     if (run->bytes_max > BATCH_BYTES) run->bytes_max = BATCH_BYTES;
 }
 
-/* Makes the next batch smaller than this one, which has several changes. */
+/* Lowers the batch limits after the server has refused a batch of several changes as too large. */
 static void shrink(struct run *run, const struct client_error *error)
 {
     size_t count = run->count;

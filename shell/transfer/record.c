@@ -76,7 +76,7 @@ static void write_bytes(struct buf *out, const char *name, struct bytes value, e
         json_add_base64(out, NULL, value);
     } else if (is_yaml_block(value)) {
         write_yaml_block(out, value);
-        /* The text already ends its last line. */
+        /* Drop the block's final newline, because the caller ends the line. */
         out->size--;
     } else {
         /* Go's HTML escaping also escapes U+2028 and U+2029. */
@@ -136,7 +136,7 @@ bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *c
     };
     bool is_value = compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
     if (is_value && state == NULL) return false;
-    /* All numbers of the union have the same offset. */
+    /* compare->version serves for every numeric target, because they share a union. */
     int order = is_value ? bytes_compare(record->value, message_bytes(compare->value))
                          : (numbers[compare->target] > compare->version) -
                                (numbers[compare->target] < compare->version);

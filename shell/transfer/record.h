@@ -5,12 +5,12 @@
  *     {"key":"/a","value":"text","lease":"2d87a28a4dd2c61e","ttl":3600}
  *     {"key":"/b","value_base64":"//8="}
  *
- * or the same members as a YAML sequence, in which text of several lines keeps its lines. A key or value that
- * is not UTF-8 is written in base64 as key_base64 or value_base64. With revisions, there are also version,
- * create_revision and mod_revision, which `import` ignores. record_file.h reads such files.
+ * or the same fields as a YAML sequence, with multi-line text as block scalars. A key or value that is not UTF-8 is
+ * written in base64 as key_base64 or value_base64. With revisions, there are also version, create_revision and
+ * mod_revision, which `import` ignores. record_file.h reads such files.
  *
- * A decoded value has the members `form` and `decoded` instead. They do not give the bytes back, so `import`
- * refuses them. */
+ * A decoded value has the fields `form` and `decoded` instead. The original bytes cannot be recovered from these, so
+ * `import` refuses them. */
 #ifndef SHELL_TRANSFER_RECORD_H
 #define SHELL_TRANSFER_RECORD_H
 
@@ -33,8 +33,8 @@ enum record_form { RECORD_JSON, RECORD_YAML };
 
 void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions);
 
-/* The comments around an export in YAML. Without the last one, a file that was cut short between two lines of a value
- * would pass for whole. */
+/* The comment lines that begin and end a YAML export. Without the end marker, a file truncated between two
+ * lines of a value would look complete. */
 #define RECORD_YAML_FIRST "# begin of export"
 #define RECORD_YAML_LAST  "# end of export"
 
@@ -52,7 +52,7 @@ struct records {
 
 /* Appends the record, borrowing its key and value. */
 void records_add(struct records *records, struct arena *arena, const struct record *record);
-/* Sorts by key. Of records with the same key, the last one stays. */
+/* Sorts by key, and keeps only the last record of a duplicate key. */
 void records_sort(struct records *records, struct arena *arena);
 /* Searches sorted records. NULL if the key is not there. */
 const struct record *records_find(const struct records *records, struct bytes key);

@@ -36,7 +36,7 @@ static const struct member_name {
     {0},
 };
 
-/* A record as it stands in the file. */
+/* A record that is being parsed, before it is validated and decoded. */
 struct draft {
     struct record record;
     size_t line;
@@ -70,7 +70,7 @@ static bool has(const struct draft *draft, enum member member)
     return (draft->seen & 1U << member) != 0;
 }
 
-/* Moves on to the line of this number or with this offset, whichever comes first. */
+/* Advances the reader to line number `line` or to the line containing `offset`, whichever comes first. */
 static void advance(struct reader *reader, size_t line, size_t offset)
 {
     while (reader->line < line && reader->line_start < offset) {
@@ -152,7 +152,7 @@ static const char *take_member(struct draft *draft, struct bytes name, struct by
     return NULL;
 }
 
-/* export writes the 64 bits of an id in hexadecimal, get as a signed decimal number. */
+/* Parses the record's lease id. export writes it in unsigned hexadecimal, get in signed decimal. */
 static bool read_lease(struct draft *draft, struct arena *arena)
 {
     if (!has(draft, MEMBER_LEASE)) return true;
@@ -278,7 +278,7 @@ static struct error *finish_get(struct reader *reader, enum record_encoding enco
     return NULL;
 }
 
-/* ---- JSON. Each value is scanned before it is cut into tokens, so these are in a valid order ---- */
+/* ---- JSON. Each value is validated first, so these functions can rely on the order of its tokens ---- */
 
 static size_t line_at(struct reader *reader, const uint8_t *at)
 {
@@ -318,7 +318,7 @@ static bool unquote(struct bytes token, struct arena *arena, struct bytes *text)
     return !json_is_surrogate(code_point);
 }
 
-/* The next item of an array or name of a member. Returns false at the closing bracket. */
+/* Reads the first token of the next array item or object field. Returns false at the closing bracket. */
 static bool next_item(struct bytes *rest, struct bytes *token)
 {
     *token = json_token(rest);
@@ -344,7 +344,8 @@ static const char *take_json_member(struct draft *draft, struct bytes name, stru
     if (is_string && !unquote(token, arena, &value)) return "the text is not UTF-8: save the file as UTF-8";
     if (!is_string && !is_lease && !text_is_integer(arena_string(arena, token), true))
         return "a value must be a string: quote it";
-    /* export writes the value before the revisions, get after them. */
+    /* Recognise the output of get by its field order: export writes the value before the revisions, get after
+     * them. */
     if (bytes_equal(name, BYTES_LITERAL("create_revision")) &&
         !(has(draft, MEMBER_VALUE) && has(draft, MEMBER_VERSION)))
         draft->is_from_get = true;
@@ -384,7 +385,8 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
     return finish(reader, &draft);
 }
 
-/* The scanner has limited the depth of the recursion. */
+/* Reads an object, or an array of them. The recursion is bounded, because json_scan has limited the
+ * nesting. */
 static struct error *read_json_value(struct reader *reader, struct bytes *rest, struct bytes token,
                                      bool is_kv)
 {
@@ -437,7 +439,7 @@ static struct error *next_event(struct reader *reader, yaml_parser_t *parser, ya
     return syntax_error_at(reader, line, problem);
 }
 
-/* The rest of the line after a position. */
+/* Returns the text that follows libyaml's position `mark`. */
 static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
 {
     advance(reader, mark.line + 1, reader->text.size);
@@ -512,7 +514,8 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
         }
         yaml_event_delete(&event);
 
-        /* In JSON a missing value is empty. Here it may be the end of a file that was cut short, or of an open quote. */
+        /* Refuse a missing value, which JSON treats as empty. In YAML it may mean a truncated file or an
+         * unclosed quote. */
         if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, MEMBER_VALUE))
             return error_at(reader, draft.line,
                             "the record has no value: is the file truncated? Write \"\" for an empty value");

@@ -1,10 +1,10 @@
-/* record_file: reads a whole file of records (record.h), and refuses it if anything in it is in doubt.
+/* record_file: reads a whole file of records (record.h), and refuses it if anything in it is ambiguous.
  *
- * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has laid it out anew: any
- * sequence of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json`
- * is read too, whole or key by key. Its keys and values are in base64 unless --readable was given, and only
- * their look tells which; if they could be either, the caller has to say. So it has to for plain records that
- * all look like base64 of paths.
+ * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has reformatted it: any sequence
+ * of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json` is read too,
+ * whole or key by key. Its keys and values are in base64 unless --readable was given, so the encoding is guessed from
+ * the content. The caller must name the encoding if both are plausible, or if plain records all look like
+ * base64-encoded paths.
  *
  * Errors name the file and the line. Memory is taken from the arena. */
 #ifndef SHELL_TRANSFER_RECORD_FILE_H

@@ -192,7 +192,7 @@ void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__
 
 /* ---- The result ---- */
 
-/* write_value, write_key and write_name write the completed word. They return NULL, or why they cannot. */
+/* Writes the key's current value, or the number that the comparison tests. Returns NULL, or why it cannot. */
 static const char *write_value(const struct txn_completion *completion, struct buf *out)
 {
     const struct record *record = completion->record;
@@ -209,6 +209,7 @@ static const char *write_value(const struct txn_completion *completion, struct b
     return NULL;
 }
 
+/* Writes the key, completed as far as all candidates agree. Returns NULL, or why it cannot. */
 static const char *write_key(const struct txn_completion *completion, struct buf *out)
 {
     const struct completions *found = &completion->found;

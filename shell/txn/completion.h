@@ -1,7 +1,7 @@
-/* completion: Tab in a comparison or an operation.
+/* completion: Tab completion in a transaction's comparison or operation.
  *
- * It completes targets, operators, operations, options and keys. Where a value begins, it inserts the key's present
- * one. There is no I/O here:
+ * It completes targets, operators, operations, options and keys. Where a value begins, it inserts the key's current
+ * value. There is no I/O here:
  *
  *     completion = txn_completion_new(part, before);
  *     while (txn_completion_wants(completion, access, &request))
@@ -22,11 +22,13 @@ struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes
 /* Accepts NULL. */
 void txn_completion_free(struct txn_completion *completion);
 
-/* The request borrows from the completion. `access` is as for completions_want_keys. */
+/* Fills in the next read that the completion needs, or returns false if there is none. The request points
+ * into the completion. It lists only keys that `access` allows; NULL allows all. */
 bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
                           Etcdserverpb__RangeRequest *request);
 void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response);
-/* Writes what takes the place of `before`, and the choices or why there are none. */
+/* Writes the new text for the line up to the cursor to `completed`. Writes the candidates, or why there are
+ * none, to `choices`. */
 void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices);
 
 #endif

@@ -37,7 +37,8 @@ static void find_keys(struct txn_line *line)
     line->keys.is_due = true;
 }
 
-/* Makes the request as the command txn will, and the words that stand for it. Returns false if txn refuses it. */
+/* Parses the text with the txn command's parser, and sets the line's comparison or operation, words and keys.
+ * Returns false if the text is invalid. */
 static bool make_request(struct txn_line *line, enum line_part_name part, struct bytes text)
 {
     struct buf ignored = {0};

@@ -1,7 +1,7 @@
 /* draft: a transaction that is being written, as three lists of lines.
  *
- * Each line is parsed once, whenever its text is set. What is shown about it, what goes into the history and what is
- * sent all come from those same words. There is no I/O here. */
+ * Each line is parsed once, whenever its text is set. The display, the history entry and the request are all built
+ * from the same parsed words. There is no I/O here. */
 #ifndef SHELL_TXN_DRAFT_H
 #define SHELL_TXN_DRAFT_H
 
@@ -10,7 +10,7 @@
 
 enum { TXN_LINES_MAX = 10000 }; /* lines in one part of a transaction */
 
-/* What the cluster has said about the keys of a line. */
+/* The current state of the keys that a line refers to, as read from the cluster. */
 struct txn_keys {
     enum { TXN_KEYS_UNREAD, TXN_KEYS_KNOWN, TXN_KEYS_UNREADABLE } state;
     bool is_due; /* the keys need to be read, or read again */
@@ -64,14 +64,14 @@ void txn_draft_remove(struct txn_draft *draft, struct txn_place place);
 void txn_draft_check(struct txn_draft *draft);
 
 bool txn_draft_is_empty(const struct txn_draft *draft);
-/* Returns false if no line has a mistake. */
+/* Sets *place to the first line that has a mistake. Returns false if there is none. */
 bool txn_draft_find_mistake(const struct txn_draft *draft, struct txn_place *place);
 
 /* Appends the lines of `txn if ... end`, which may have mistakes. */
 void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts);
-/* These are for a draft without mistakes. The first writes the three blocks that the command txn reads, the second
- * `if ... then ... else ... end`. */
+/* Writes the draft as the three blocks that the txn command reads. The draft must have no mistakes. */
 void txn_draft_write_blocks(const struct txn_draft *draft, struct buf *out);
+/* Writes the draft as `if ... then ... else ... end`. The draft must have no mistakes. */
 void txn_draft_write_statement(const struct txn_draft *draft, struct buf *out);
 
 #endif

@@ -42,7 +42,7 @@ static void move_cursor(struct txn_editor *editor, struct txn_place place)
     drop_completion(editor);
 }
 
-/* The screen must show what is sent, and not the name of a variable. */
+/* Rewrites the cursor's line with its variables expanded, so that the screen shows what will be sent. */
 static void replace_variables(struct txn_editor *editor, const struct txn_line *line)
 {
     const struct variables *variables = editor->draft.variables;
@@ -299,7 +299,8 @@ static void refuse(struct txn_editor *editor)
     buf_append_bytes(&editor->refused, buf_bytes(&editor->line));
 }
 
-/* A user who missed that Enter was refused types the next line after the refused one. This splits the two. */
+/* Splits the current line if it is a refused line followed by a valid one. That happens when the user does
+ * not notice that Enter was refused, and goes on typing. */
 static void split_joined_lines(struct txn_editor *editor)
 {
     struct bytes line = buf_bytes(&editor->line), refused = buf_bytes(&editor->refused);
@@ -334,7 +335,7 @@ void txn_editor_enter(struct txn_editor *editor, bool more_follows)
         refuse(editor);
         return;
     }
-    /* A line of spaces at the end of a part is its empty line. */
+    /* Treat a line of spaces at the end of a part as the empty line that ends the part. */
     if (line != NULL && is_blank(editor) && editor->at.line + 1 == editor->draft.counts[editor->at.part])
         txn_editor_go(editor, editor->at);
     if (below(editor).part == LINE_PARTS)
@@ -361,7 +362,8 @@ void txn_editor_down(struct txn_editor *editor)
 
 /* ---- Pasting ---- */
 
-/* Ends the line as Enter does, but makes room for the next one. Returns false at the end of the last part. */
+/* Handles a pasted line break like Enter, but inserts a new line instead of moving onto an existing one.
+ * Returns false at the end of the last part, or if the part is full. */
 static bool break_line(struct txn_editor *editor)
 {
     if (take_copied_line(editor)) return true;

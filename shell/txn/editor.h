@@ -1,11 +1,11 @@
-/* editor: how a transaction is typed, in `etcdctl txn -i`, in the shell and in etcdtop.
+/* editor: the interactive transaction editor, used in `etcdctl txn -i`, in the shell and in etcdtop.
  *
- * Each part of the draft is followed by an empty line, and the last one by the place where it is sent. As in etcd,
- * Enter on the empty line goes on to the next part.
+ * Each part of the draft is followed by an empty line, and the last part by the final prompt, from which the
+ * transaction is sent. As in etcd, Enter on the empty line goes on to the next part.
  *
  * A frontend edits the line under the cursor with its own line editor. It passes the text to txn_editor_type, calls a
- * function for any other key, and then takes `line` and `cursor` back. It shows txn_layout (layout.h), and reads the
- * keys that the editor asks for. There is no I/O here. */
+ * function for any other key, and then takes `line` and `cursor` back. It shows txn_layout (layout.h), and reads from
+ * the cluster the keys that the editor asks for. There is no I/O here. */
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
@@ -32,15 +32,15 @@ struct txn_editor {
     struct words history; /* earlier transactions, oldest first */
     size_t recalled;      /* how many entries back the draft came from; 0: new or edited */
 
-    struct txn_completion *completion; /* a Tab that waits for keys, or NULL */
+    struct txn_completion *completion; /* a Tab completion that is waiting for a read, or NULL */
     enum { TXN_READS_NOTHING, TXN_READS_COMPLETION, TXN_READS_LINE, TXN_READS_CANCELED } reads;
     uint64_t read_serial; /* identifies the line whose keys are being read */
 };
 
 void txn_editor_deinit(struct txn_editor *editor);
-/* Begins an empty transaction. What has been written joins the history. */
+/* Saves the draft in the history, and starts an empty transaction. */
 void txn_editor_clear(struct txn_editor *editor);
-/* Moves the cursor, also after the draft was changed directly. */
+/* Moves the cursor to a line. Also call it after changing editor->draft directly. */
 void txn_editor_go(struct txn_editor *editor, struct txn_place place);
 
 static inline bool txn_editor_is_at_end(const struct txn_editor *editor)
@@ -48,14 +48,15 @@ static inline bool txn_editor_is_at_end(const struct txn_editor *editor)
     return editor->at.part == LINE_PARTS;
 }
 
-/* ---- Keys ---- */
+/* ---- Keystrokes ---- */
 
 /* Sets the line under the cursor. */
 void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor);
 /* Handles Enter. The cursor stays on an invalid line, unless more input follows at once. After the last part, it
  * goes to the first mistake, or else to the final prompt. */
 void txn_editor_enter(struct txn_editor *editor, bool more_follows);
-/* Goes to the end, or to the first mistake. Returns whether the transaction may be sent. */
+/* Moves the cursor to the first mistake, or else to the final prompt. Returns whether the transaction may be
+ * sent. */
 bool txn_editor_finish(struct txn_editor *editor);
 /* Moves up a line. At the top of an empty or recalled transaction, goes back in the history. */
 void txn_editor_up(struct txn_editor *editor);
@@ -68,29 +69,32 @@ void txn_editor_complete(struct txn_editor *editor);
  * prompts. */
 void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 
-/* ---- The history: shell commands. A draft is saved there before it is replaced ---- */
+/* ---- The history. Entries are shell commands, and a draft is saved before it is replaced ---- */
 
-/* Writes `txn OPTIONS if ... end`, with --edit if it is to open the editor. A draft with a mistake always does, and its
- * lines follow as they are. */
+/* Writes the draft as the command `txn OPTIONS if ... end`, adding --edit if `opens_editor`. A draft with a
+ * mistake always gets --edit, followed by its lines as typed. */
 void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
                             struct buf *out);
 /* Adds an entry to the history, if the text is a transaction. */
 void txn_editor_add_history(struct txn_editor *editor, struct bytes text);
 /* Adds the current draft to the history. */
 void txn_editor_save_draft(struct txn_editor *editor);
-/* Replaces the draft by an entry; `txn` alone changes nothing. Refuses options, which the editor would lose. */
+/* Replaces the draft by the transaction in `text`, a history entry. A bare `txn` changes nothing. Fails if
+ * the entry has options that the editor would lose. */
 bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
 void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);
 
-/* ---- Reading keys, one request at a time ---- */
+/* ---- Reading keys from the cluster, one request at a time ---- */
 
 /* Fills in the next read that the editor needs, valid until the next call. Returns false if there is none, or one is
  * in flight. */
 bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request);
-/* Takes the response, or NULL and why there is none. */
+/* Delivers the response to the read from txn_editor_wants. If the read failed, pass NULL and the error
+ * text. */
 void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeResponse *response,
                      const char *failure);
-/* Marks the keys to be read again. Counting ranges is expensive for a member, so ask for it only when it matters. */
+/* Schedules the draft's keys to be read again. Ranges are counted again only with `counts_ranges`; use that
+ * sparingly, because counting is expensive for a member. */
 void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges);
 
 #endif

@@ -55,7 +55,7 @@ static struct pen new_row(struct txn_layout *layout, struct txn_row row, size_t 
     return pen;
 }
 
-/* Makes the character at `at` visible, and returns its size. */
+/* Puts the character at `at` into `shown`, escaped if it is not printable. Returns its size in the text. */
 static size_t show_character(const struct coloured *text, size_t at, struct buf *shown)
 {
     uint32_t code = 0;

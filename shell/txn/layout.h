@@ -1,7 +1,7 @@
-/* layout: the editor of transactions as rows of coloured text, for a terminal or for etcdtop's canvas.
+/* layout: renders the transaction editor as rows of coloured text, for a terminal or for etcdtop's canvas.
  *
- * No row is wider than asked for or has a control character. A long line goes on in the next row, so all that would be
- * sent is there. There is no I/O here. */
+ * No row is wider than `columns` or has a control character. Long lines wrap, so everything that would be sent is
+ * visible. There is no I/O here. */
 #ifndef SHELL_TXN_LAYOUT_H
 #define SHELL_TXN_LAYOUT_H
 
@@ -14,7 +14,7 @@ struct txn_row {
     struct txn_place place; /* for TXN_ROW_LINE: the draft's line */
 };
 
-/* Set the first fields; the rest starts as zeros. */
+/* The caller sets the fields from `columns` to `headings`, and zeroes the rest. */
 struct txn_layout {
     size_t columns;
     size_t indent; /* columns before each comparison or operation */

@@ -36,7 +36,8 @@ static void note_put(struct coloured *out, const struct txn_line *line, const st
 {
     const Etcdserverpb__PutRequest *put = line->operation->request_put;
     const struct record *record = line->keys.record;
-    /* After a warning, etcd may parse another value than the line suggests, so show that value. */
+    /* If the line has a warning, etcd's parser may read a different value than intended, so show the
+     * value. */
     if (line->warning != NULL && !put->ignore_value) {
         note_value(out, "puts", &(struct record){.key = line->key, .value = message_bytes(put->value)},
                    values);
