@@ -16,7 +16,7 @@
  * variable. The count may be lowered, but only this macro may allocate the array. */
 #define ARRAY_ADD(items, count, ...) ARRAY_ADD_IN(NULL, items, count, __VA_ARGS__)
 
-/* The same in an arena, where outgrown copies stay until the arena is freed. */
+/* Like ARRAY_ADD, but allocates in an arena. Outgrown copies stay until the arena is freed. */
 #define ARRAY_ADD_IN(arena, items, count, ...)                                                               \
     do {                                                                                                     \
         __typeof__(*(items)) added_ = (__VA_ARGS__);                                                         \

@@ -9,7 +9,7 @@
 
 /* The fields of a line in /proc/self/mountinfo that matter here. */
 struct mount {
-    const char *top; /* the group that is seen at `point` */
+    const char *top; /* the cgroup that is mounted at `point` */
     const char *point;
     const char *type;
     const char *options;
@@ -35,7 +35,7 @@ static uint64_t combine(const struct controller *controller, uint64_t a, uint64_
     return controller->is_summed ? a + b : a < b ? a : b;
 }
 
-/* Whether a list with commas has the controller's name. */
+/* Whether a comma-separated list contains the controller's name. */
 static bool lists(const char *list, const struct controller *controller)
 {
     size_t size = strlen(controller->name);
@@ -115,7 +115,8 @@ static char *own_group(const char *root, const struct controller *controller, bo
     return group;
 }
 
-/* Combines `result` with the numbers from the process's group up to the top of the mount. */
+/* Reads the controller's value for the process's cgroup and each ancestor within this mount, and combines the
+ * values with `result`. */
 static uint64_t read_under(const char *root, const struct controller *controller, const struct mount *mount,
                            uint64_t result)
 {
@@ -139,7 +140,7 @@ static uint64_t read_under(const char *root, const struct controller *controller
     return result;
 }
 
-/* Spaces and backslashes in a path are written as \040 and \134. */
+/* Decodes a mountinfo path in place. Spaces and backslashes appear there as \040 and \134. */
 static char *unescape(char *path)
 {
     char *out = path;

@@ -63,7 +63,8 @@ static bool is_closed_after_pause(int socket)
     return poll(&(struct pollfd){socket, POLLRDHUP, 0}, 1, PAUSE_MILLISECONDS) > 0;
 }
 
-/* Returns false in this process, and true in the spare once that has to take over. */
+/* Forks the standby process. Returns false in the calling process. In the standby, it blocks, and returns
+ * true when the standby must take over. */
 static bool fork_spare(struct child *child)
 {
     int ends[2];

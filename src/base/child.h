@@ -1,7 +1,8 @@
 /* child: a helper process that is forked before the parent enters its sandbox, and does what the sandbox forbids.
  *
  * The parent cannot start it again, because a new one would inherit its confinement. So the child forks a spare,
- * etcd-spare, which sleeps until the child is killed and then takes its place at the same socket. Each replaces the other.
+ * etcd-spare, which sleeps until the child is killed and then takes its place at the same socket. If either process
+ * dies, the other forks a replacement.
  */
 #ifndef BASE_CHILD_H
 #define BASE_CHILD_H

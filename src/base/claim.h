@@ -28,7 +28,7 @@ struct claim {
     atomic_size_t count; /* 0: nobody has the job */
 };
 
-/* With `taken`, the job already belongs to the thread that will do it first. */
+/* With `taken`, the claim starts out as held, on behalf of the thread that will run the job first. */
 static inline void claim_init(struct claim *claim, bool taken)
 {
     atomic_init(&claim->count, taken ? 1 : 0);
@@ -45,13 +45,14 @@ static inline size_t claim_count(struct claim *claim)
     return atomic_load_explicit(&claim->count, memory_order_acquire);
 }
 
-/* Returns false if there were more claims than `seen`: then the caller still has the job. */
+/* Releases the job and returns true, unless new claims have arrived since claim_count returned `seen`. In
+ * that case the caller still has the job. */
 static inline bool claim_return(struct claim *claim, size_t seen)
 {
     return atomic_fetch_sub_explicit(&claim->count, seen, memory_order_acq_rel) == seen;
 }
 
-/* Call this before telling another thread that the job is now its own. */
+/* Call this before handing the job over to another thread. */
 static inline void claim_pass(struct claim *claim)
 {
     atomic_fetch_add_explicit(&claim->count, 1, memory_order_release);

@@ -19,7 +19,7 @@ static inline bool string_ends_with(const char *text, const char *suffix)
     return bytes_ends_with(bytes_from_string(text), bytes_from_string(suffix));
 }
 
-/* The array `parts` ends with NULL. */
+/* Whether `text` contains any string of the NULL-terminated array `parts`. */
 static inline bool string_contains_any(const char *text, const char *const *parts)
 {
     while (*parts != NULL && strstr(text, *parts) == NULL) parts++;
@@ -46,7 +46,7 @@ static inline const char *url_without_scheme(const char *url)
     return scheme_end == NULL ? url : scheme_end + 3;
 }
 
-/* Lets qsort order an array of `char *`, or of rows that begin with one. */
+/* A qsort comparator for an array of `char *`, or of structs whose first field is a `char *`. */
 static inline int compare_strings(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);

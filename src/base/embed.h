@@ -4,8 +4,10 @@
 
 #include "base/bytes.h"
 
-/* Defines `name` as the content of the file, followed by a zero byte and aligned for any type. The assembler reads
- * the file, and does not tell make: name it as a prerequisite of the object. */
+/*
+ * Defines `name` as the content of the file, followed by a zero byte and aligned for any type. List the file as a
+ * prerequisite of the object in the makefile: dependency tracking misses files that the assembler reads.
+ */
 #define EMBED(name, path)                                                                                    \
     extern const char name[] __attribute__((visibility("hidden")));                                          \
     extern const size_t name##_size __attribute__((visibility("hidden")));                                   \

@@ -7,8 +7,8 @@
 
 #include <stddef.h>
 
-/* Returns `first`, or else `second`, as after some work and its cleanup. C evaluates arguments in any order, so only one
- * of them may be a call. */
+/* Returns `first` if it is an error, otherwise `second`; typically the results of some work and of its
+ * cleanup. C evaluates arguments in any order, so only one argument may be a call. */
 __attribute__((warn_unused_result)) static inline struct error *error_first(struct error *first,
                                                                             struct error *second)
 {

@@ -26,7 +26,8 @@ struct iso_time {
 
 /* Formats nanoseconds since 1970. */
 struct iso_time iso_time(int64_t nanoseconds, unsigned style);
-/* Formats seconds since 1970, which reach beyond the year 2262. The text is empty if the year overflows an int. */
+/* Like iso_time, but takes seconds since 1970, so it also works beyond the year 2262. The text is empty if
+ * the year overflows an int. */
 struct iso_time iso_time_of_seconds(int64_t seconds, int64_t nanoseconds, unsigned style);
 
 #endif

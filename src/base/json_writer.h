@@ -43,7 +43,8 @@ void json_add_go_string(struct buf *out, const char *name, const char *text);
 void json_add_go_strings(struct buf *out, const char *name, char *const *texts, size_t count);
 
 void json_add_base64(struct buf *out, const char *name, struct bytes bytes);
-/* Adds a key or value without loss: as text if it is UTF-8, otherwise as the member NAME_base64. It needs a name. */
+/* Adds arbitrary bytes without loss: as text if they are UTF-8, otherwise in base64 as the member
+ * NAME_base64. `name` must not be NULL. */
 void json_add_bytes(struct buf *out, const char *name, struct bytes bytes);
 
 #endif

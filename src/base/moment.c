@@ -164,7 +164,8 @@ static void take_zone(const char **text, struct reading *reading)
     *text = at;
 }
 
-/* Returns false for the 30th of February, and for an hour that the change to summer time leaves out. */
+/* Converts to Unix time, with `is_summer` as tm_isdst. Returns false if the time does not exist, such as
+ * February 30 or the hour that daylight saving skips. */
 static bool time_in_season(const struct reading *reading, int is_summer, int64_t *time)
 {
     struct tm parts = reading->parts;
@@ -205,8 +206,8 @@ static struct tm local_parts(int64_t time)
     return parts;
 }
 
-/* Chooses the latest year in which this date has passed. Tomorrow's date stays tomorrow: it is more likely a mistake,
- * or from another time zone, than a year old. */
+/* Returns the latest year in which this month and day fall no later than tomorrow. Tomorrow's date is more
+ * likely a mistake, or from another time zone, than a year old. */
 static int last_year_with(const struct tm *day, int64_t now)
 {
     struct tm tomorrow = local_parts(now + DAY);

@@ -26,7 +26,7 @@ struct moment {
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     __attribute__((warn_unused_result));
 
-/* Use it within one expression: printf("%s", moment_text(time).text). */
+/* A string returned by value. Use it within one expression: printf("%s", moment_text(time).text). */
 struct moment_text {
     char text[48];
 };

@@ -103,7 +103,8 @@ static bool make(enum optional_call call)
     return false;
 }
 
-/* The answer comes through a pipe, because a process that ignores SIGCHLD gets no exit status. */
+/* Tries the call in a forked child, and returns whether it is allowed. The child reports through a pipe,
+ * because a parent that ignores SIGCHLD gets no exit status. */
 static bool try_in_child(enum optional_call call)
 {
     int ends[2];
@@ -160,7 +161,8 @@ void optional_call_prepare_threads(void)
     if (failure == 0) pthread_join(thread, NULL);
     if (failure != EPERM && failure != EACCES) return;
 
-    /* If two filters return an error, that of the later one counts. The tools do not link libseccomp. */
+    /* Add a filter that fails clone3 with ENOSYS: when two filters return an error, the newer filter wins. It
+     * is raw BPF because the tools do not link libseccomp. */
     struct sock_filter steps[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYSCALL_CLONE3, 0, 1),

@@ -33,7 +33,7 @@ enum optional_call {
     OPTIONAL_CALLS_WHILE_SERVING = OPTIONAL_IO_URING,
 };
 
-/* A release is built with the headers of a kernel that is older than these calls. */
+/* System call numbers that are missing from the old kernel headers with which releases are built. */
 enum {
     SYSCALL_IO_URING_SETUP = 425,
     SYSCALL_CLONE3 = 435,
@@ -44,15 +44,16 @@ enum {
 
 /* Whether the filter, if there is one, lets the call through. If not, sets errno to ENOSYS. */
 bool optional_call_is_allowed(enum optional_call call);
-/* The result of `expression`, which makes that call; or -1, as if the kernel did not have it. */
+/* Evaluates `expression`, which makes the system call, if `call` is allowed. Otherwise yields -1 with errno
+ * ENOSYS. */
 #define OPTIONAL_CALL(call, expression) (optional_call_is_allowed(call) ? (expression) : -1)
 
 /* Probes all optional calls that a serving member may make, and logs the refused ones in one warning. Call it while the
  * process is still cheap to fork, and before it installs its own seccomp filter. */
 void optional_call_try_all(const struct logger *logger);
 
-/* Old container runtimes refuse clone3 with EPERM, and glibc then starts no thread. This makes it fall back on clone.
- * Call it first in main. */
+/* Makes glibc fall back on clone where clone3 fails with EPERM, as in old container runtimes. Otherwise glibc
+ * could start no thread there. Call it first in main. */
 void optional_call_prepare_threads(void);
 
 #endif

@@ -12,16 +12,16 @@ enum { PARALLEL_MAX = 8 };
 /* The processors that the calling thread may run on: in a cpuset or under taskset, fewer than the machine
  * has. At least 1. */
 size_t parallel_processors_allowed(void);
-/* The processors that threads are planned for: as many as the variable GOMAXPROCS says, or else the allowed
- * ones, as far as the cgroup's quota of processor time can keep them busy. At least 1. */
+/* Returns the number of processors to size thread pools for: $GOMAXPROCS if set, otherwise the allowed
+ * processors, capped by the cgroup's CPU quota. At least 1. */
 size_t parallel_processors(void);
 /* Chooses how many threads share `work`, so that each gets at least `least` of it: from 1 to PARALLEL_MAX, and no more
  * than there are processors. */
 size_t parallel_threads(uint64_t work, uint64_t least);
 /* From now on, half of the processors are left to other work, such as requests. */
 void parallel_leave_half(void);
-/* Calls `run` for each of the `count` tasks, an array whose items have `size` bytes, and returns when all
- * have ended. The calling thread takes the first task, and each task whose thread cannot be created. */
+/* Calls `run` in parallel for each item of the array `tasks` (`count` items of `size` bytes), and waits for
+ * all. The calling thread runs the first task, and any task whose thread cannot be created. */
 void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t count);
 /* How many more threads the process may have at once, up to `count`. It finds out by starting them. */
 size_t parallel_try_threads(size_t count);

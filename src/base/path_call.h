@@ -14,7 +14,8 @@ struct path_call {
     mode_t mode;
 };
 
-/* Installs the router, before other threads run. It is called on any thread, even under the logger's lock. */
+/* Installs the router. Call this before other threads run. The router may be called on any thread, even under
+ * the logger's lock. */
 void path_call_set_router(int (*router)(const struct path_call *call));
 /* Makes the system call directly, bypassing the router. */
 int path_call_make(const struct path_call *call);

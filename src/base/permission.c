@@ -33,7 +33,8 @@ struct obstacle {
     int rights; /* the rights needed on `path`, as for access() */
 };
 
-/* Replaces the path by its folder or, if it is a link and `follows`, by the link's target. */
+/* Changes `path` to its parent folder. If `follows` is set and `path` is a symbolic link, changes it to the
+ * link's target instead. */
 static void step_back(char path[PATH_MAX], bool follows)
 {
     char target[PATH_MAX] = "";
@@ -44,7 +45,8 @@ static void step_back(char path[PATH_MAX], bool follows)
     free(next);
 }
 
-/* Finds the file itself, or else the last folder on the way to it that this process can see. */
+/* Finds what may be denying access: the file itself or, if stat fails on it, the nearest ancestor on which
+ * stat succeeds. */
 static bool find_obstacle(const char *path, enum permission_need need, struct obstacle *obstacle)
 {
     char at[PATH_MAX];
@@ -69,7 +71,7 @@ static bool is_within(const char *path, const char *folder)
     return strncmp(path, folder, size) == 0 && (path[size] == '/' || path[size] == 0);
 }
 
-/* Finds the program's own folder that the obstacle is, or is in. */
+/* Finds the folder registered with permission_add_own_folder that is, or contains, the obstacle. */
 static bool find_own_folder(const struct obstacle *obstacle, char folder[PATH_MAX])
 {
     if ((obstacle->status.st_mode & S_ISVTX) != 0 || strcmp(obstacle->path, "/") == 0)
@@ -79,8 +81,8 @@ static bool find_own_folder(const struct obstacle *obstacle, char folder[PATH_MA
     return false;
 }
 
-/* Returns the program's own folder that `path` was needed to create, or NULL. A member tests the parent folder by
- * writing a file .touch there. */
+/* Returns a registered folder that does not exist yet and lies above or below `path`; NULL if there is none.
+ * A final "/.touch" is ignored: a member writes that file to test a folder. */
 static const char *find_missing_folder(const char *path)
 {
     char needed[PATH_MAX];
@@ -98,7 +100,8 @@ static const char *find_missing_folder(const char *path)
 
 /* ---- the explanation ---- */
 
-/* Reads only /etc/passwd, because getpwuid may wait for a directory server. */
+/* Appends "user ID (NAME)". The name comes from /etc/passwd only, because getpwuid may block on a directory
+ * server. */
 static void append_user(struct buf *text, uid_t user)
 {
     buf_printf(text, "user %u", user);

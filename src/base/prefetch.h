@@ -1,7 +1,8 @@
 /* prefetch: asks the processor for memory that will be needed shortly.
  *
  * A thousand requests in flight do not fit into a processor's own cache, and they move between threads. So each
- * stage would begin each request by waiting for memory. A stage that works through a list asks for the next one first.
+ * stage would begin each request by waiting for memory. A stage that works through a list prefetches the next request
+ * first.
  */
 #ifndef BASE_PREFETCH_H
 #define BASE_PREFETCH_H

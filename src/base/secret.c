@@ -106,8 +106,10 @@ static void take_value(struct scan *scan, enum kind kind)
         mask(scan, scan->at, end_of_value(scan));
 }
 
-/* Moves past what stands between a name and its value: in a command line or a variable, in a JSON array of words, in a
- * JSON object, and in the fields with which etcd logs a variable. Returns false if no value follows. */
+/*
+ * Skips the separator between a name and its value, and returns false if no value follows. It knows command lines,
+ * environment variables, JSON arrays of arguments, JSON objects, and etcd's log field "variable-value".
+ */
 static bool take_separator(struct scan *scan, bool is_flag)
 {
     bool is_assigned = take(scan, "=") || (is_flag && take(scan, " "));

@@ -4,8 +4,8 @@
 
 #include "base/buf.h"
 
-/* Appends the text as one word, in quotes if it needs them. With control characters, which a terminal would obey,
- * it has the form $'...'. */
+/* Appends the text as one shell word, quoted if necessary. Text with control characters is written as $'...',
+ * so that the terminal does not execute them. */
 void shell_word_append(struct buf *out, const char *text);
 
 #endif

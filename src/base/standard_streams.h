@@ -4,9 +4,12 @@
 
 #include <stdbool.h>
 
-/* Opens /dev/null for each one that is closed. Otherwise a file or socket would get its number, and with it the
- * program's output. Lets SIGPIPE end the program only if its output has no reader, and not when a server has
- * closed a connection. Call it first in main. If it returns false, it has said why, and the program must end. */
+/*
+ * Opens /dev/null for each standard stream that is closed. Otherwise a file or socket would get that descriptor and
+ * receive the program's output. Also lets SIGPIPE end the program only if its output has no reader, and not when a
+ * server has closed a connection. Call it first in main. On failure it prints the reason and returns false; the
+ * program must then exit.
+ */
 bool standard_streams_ensure(void) __attribute__((warn_unused_result));
 
 #endif

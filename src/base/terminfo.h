@@ -5,9 +5,11 @@
 #ifndef BASE_TERMINFO_H
 #define BASE_TERMINFO_H
 
-/* Does nothing if the host describes $TERM. Otherwise it puts a built-in description into $TERMINFO. If there is none
- * of that name either, or no name, $TERM becomes screen-256color: all of today's terminals can do what that does.
- * Pagers and editors inherit both variables. */
+/*
+ * Puts a built-in terminal description into $TERMINFO, unless the host has one for $TERM. If $TERM is unset or not
+ * built in either, sets it to screen-256color, which all current terminals support. Pagers and editors inherit both
+ * variables.
+ */
 void terminfo_provide(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* thread: starts a thread that has a name. It names itself, because naming another thread writes to /proc, which a
- * confined process may not. */
+/* thread: starts a named thread. The new thread names itself, because naming another thread writes to /proc,
+ * which the sandbox forbids. */
 #ifndef BASE_THREAD_H
 #define BASE_THREAD_H
 

@@ -4,8 +4,8 @@
 
 #include "base/bytes.h"
 
-/* Returns a new string for a host or "host:port". In a URL, "%25" precedes the zone of an IPv6 address: it becomes "%".
- * A bare "%" is accepted too. */
+/* Returns a copy of a host or "host:port" in which the "%25" before an IPv6 zone is decoded to "%". A bare
+ * "%" is accepted too. */
 char *url_host_unescape(struct bytes host) __attribute__((returns_nonnull, warn_unused_result));
 
 #endif

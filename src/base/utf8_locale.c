@@ -40,7 +40,8 @@ static bool try_locale(const char *name)
     return setlocale(LC_CTYPE, name) != NULL && strcmp(nl_langinfo(CODESET), "UTF-8") == 0;
 }
 
-/* glibc loads a locale only from $LOCPATH/NAME/LC_CTYPE. It maps the file, which can therefore go at once. */
+/* Loads the built-in locale through a temporary file in `folder`, because glibc reads a locale only from
+ * $LOCPATH/NAME/LC_CTYPE. glibc maps the file, so it can be deleted right away. */
 static void load_tables_through(const char *folder)
 {
     char *locale = mem_printf("%s/" UTF8_LOCALE_NAME, folder), *path = mem_printf("%s/LC_CTYPE", locale);

@@ -15,7 +15,7 @@ void utf8_locale_start(void);
 /* Whether the user's locale, installed or not, says that the terminal shows UTF-8. If not, draw lines and signs in
  * ASCII. */
 bool utf8_locale_is_announced(void);
-/* Names the locale in the environment. readline sets LC_CTYPE from there, and so do pagers and editors. */
+/* Exports the locale's name to the environment, from which readline, pagers and editors set LC_CTYPE. */
 void utf8_locale_export(void);
 /* Returns the built-in copy of glibc's LC_CTYPE file for C.UTF-8. It is empty if the build machine had none. */
 struct bytes utf8_locale_tables(void);

@@ -2,7 +2,8 @@
 
 #include "base/text.h"
 
-/* A line of Chinese does not begin with a closing mark, nor end with an opening one. */
+/* Whether a line may break between two characters. In Chinese, a line must not begin with closing punctuation
+ * or end with opening punctuation. */
 static bool may_break(uint32_t before, const char *after)
 {
     static const uint32_t closing[] = U"，。、；：？！）”", opening[] = U"（“";

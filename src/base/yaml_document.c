@@ -152,8 +152,8 @@ static void resolve(struct reader *reader, struct document_value *value)
     }
 }
 
-/* A quoted scalar is a string, whatever it looks like, and so is one tagged !!str. Any other tag overrides
- * the quotes. */
+/* Whether the scalar's type is inferred from its text. A scalar that is quoted or tagged !!str is always a
+ * string, but any other tag overrides the quotes. */
 static bool is_resolved(const yaml_event_t *event)
 {
     const char *tag = (const char *)event->data.scalar.tag;
@@ -201,7 +201,8 @@ static struct error *merge_block(struct reader *reader, struct document_value *i
     return NULL;
 }
 
-/* `from` is a block, or a list of blocks in which earlier ones take precedence. */
+/* Applies a merge key ("<<"). `from` is a block, or a list of blocks in which earlier ones take
+ * precedence. */
 static struct error *merge(struct reader *reader, struct document_value *into, struct document_value *from)
 {
     bool is_list = from->kind == DOCUMENT_LIST;
@@ -215,7 +216,7 @@ static struct error *merge(struct reader *reader, struct document_value *into, s
     return NULL;
 }
 
-/* yq writes the tag, too: "!!merge <<: *anchor". */
+/* Whether the event is the merge key "<<". It may have a tag, as yq writes it: "!!merge <<: *anchor". */
 static bool is_merge(const yaml_event_t *event)
 {
     if (event->type != YAML_SCALAR_EVENT || strcmp((const char *)event->data.scalar.value, "<<") != 0)

@@ -1,4 +1,4 @@
-/* document: reads a YAML (and therefore JSON) file into a tree of values, whatever types the options need
+/* yaml_document: reads a YAML or JSON file into a tree of values, whatever types the options need
  * later.
  *
  * It resolves values as etcd does, which uses Go's yaml.v2 and therefore YAML 1.1: y, n, on and off are
