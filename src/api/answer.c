@@ -56,7 +56,7 @@ struct reads {
     uint64_t most_keys;
     struct arena *arena; /* NULL: compute only the bounds, and collect no operations */
     Etcdserverpb__RequestOp **operations;
-    /* The puts so far, and what later ranges may read of them. */
+    /* Tracks the transaction's puts so far, because its later ranges may return their values. */
     struct bytes first_put, last_put; /* the lowest and the highest key */
     uint64_t put_bytes, largest_put, read_back;
 };
@@ -120,7 +120,7 @@ static void add_delete(struct reads *reads, const Etcdserverpb__DeleteRangeReque
     if (deletion->prev_kv) add_previous(reads, deletion->key, deletion->range_end);
 }
 
-/* The decoder has limited the depth of the recursion. */
+/* Adds the reads of one branch of a transaction. The decoder's nesting limit bounds the recursion. */
 static void add_branch(struct reads *reads, Etcdserverpb__RequestOp *const *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -146,7 +146,8 @@ static void add_branch(struct reads *reads, Etcdserverpb__RequestOp *const *oper
     }
 }
 
-/* A put or a deletion counts as the success branch of a transaction. */
+/* Collects the reads that a write needs for its response. Those of a plain put or deletion go to
+ * `success`. */
 static void add_write(struct reads *success, struct reads *failure, enum api_method_id method,
                       const void *request)
 {

@@ -95,7 +95,8 @@ static struct error *read_value_or_group(struct input *input, struct wire_field 
     return NULL;
 }
 
-/* Reads the next of the packed numbers that end at `end`. etcd lets the last one reach beyond that. */
+/* Reads the next number of a packed field that ends at `end`. Like etcd, it lets the last number extend past
+ * `end`. */
 static struct error *read_packed(struct input *input, const uint8_t *end, uint64_t *value)
 {
     TRY(read_varint(input, value));
@@ -142,7 +143,8 @@ struct bytes canonical_field(struct bytes message, uint32_t number)
 
 /* ---- what a descriptor says ---- */
 
-/* Fields are usually in order, so the search starts at the last one found. */
+/* Finds a field by number, or returns NULL. The search starts at *hint, the last match, because fields
+ * usually arrive in order. */
 static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *descriptor,
                                                   uint32_t number, unsigned *hint)
 {
@@ -184,14 +186,14 @@ static bool share_oneof(const ProtobufCFieldDescriptor *one, const ProtobufCFiel
     return is_in_oneof(one) && is_in_oneof(other) && one->quantifier_offset == other->quantifier_offset;
 }
 
-/* Whether a field that is zero or empty is the same as none. */
+/* Whether the canonical encoding omits this field when it is zero or empty. */
 static bool omits_default(const ProtobufCFieldDescriptor *known)
 {
     return known->label == PROTOBUF_C_LABEL_NONE && !is_in_oneof(known) &&
            known->type != PROTOBUF_C_TYPE_MESSAGE;
 }
 
-/* The canonical varint for one that was received. */
+/* Converts a received varint to the canonical value for the field's type. */
 static uint64_t narrow(const ProtobufCFieldDescriptor *known, uint64_t value)
 {
     if (known->type == PROTOBUF_C_TYPE_INT64 || known->type == PROTOBUF_C_TYPE_UINT64) return value;
@@ -391,7 +393,8 @@ static void write_field(const struct output *output, const ProtobufCMessageDescr
 {
     struct walk walk = {.descriptor = descriptor, .input = input_of(message)};
     struct wire_field last = {0};
-    struct buf joined = {0}; /* packed numbers, or the parts of a message: to join them is to merge them */
+    /* Collects packed numbers, or the occurrences of a message field. Concatenating messages merges them. */
+    struct buf joined = {0};
     bool merges = known->type == PROTOBUF_C_TYPE_MESSAGE && !is_in_oneof(known), is_set = false;
 
     while (walk_next(&walk)) {

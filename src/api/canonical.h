@@ -47,8 +47,8 @@ struct error *canonical_check(const ProtobufCMessageDescriptor *descriptor, stru
 void canonical_write(struct buf *out, const ProtobufCMessageDescriptor *descriptor, struct bytes message,
                      const char *zero);
 
-/* Like wire_next, but accepts all that etcd does, and passes over groups. For log entries and rows, in which
- * etcd keeps a client's unknown fields as they came. */
+/* Like wire_next, but accepts every encoding that etcd accepts, and skips groups. Use it for log entries and
+ * database rows, where etcd stores a client's unknown fields unchanged. */
 bool canonical_next(struct wire_reader *reader, struct wire_field *field);
 /* The last value of a length-delimited field; empty if there is none. It points into `message`. */
 struct bytes canonical_field(struct bytes message, uint32_t number);

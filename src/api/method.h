@@ -18,7 +18,7 @@ enum api_method_id {
     API_METHOD_COUNT,
 };
 
-/* When the client library may repeat a request without knowing what happened to the first one. */
+/* When the client library may retry a request whose outcome is unknown. */
 enum api_repeat {
     API_REPEAT_IF_UNSENT, /* The request changes something: repeat it only if it was certainly never sent. */
     /* Repeat it while the answer is Unavailable. As in etcd's client, this includes LeaseGrant. A second
@@ -40,7 +40,7 @@ enum api_audit {
     API_AUDIT_CHANGE,   /* a change, whatever --audit-log-prefixes says */
     API_AUDIT_KEYS,     /* a change if keys have changed, otherwise a read; the prefixes apply */
     API_AUDIT_LEASE,    /* a change; with prefixes, only if it deletes one of their keys */
-    API_AUDIT_ACTION,   /* a change, unless the request's field 1 is 0, which means that it only asks */
+    API_AUDIT_ACTION,   /* a change, unless the request's field 1 is 0, which marks a query */
 };
 
 /* Who reports the outcome of a call. A call that never reaches the node is always reported by its I/O loop. */

@@ -11,7 +11,7 @@ struct release {
     bool is_later;         /* newer than the default release */
 };
 
-/* The release that belongs to a cluster version: the usual one, unless the cluster is beyond it. */
+/* Returns the release for a cluster version: the default release, unless the cluster is newer. */
 const struct release *release_for_cluster(struct version cluster);
 /* Returns the release for a value of --max-cluster-version. NULL, an empty or an invalid value gives the default. */
 const struct release *release_for_setting(const char *max_cluster_version);

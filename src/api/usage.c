@@ -150,7 +150,8 @@ static void close_directory(struct usage_tally *tally)
     usage_add(&tally->open[--tally->depth].usage, usage);
 }
 
-/* A name is not empty, so a separator at its start belongs to it: "/a/b" is in "/a/". */
+/* Pushes the directories of `path` that are not yet on the stack. Names cannot be empty, so a leading
+ * separator is part of the name: "/a/b" is in "/a/". */
 static void open_directories(struct usage_tally *tally, struct bytes path)
 {
     size_t size = MIN(path.size, USAGE_PATH_MAX);

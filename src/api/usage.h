@@ -47,7 +47,7 @@ struct usage_tally *usage_tally_new(const Cetcdpb__UsageRequest *request)
 void usage_tally_free(struct usage_tally *tally);
 /* Adds a key, which must begin with the request's prefix and come after the previous one. */
 void usage_tally_add(struct usage_tally *tally, struct bytes key, const struct usage *usage);
-/* Frees the tally. The response lies in `arena`, and lacks `header` and `since`. */
+/* Builds the response in `arena`, without `header` and `since`, and frees the tally. */
 Cetcdpb__UsageResponse *usage_tally_finish(struct usage_tally *tally, struct arena *arena);
 
 /* ---- dividing a response into rows that do not overlap ---- */
@@ -58,8 +58,8 @@ struct usage_share {
     struct usage usage;
 };
 
-/* Divides the total among the innermost directories that take at least `least` bytes, and the rests of those
- * around them. Returns the shares in `arena`, the largest first. */
+/* Splits the total into rows: one for each innermost directory of at least `least` bytes, and one for the
+ * remainder of each enclosing directory. Returns the rows in `arena`, the largest first. */
 struct usage_share *usage_shares(const Cetcdpb__UsageResponse *response, uint64_t least, struct arena *arena,
                                  size_t *count);
 

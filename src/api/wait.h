@@ -3,7 +3,7 @@
 #ifndef API_WAIT_H
 #define API_WAIT_H
 
-/* What a call waits for, in the order of its way through the member. */
+/* What a call waits for, in the order in which it passes through the member. */
 enum wait {
     WAIT_ADMISSION, /* a TLS handshake, the check of a password, or the client's rate limit */
     WAIT_PROCESSOR, /* a free thread, and the work of serving a read */
@@ -17,7 +17,7 @@ enum wait {
     WAITS,
 };
 
-/* The label in the metrics, and the word in JSON. */
+/* Returns the wait's name, as used in metric labels and in JSON. */
 static inline const char *wait_name(enum wait wait)
 {
     static const char *const names[WAITS] = {"admission", "processor", "log",    "quorum", "apply",
