@@ -5,7 +5,8 @@
 #define BACKUP_RETRY (60 * SECOND)
 #define BACKUP_STALL (10 * SECOND) /* the least time without progress after which a backup is given up */
 
-/* After a defragmentation, a member pauses this many times as long as it took, in case it did not help. */
+/* The pause after a defragmentation, as a multiple of its duration. This limits the cost of runs that do not
+ * help. */
 enum { RESTS_PER_RUN = 10 };
 
 void maintainer_init(struct maintainer *maintainer, uint64_t member_id,
@@ -20,11 +21,12 @@ bool maintainer_step(struct maintainer *maintainer, const struct maintainer_view
                      struct schedule_question *question)
 {
     const struct maintainer_policy *policy = &maintainer->policy;
-    /* A new leader waits for a step. Callers may also read a role and a term that do not belong together. */
+    /* Act as leader only after seeing the same term at two steps in a row. This also guards against a caller
+     * that read the role and the term at different times. */
     bool leads = view->leads != 0 && view->leads == maintainer->led;
     maintainer->led = view->leads;
     if (!leads || (policy->free_percent == 0 && policy->backup_interval == 0)) return false;
-    if (maintainer->asked_at != 0) return false; /* this process is hanging */
+    if (maintainer->asked_at != 0) return false; /* stalled: the last round is unfinished */
     maintainer->asked_at = view->clock;
     *question = schedule_ask(&maintainer->leader, view->leads);
     return true;
@@ -51,8 +53,8 @@ static bool is_in_window(const struct maintainer_policy *policy, int minute)
     return policy->from < policy->until ? is_after && is_before : is_after || is_before;
 }
 
-/* The number of bytes that a defragmentation would free; 0: not needed now. A member whose database is full
- * does not wait for the time of the day. */
+/* Returns the bytes that a defragmentation would free, or 0 if none is due. A member whose database is full
+ * ignores the time window. */
 static uint64_t bytes_to_free(const struct maintainer *maintainer, const struct maintainer_view *view)
 {
     const struct maintainer_policy *policy = &maintainer->policy;
@@ -77,8 +79,8 @@ static int64_t backup_age(const struct maintainer *maintainer, const struct main
     return age > 0 ? age : 0;
 }
 
-/* A new file is verified without a sign of progress, in a time that grows with its size. So the longer a
- * backup has worked, the longer it may be silent. */
+/* Whether the backup has made no progress for too long. The timeout grows with the time that the backup has
+ * worked, because verifying the new file reports no progress and takes longer for a larger file. */
 static bool has_stalled(const struct maintainer *maintainer, const struct maintainer_view *view)
 {
     int64_t since = maintainer->backs_up_since, patience = SCHEDULE_ABANDONED * maintainer->policy.step;
@@ -103,8 +105,8 @@ const char *maintainer_backup_obstacle(struct maintainer *maintainer, const stru
 static void begin(struct maintainer *maintainer, const struct maintainer_view *view,
                   const struct schedule_question *question, struct maintainer_work *work)
 {
-    /* Things may have changed since the member has answered the question before: the time of the day, or
-     * somebody has defragmented by hand. */
+    /* Check again that the work is due. Since the member's last answer, the time window may have closed, or
+     * somebody may have defragmented by hand. */
     if (question->defragment == maintainer->member_id && bytes_to_free(maintainer, view) > 0) {
         work->defragment = maintainer->is_defragmenting = true;
         maintainer->defragments_since = view->clock;

@@ -66,23 +66,25 @@ void maintainer_init(struct maintainer *maintainer, uint64_t member_id,
 
 /* ---- the leader ---- */
 
-/* Call this at every step. Returns true if all members must be asked *question. Pass their answers, or their
- * silence, to maintainer_choose within half a step. */
+/* Call this at every step. If it returns true, send *question to all members. Then call maintainer_choose
+ * within half a step, with SCHEDULE_SILENT for members that have not answered. */
 bool maintainer_step(struct maintainer *maintainer, const struct maintainer_view *view,
                      struct schedule_question *question);
-/* Returns true if all members must be asked *question, too. Their answers to it are not needed. */
+/* Chooses which members may start work. If it returns true, send *question to all members; their answers are
+ * not needed. */
 bool maintainer_choose(struct maintainer *maintainer, const struct maintainer_view *view,
                        const struct schedule_answer *answers, size_t count,
                        struct schedule_question *question);
 
 /* ---- every member ---- */
 
-/* What the member must begin now. Report the end of each. */
+/* The work that the member must start now. Report its end with maintainer_defragmented or
+ * maintainer_backed_up. */
 struct maintainer_work {
     bool defragment, back_up;
 };
 
-/* Returns false if the question must not be answered. */
+/* Handles the leader's question, and fills in *answer and *work. Returns false if no answer must be sent. */
 bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view *view,
                      const struct schedule_question *question, struct schedule_answer *answer,
                      struct maintainer_work *work);
@@ -90,14 +92,14 @@ void maintainer_defragmented(struct maintainer *maintainer, int64_t clock);
 /* Reports that the backup directory hangs at startup. The member makes no backups until it responds. */
 void maintainer_directory_hangs(struct maintainer *maintainer);
 void maintainer_directory_answers(struct maintainer *maintainer, int64_t last_backup);
-/* Call this when the work has ended, even if it was given up. `time` is that of the new backup; 0: it
+/* Call this when a backup has ended, even an abandoned one. `time` is the time of the new backup, or 0 if it
  * failed. */
 void maintainer_backed_up(struct maintainer *maintainer, int64_t clock, int64_t time);
-/* Why the backup must be given up, as static text; NULL: it may go on. Ask at every step, and when the node
- * has answered. */
+/* Returns why the backup must be abandoned, as a static string; NULL if it may continue. Call it at every
+ * step, and when the node has answered NODE_BACK_UP. */
 const char *maintainer_backup_obstacle(struct maintainer *maintainer, const struct maintainer_view *view);
-/* A backup must be given up when the clock has reached this time, because another member may be making one.
- * Each question that the member hears may postpone it. */
+/* Returns the time at which the running backup must be abandoned, because another member may then start one.
+ * Each question from the leader may extend this deadline. */
 int64_t maintainer_backup_deadline(const struct maintainer *maintainer);
 
 #endif

@@ -69,9 +69,11 @@ static void log_promotion(const struct cluster_replay *replay, uint64_t id)
                  LOG_HEX("promoted-member-id", id));
 }
 
-/* Whether the change was accepted when it was applied. Servers may disagree on the maximum number
- * of learners, which may also have been different then, and on valid addresses. But a refused
- * member has no row. */
+/*
+ * Whether the change was accepted when it was first applied. Checking it again is not enough: servers may disagree
+ * on valid addresses and on the learner limit, which may also have changed. In those cases the member's database
+ * row decides, because a refused member has none.
+ */
 static bool was_allowed(const struct cluster_replay *replay, const struct cluster_change *change)
 {
     uint64_t id = change->member.id;

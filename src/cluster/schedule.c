@@ -12,7 +12,7 @@ enum schedule_heard schedule_hear(struct schedule_member *member, const struct s
     return SCHEDULE_NEWEST;
 }
 
-/* For how many steps this member had been silent before the last one. */
+/* Returns for how many steps the member had not answered, not counting the latest step. */
 static unsigned silent_before(const struct schedule_leader *leader, uint64_t member_id)
 {
     for (size_t i = 0; i < leader->silent_count; i++)

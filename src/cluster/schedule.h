@@ -79,8 +79,8 @@ struct schedule_leader {
 
 /* Begins a step: returns the question that polls the members, and lets nobody start work. */
 struct schedule_question schedule_ask(struct schedule_leader *leader, uint64_t term);
-/* Takes the answers to that question, from all members including the leader. Returns true if a member may
- * begin; then send *question at once. */
+/* Takes the answers to schedule_ask's question, from all members including the leader. Returns true if a
+ * member may start work; then send *question at once. */
 bool schedule_choose(struct schedule_leader *leader, uint64_t leader_id,
                      const struct schedule_answer *answers, size_t count, struct schedule_question *question);
 
