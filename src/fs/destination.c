@@ -31,7 +31,8 @@ static bool is_planted(const struct walk *walk, const struct stat *entry)
            ((folder.st_mode & S_ISVTX) != 0 && entry->st_uid != folder.st_uid);
 }
 
-/* Links in /proc lead to a process's open files, and not to paths. Only the kernel can follow them. */
+/* Whether the current folder is in /proc. Links there refer to open files instead of paths, so only the
+ * kernel can follow them. */
 static bool is_in_proc(const struct walk *walk)
 {
     struct statfs system;
@@ -39,7 +40,8 @@ static bool is_in_proc(const struct walk *walk)
            system.f_type == PROC_SUPER_MAGIC;
 }
 
-/* Reads the owner and, for a link, the target from the same entry. free() the target. */
+/* Reads an entry's status and, for a link, its target. Both come from one descriptor, so the entry cannot be
+ * swapped in between. The caller frees *target. */
 static int stat_entry(struct walk *walk, const char *name, struct stat *entry, char **target)
 {
     int descriptor = openat(walk->folder, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -83,7 +85,7 @@ static int step_through_link(struct walk *walk, const char *name)
     return failure;
 }
 
-/* Enters the folder that the first `size` bytes of the path name. */
+/* Walks into the folder given by the first `size` bytes of `path`. */
 static int enter(struct walk *walk, const char *path, size_t size)
 {
     char *names = mem_printf("%.*s", (int)size, path), *rest = NULL;

@@ -1,9 +1,9 @@
 /* destination: resolves the path of an output file, safe from symlink attacks by other users.
  *
- * In a shared folder such as /tmp, anybody can put a file, a pipe, a link or a folder where the operator is going to write.
- * What belongs neither to root, nor to the operator, nor to the shared folder's owner is "planted", and so is what such
- * users own within a planted folder. No planted link is followed, at any step of the path. Each step is taken from the
- * open folder before it, so nothing can be exchanged behind it.
+ * In a shared folder such as /tmp, anybody can put a file, a pipe, a link or a folder where the operator is going to
+ * write. What belongs neither to root, nor to the operator, nor to the shared folder's owner is "planted", and so is
+ * what such users own within a planted folder. No planted link is followed, at any step of the path. Each name is
+ * opened relative to its parent's descriptor, so swapping a folder after its check has no effect.
  */
 #ifndef FS_DESTINATION_H
 #define FS_DESTINATION_H

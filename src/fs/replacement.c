@@ -20,7 +20,7 @@
 #define PART_PATTERN ".tmp-????????.part"
 
 enum {
-    STEM_MAX = 230, /* bytes of the final name that fit into that of the temporary file */
+    STEM_MAX = 230, /* the most bytes of the file name that are reused in the temporary name */
     NAMES_TRIED = 100,
 };
 
@@ -33,8 +33,8 @@ static int stem_size(const char *path)
     return (int)((size_t)(name - path) + strnlen(name, STEM_MAX));
 }
 
-/* On a file system without locks, this may remove the file of a living writer. That writer then fails to rename
- * it, and no file is damaged. */
+/* Removes a temporary file unless a writer has locked it. On a file system without locks, this may remove the
+ * file of a running writer. That writer's rename then fails, and no file is damaged. */
 static void remove_unless_locked(int folder, const char *name)
 {
     int descriptor = openat(folder, name, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -43,8 +43,8 @@ static void remove_unless_locked(int folder, const char *name)
     close(descriptor);
 }
 
-/* Removes the temporary files of killed writers, including PATH.part, which etcd's programs and our earlier ones
- * use. */
+/* Removes the temporary files of killed writers. That includes PATH.part, the name used by etcd and by our
+ * earlier versions. */
 static void remove_leftovers(const struct destination *place)
 {
     size_t size = strnlen(place->name, STEM_MAX), count;
@@ -74,7 +74,8 @@ static int create_part(struct replacement *file, mode_t mode)
             openat(place->folder, path_base_name(file->part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
         if (descriptor < 0 && errno == EEXIST) continue;
         if (descriptor < 0) return -1;
-        /* Until the file is locked, another writer may remove it as a leftover. */
+        /* Lock the file, then check that it still exists: another writer may have removed it as a
+         * leftover. */
         bool is_taken = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
         if (!is_taken &&
             fstatat(place->folder, path_base_name(file->part), &status, AT_SYMLINK_NOFOLLOW) == 0)
@@ -99,11 +100,11 @@ static int open_part(struct replacement *file, bool inherits)
     const struct destination *place = &file->destination;
     const struct stat *earlier = &place->status;
     bool is_private = inherits || (file->flags & REPLACEMENT_PUBLIC) == 0;
-    /* glibc's faccessat makes the newer call faccessat2, which older seccomp filters refuse. */
+    /* Use the raw system call: glibc's faccessat calls faccessat2, which older seccomp filters refuse. */
     if (inherits && syscall(SYS_faccessat, (long)place->folder, place->name, (long)W_OK) != 0) return -1;
     remove_leftovers(place);
     int descriptor = create_part(file, is_private ? S_IRUSR | S_IWUSR : DEFFILEMODE);
-    /* The earlier permissions were meant for the earlier owner and group. Without those, the file stays
+    /* Copy the old permissions only if the old owner and group could be set. Otherwise the file stays
      * private. */
     if (descriptor >= 0 && inherits && take_owner(descriptor, earlier))
         (void)OPTIONAL_CALL(OPTIONAL_FCHMOD, fchmod(descriptor, earlier->st_mode & ACCESSPERMS));
@@ -118,8 +119,8 @@ static int open_occupant(const struct destination *place, int flags)
                   O_WRONLY | O_CLOEXEC | flags | (place->is_descriptor ? 0 : O_NOFOLLOW), S_IRUSR | S_IWUSR);
 }
 
-/* Opens a device or pipe. Standard output is duplicated instead, because reopening would truncate a file that it
- * appends to. */
+/* Opens a device or pipe. If that is standard output, duplicates the descriptor instead: reopening would
+ * truncate a file redirected with >>. */
 static int open_directly(struct replacement *file)
 {
     const struct destination *place = &file->destination;
@@ -135,7 +136,8 @@ static bool is_direct(const struct destination *place)
     return place->occupant == OCCUPANT_TRUSTED && !S_ISREG(place->status.st_mode);
 }
 
-/* Takes over the descriptor, which may be -1 with errno. */
+/* Wraps the descriptor in a stream, or closes it on failure. For a descriptor of -1, returns the error in
+ * errno. */
 static struct error *open_stream(int descriptor, const char *path, const char *mode, FILE **stream)
 {
     *stream = descriptor < 0 ? NULL : fdopen(descriptor, mode);

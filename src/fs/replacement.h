@@ -38,17 +38,19 @@ struct replacement {
 /* After an error, there is nothing to close. */
 struct error *replacement_open(struct replacement *file, const char *path, unsigned flags)
     __attribute__((warn_unused_result));
-/* Appends to the file. A long one is synced in portions and leaves the page cache, like a struct fs_output. */
+/* Appends to the file. A large file is synced in portions and dropped from the page cache, as with struct
+ * fs_output. */
 struct error *replacement_put(struct replacement *file, struct bytes data)
     __attribute__((warn_unused_result));
-/* Puts the file in place if `error`, the result of writing, is NULL. Otherwise keeps the old file and returns
- * `error`. */
+/* Closes the file. `error` is the result of writing: if it is NULL, the new file replaces the old one.
+ * Otherwise the old file stays, and `error` is returned. */
 struct error *replacement_close(struct replacement *file, struct error *error)
     __attribute__((warn_unused_result));
 /* Opens, writes and closes a file in one call. */
 struct error *replacement_write(const char *path, unsigned flags, struct bytes content)
     __attribute__((warn_unused_result));
-/* Creates the missing folders of a path, for their owner alone. A failure shows when the file is written. */
+/* Creates the missing folders of a path, accessible only to their owner. Errors are ignored: writing the file
+ * will fail instead. */
 void replacement_make_folders(const char *path);
 
 /* Opens a file that grows under its final name, such as a recording. A new file gets mode 0600. */
