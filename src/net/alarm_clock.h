@@ -24,8 +24,11 @@ void alarm_clock_set(struct alarm_clock *alarm, int64_t at);
 /* Blocks until the alarm rings. Returns at once if it has rung since the last call. */
 void alarm_clock_wait(struct alarm_clock *alarm);
 
-/* Instead of alarm_clock_wait: lets a loop call `ring`. Call both on its thread, or while it does not run. After
- * alarm_clock_unwatch, the loop must run once more before alarm_clock_deinit. */
+/*
+ * Makes `loop` call `ring` when the alarm is due, as an alternative to alarm_clock_wait. Call watch and unwatch on
+ * the loop's thread, or while the loop is not running. After alarm_clock_unwatch, the loop must run once more
+ * before alarm_clock_deinit.
+ */
 void alarm_clock_watch(struct alarm_clock *alarm, uv_loop_t *loop, void (*ring)(void *context),
                        void *context);
 void alarm_clock_unwatch(struct alarm_clock *alarm);

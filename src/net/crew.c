@@ -1,4 +1,5 @@
-/* tests/source/interleavings.py tries all orders of the steps below. Change it together with them. */
+/* tests/source/interleavings.py checks all interleavings of the steps in this file. Keep that model in sync
+ * with the code. */
 #include "net/crew.h"
 
 #include "base/claim.h"
@@ -92,7 +93,8 @@ static void watch_again(struct crew_job *job)
     if (atomic_exchange(&job->is_seen, false)) watch(job, EPOLL_CTL_MOD);
 }
 
-/* Gives up the claim, with all claims that others have made in the meantime, and wakes a thread for them. */
+/* Hands the job to another thread: releases the claim, including claims made meanwhile, and wakes a
+ * thread. */
 static void pass_on(struct crew_job *job)
 {
     while (!claim_return(&job->claim, claim_count(&job->claim))) continue;
@@ -102,7 +104,8 @@ static void pass_on(struct crew_job *job)
 
 static void do_job(struct crew_job *job)
 {
-    size_t seen = claim_count(&job->claim); /* crew_remove claims the job, too: count before looking */
+    /* Count the claims before checking for removal, because crew_remove also claims the job. */
+    size_t seen = claim_count(&job->claim);
     if (atomic_load(&job->is_removed)) {
         sem_post(&job->removed); /* the claim is never returned, so the job cannot run again */
         return;

@@ -6,8 +6,8 @@
  *
  *   - All threads without a job sleep in the same epoll_wait. The kernel wakes one of them for each job that has
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
- *   - While a thread waits for a disk, the others do all other jobs. It takes on such a job last, and before that it
- *     leaves to the others what it could not finish in one go.
+ *   - While a thread waits for a disk, the others do all other jobs. A thread runs the blocking job last, after handing
+ *     its unfinished jobs to other threads.
  *   - An urgent job never waits for another one. A thread takes it on only when it has no job, or as the last step of
  *     the job that blocks, and does it first. All other offers wake a thread for it.
  *   - A thread that has two busy jobs passes one on, so that busy loops run on different processors.
@@ -36,30 +36,31 @@ void crew_stop(struct crew *crew);
 void crew_free(struct crew *crew);
 
 struct crew_job_config {
-    /* Does the work that waits. It is called again if there were more offers in the meantime. */
+    /* Does the pending work. It is called again if crew_offer was called in the meantime. */
     void (*run)(void *context);
     void *context;
-    /* The job may wait for a disk; only one job of a crew may. It must return at once after it has offered work. */
+    /* The job may block on a disk. At most one job of a crew may set this. Its `run` must return right after
+     * offering work to another job. */
     bool blocks;
     bool is_urgent; /* the job never waits for another; at most one in a crew */
-    /* For work that nobody offers, such as input on sockets: a descriptor that is readable while there is
-     * some, and a function that makes it readable, on any thread. Without them, the descriptor is -1. */
+    /* For work that arrives without crew_offer, such as socket input. `descriptor` is readable while work is
+     * pending, and `wake` makes it readable from any thread. Other jobs set `descriptor` to -1. */
     int descriptor;
     void (*wake)(void *context);
 };
 
-/* The crew owns the job. Call it before crew_start. */
+/* Adds a job, which the crew owns. Call this before crew_start. */
 struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *config)
     __attribute__((returns_nonnull));
-/* Call this after adding work for the job. The calling thread does it next if it belongs to the crew and
- * nobody else does it. Any thread. */
+/* Call this on any thread after adding work for the job. If the calling thread belongs to the crew and no
+ * thread is running the job, the calling thread runs it next. */
 void crew_offer(struct crew_job *job);
-/* Whether the calling thread has another job to do, so that it should not continue this one for long. */
+/* Whether another job is queued for the calling thread. If so, the current job should return soon. */
 bool crew_is_needed(void);
-/* Wakes other threads for the jobs that the calling thread was to do next, because this one takes long. */
+/* Hands the calling thread's queued jobs to other threads. Call it when the current job will take long. */
 void crew_pass_next_on(void);
-/* Waits until nobody does the job. It does not run afterwards; work that is left is the caller's. Not on a
- * thread of the crew. */
+/* Waits until no thread is running the job, and keeps it from running again. The caller must handle any
+ * remaining work. Do not call it on a thread of the crew. */
 void crew_remove(struct crew_job *job);
 
 #endif

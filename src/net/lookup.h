@@ -1,9 +1,9 @@
 /* lookup: asks the system's resolver without blocking a loop.
  *
- * The resolver may hang for a long time and cannot be interrupted. So each question has a thread of its own,
- * which all who ask the same at that time share, on any loop. Neither other questions, nor loop_free, nor the
- * end of the process wait for that thread. Beyond LOOKUP_THREADS_MAX different questions, new ones wait for
- * their turn. Answers are not cached.
+ * The resolver may hang for a long time and cannot be interrupted. So each question gets its own thread. Concurrent
+ * lookups of the same question share that thread, even across loops. Neither other questions, nor loop_free, nor the
+ * end of the process wait for that thread. Beyond LOOKUP_THREADS_MAX different questions, new ones wait for their turn.
+ * Answers are not cached.
  */
 #ifndef NET_LOOKUP_H
 #define NET_LOOKUP_H
@@ -23,14 +23,15 @@ struct lookup_answer {
     struct arena *arena;
 };
 
-/* getaddrinfo, which also finds a name that is not ASCII by its punycode. It blocks. */
+/* Like getaddrinfo, but also resolves a non-ASCII name by its punycode. It blocks. */
 int lookup_host(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **found);
 
-/* Asks the resolver and fills in an answer that is empty but for its arena. Runs on another thread. */
+/* Queries the resolver and fills in `answer`, in which only the arena is set beforehand. Runs on a lookup
+ * thread. */
 typedef void lookup_function(const char *subject, struct lookup_answer *answer);
 
-/* A question is a function and its subject, which is copied. Calls `done` once, later, on the loop. The
- * answer is valid during that call, and the lookup until it begins. */
+/* lookup_start runs `function` on another thread, with a copy of `subject`. It calls `done` once, later, on
+ * the loop. The answer is valid only during `done`. The returned handle is invalid once `done` is called. */
 struct lookup;
 struct lookup *lookup_start(struct loop *loop, lookup_function *function, const char *subject,
                             void (*done)(void *context, const struct lookup_answer *answer), void *context)

@@ -35,7 +35,8 @@ static struct end end_of(const struct sockaddr_storage *address)
                                          : (struct end){v6->sin6_addr, ntohs(v6->sin6_port)};
 }
 
-/* The kernel writes ADDRESS:PORT, and the address as one or four hexadecimal words. */
+/* Parses ADDRESS:PORT from the kernel's socket table. The address is one or four 32-bit words in
+ * hexadecimal. */
 static struct end parse_end(const char *text)
 {
     struct end end = {0};
@@ -56,8 +57,8 @@ static bool is_same(const struct end *a, const struct end *b)
     return a->port == b->port && IN6_ARE_ADDR_EQUAL(&a->address, &b->address);
 }
 
-/* How well a socket fits, in the order in which the kernel chooses one. A connection that is not accepted yet has
- * no owner of its own, so its listener stands for it. */
+/* How well a socket matches the peer's end, from worst to best, as the kernel ranks them. A connection that
+ * is not accepted yet has no owner, so the listener's owner is used. */
 enum fit { FIT_NOT, FIT_WILDCARD_V6, FIT_WILDCARD_V4, FIT_LISTENER, FIT_CONNECTION };
 
 struct search {
@@ -104,9 +105,11 @@ static void search_table(struct search *search, const char *path, bool is_v4)
     fclose(table);
 }
 
-/* How the kernel routes to an address: RTN_LOCAL if to this host, or RTN_UNSPEC if it does not tell. That follows a
- * virtual address as it moves, and covers ranges that no link lists. Whether bind() accepts the address says nothing,
- * because ip_nonlocal_bind lets it accept all. */
+/*
+ * Asks the kernel for the type of its route to an address: RTN_LOCAL for this host, RTN_UNSPEC if the query fails.
+ * The route is right even for a virtual address that moves, and for local ranges that no interface lists. Trying
+ * bind() would not work, because with ip_nonlocal_bind it accepts every address.
+ */
 static unsigned route_type(const struct in6_addr *address, uint32_t link)
 {
     bool is_v4 = IN6_IS_ADDR_V4MAPPED(address);

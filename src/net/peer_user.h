@@ -18,7 +18,7 @@ enum peer_place peer_user_of(int socket, uid_t *user);
 
 enum { PEER_USERS_MAX = 16 };
 
-/* The users whose sockets may be told a secret. Zero-initialised, it admits everybody. */
+/* The local users whose sockets may receive credentials. An empty, zero-initialised set admits everybody. */
 struct peer_users {
     uid_t ids[PEER_USERS_MAX];
     size_t count;
@@ -27,10 +27,11 @@ struct peer_users {
 /* Does nothing if the set is full. */
 void peer_users_add(struct peer_users *users, uid_t user);
 bool peer_users_has(const struct peer_users *users, uid_t user);
-/* NULL if the other end is elsewhere, or belongs to one of the users. Otherwise the error says whose it is. */
+/* Succeeds if the socket's peer is remote or belongs to one of `users`. Otherwise the error names the peer's
+ * owner. */
 struct error *peer_users_admit(const struct peer_users *users, int socket)
     __attribute__((warn_unused_result));
-/* The error for an endpoint that belongs to this user. */
+/* Returns the error for refusing an endpoint because `user` owns it. */
 struct error *peer_users_refuse(uid_t user) __attribute__((returns_nonnull, warn_unused_result));
 
 #endif

@@ -230,7 +230,8 @@ static void ask_to_connect(struct tunnel *tunnel)
     free(port);
 }
 
-/* The answer to a login of either kind has two bytes; the second one is the choice, or the result. */
+/* Handles the two-byte SOCKS5 reply to the greeting or to the login. The second byte is the chosen
+ * authentication method, or the login's status. */
 static void read_login(struct tunnel *tunnel)
 {
     uint8_t found = tunnel->answer.data[1];
@@ -245,7 +246,8 @@ static void read_login(struct tunnel *tunnel)
         refuse_for(tunnel, "it wants another login");
 }
 
-/* The size of the answer to the request to connect, which has an address; 0: not known yet. */
+/* Returns the size of the SOCKS5 reply to CONNECT, which depends on its address type; 0 if too little has
+ * arrived to tell. */
 static size_t result_size(const struct buf *answer)
 {
     if (answer->size < 5) return 0;

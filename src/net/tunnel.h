@@ -23,9 +23,12 @@ void tunnel_proxy_deinit(struct tunnel_proxy *proxy);
 /* Appends the Proxy-Authorization header for an HTTP proxy, if there is a login. */
 void tunnel_authorize(struct buf *head, const struct tunnel_proxy *proxy);
 
-/* Asks the proxy at the other end of `transport`, which has not been started, to connect to `target`
- * ("host:port"). `done` is called once, later, with either the open transport, whose next bytes come from the
- * target, or an error. The callee owns both and sets a handler before it returns. Both strings are copied. */
+/*
+ * Asks the proxy at the other end of `transport` to connect to `target` ("host:port"). The transport must not be
+ * started yet. `proxy` and `target` are copied. `done` is called once, later, with either an error or the open
+ * transport, whose next bytes come from the target. `done` owns what it receives, and must set the transport's
+ * handler before it returns.
+ */
 struct tunnel;
 struct tunnel *tunnel_open(struct transport *transport, const struct tunnel_proxy *proxy, const char *target,
                            void (*done)(void *context, struct transport *transport, struct error *error),
