@@ -37,7 +37,8 @@ static struct bytes cut_line(struct bytes *text)
     return line;
 }
 
-/* Decodes the lines between BEGIN and END. The buffers do not grow, which would leave copies of a key. */
+/* Decodes the lines between BEGIN and END. The buffers are sized up front, because reallocating would leave
+ * copies of a key in freed memory. */
 static bool decode_block(struct bytes lines, struct buf *content)
 {
     struct buf digits = {0};
@@ -59,7 +60,7 @@ static bool decode_block(struct bytes lines, struct buf *content)
 
 bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content)
 {
-    const uint8_t *start = NULL; /* behind the BEGIN line of the open block */
+    const uint8_t *start = NULL; /* just after the BEGIN line of the open block */
     while (text->size > 0) {
         const uint8_t *at = text->data;
         struct bytes line = cut_line(text);
@@ -89,8 +90,8 @@ static bool pass_item(const uint8_t **at, const uint8_t *end, bool enters)
     return true;
 }
 
-/* Version 2 of PKCS #8 (RFC 5958) appends the public key. Go ignores that, but OpenSSL before 3.5 refuses it. So this
- * puts only the algorithm and the private key into a structure of version 1. */
+/* Decodes a key in PKCS #8 version 2 (RFC 5958) by rebuilding it as version 1, with only the algorithm and
+ * the private key. Version 2 appends the public key, which Go ignores but OpenSSL before 3.5 refuses. */
 static EVP_PKEY *decode_pkcs8_version_2(struct bytes der)
 {
     const uint8_t *at = der.data, *end = der.data + der.size;

@@ -13,8 +13,11 @@
 /* Decodes the next valid block into `content`, and removes the text up to its end. `type`, such as
  * "CERTIFICATE", points into the text. Returns false if there is no such block. */
 bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content);
-/* Both return the first usable key, or NULL. They go by the content of a block, because Go programs label it freely.
- * A private key is PKCS #8, PKCS #1 or SEC 1, and not encrypted. A public key is PKIX, PKCS #1 or a certificate. */
+/*
+ * These two functions return the first usable key, or NULL. They judge a block by its content, because Go programs
+ * label blocks freely. A private key is unencrypted PKCS #8, PKCS #1 or SEC 1. A public key is PKIX, PKCS #1 or a
+ * certificate.
+ */
 EVP_PKEY *pem_private_key(struct bytes text);
 EVP_PKEY *pem_public_key(struct bytes text);
 /* Erases and frees the buffer, so that no key remains in freed memory. */

@@ -169,7 +169,8 @@ static bool ends_at_root(struct search *search)
     return found;
 }
 
-/* CHAIN_MAX limits the recursion, and CHECKS_MAX the work. */
+/* Extends the chain depth-first with the peer's intermediates, and returns true once it is valid up to a
+ * trusted root. CHAIN_MAX limits the recursion, and CHECKS_MAX the work. */
 static bool extend(struct search *search)
 {
     if (ends_at_root(search)) return true;
