@@ -25,7 +25,7 @@ static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t 
     return true;
 }
 
-/* Continues a frame whose first bytes are held. */
+/* Continues a frame whose first bytes arrived earlier and are buffered in state->held. */
 static struct bytes next_held(struct http2_input *state, struct bytes *input)
 {
     while (state->held_size < needed(state->held, state->held_size)) {

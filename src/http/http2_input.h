@@ -30,8 +30,8 @@ static inline struct http2_input http2_input_begin(void)
     return (struct http2_input){.left = HTTP2_PREFACE_SIZE};
 }
 
-/* Consumes bytes from *input and returns the next ones to process, possibly none. The result is valid until
- * the next call, and no longer than the input. */
+/* Consumes bytes from *input and returns the next bytes to process, possibly none. The result may point into
+ * the input, and is valid until the next call at most. */
 struct bytes http2_input_next(struct http2_input *state, struct bytes *input);
 
 #endif
