@@ -44,7 +44,7 @@ void access_reset(struct access *access, enum access_kind kind, const char *user
     if (user != NULL) access->user = arena_strdup(access->arena, user);
 }
 
-/* etcd also joins permissions that touch, even those of different roles. */
+/* Merges ranges that overlap or adjoin. etcd does so too, even for the permissions of different roles. */
 void access_allow(struct access *access, struct bytes key, struct bytes end)
 {
     assert(access->kind == ACCESS_BY_ROLES);

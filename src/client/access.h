@@ -49,9 +49,11 @@ void access_allow(struct access *access, struct bytes key, struct bytes end);
  * result. */
 bool access_update(struct access *access, const struct access *learnt);
 
-/* The first readable part of [key, end), with `end` as in a RangeRequest. False: there is none. The part is borrowed
- * from the arguments or from `access`, and every etcd accepts it in a Range and in a Watch. Its end is empty only
- * if `end` is, that is, if one key was asked for. */
+/*
+ * Finds the first readable part of [key, end), with `end` as in a RangeRequest. Returns false if there is none.
+ * `part` points into the arguments or `access`, and every etcd accepts it in a Range and in a Watch. part->end is
+ * empty only if `end` is empty, which means a single key.
+ */
 bool access_first_readable(const struct access *access, struct bytes key, struct bytes end,
                            struct access_range *part);
 /* Advances `part` to the next readable range before `end`. Returns false if there is none. */

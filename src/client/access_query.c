@@ -43,7 +43,8 @@ static char *user_of_token(const char *token)
     return user;
 }
 
-/* As at the server, a token overrides the certificate. */
+/* Returns the client's user name as a new string, or NULL. As at the server, a token overrides the
+ * certificate. */
 static char *user_of(const struct client *client)
 {
     if (client->may_log_in) return mem_strdup(client->user);
@@ -101,7 +102,8 @@ static void on_user(void *context, struct client_reply *reply)
     enum access_kind kind = user == NULL ? kind_after(reply->error) : ACCESS_BY_ROLES;
     for (size_t i = 0; user != NULL && i < user->n_roles; i++)
         if (strcmp(user->roles[i], "root") == 0) kind = ACCESS_ALL;
-    /* With authentication off, etcd 3.4 has refused the watch only for its old token. */
+    /* If authentication is off, all keys are readable: etcd 3.4 refused the watch only because of a stale
+     * token. */
     if (user != NULL && query->client->auth_disabled) kind = ACCESS_ALL;
     if (user == NULL || user->n_roles == 0 || kind == ACCESS_ALL) {
         finish_as(query, kind);
@@ -117,7 +119,8 @@ static void on_user(void *context, struct client_reply *reply)
     }
 }
 
-/* Early releases of etcd call every refusal of a watch "permission denied", so UserGet has the last word. */
+/* Follows a refused watch with UserGet, whose result decides. The watch's error is not enough: early etcd
+ * releases report every refusal as "permission denied". */
 static void on_watch_end(struct operation *operation, struct client_error *error)
 {
     struct query *query = CONTAINER(operation, struct query, watch);

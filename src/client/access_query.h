@@ -15,7 +15,7 @@
 #include "client/access.h"
 #include "client/blocking.h"
 
-/* `learnt` is borrowed: keep it with access_update. */
+/* `learnt` is valid only during the callback. Copy it with access_update. */
 typedef void access_query_fn(void *context, const struct access *learnt);
 
 /* `done` runs once, like the callback of client_call. `endpoint` is the member to ask; NULL: any. */

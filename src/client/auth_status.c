@@ -21,7 +21,8 @@ static void finish(void *context, struct client_reply *reply)
     free(query);
 }
 
-/* What a reply has shown holds only for the member that sent it. */
+/* Sends the next request to the member that sent `reply`, because what the reply showed may not hold for
+ * other members. */
 static void ask_same_member(struct query *query, const struct client_reply *reply, enum client_rpc rpc,
                             const ProtobufCMessage *request, client_reply_fn *next)
 {

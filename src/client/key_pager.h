@@ -26,8 +26,8 @@ void key_pager_deinit(struct key_pager *pager);
 void key_pager_advance(struct key_pager *pager, const Etcdserverpb__RangeResponse *page);
 /* Continues in another range, at the same revision. */
 void key_pager_seek(struct key_pager *pager, struct bytes key, struct bytes range_end);
-/* Sets the limit so that the next page has about 4 MiB if its values are like those of `page`. The limit grows at most
- * fourfold, and not beyond `limit_max`. */
+/* Sets the limit so that the next page has about 4 MiB, assuming values as large as those in `page`. The
+ * limit grows at most fourfold, and not beyond `limit_max`. */
 void key_pager_fit_limit(struct key_pager *pager, const Etcdserverpb__RangeResponse *page, int64_t limit_max);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "rpc.pb-c.h"
 
-/* Another member is asked only as a second opinion, and may be down. */
+/* The timeout for asking further members. It is short because they are only a fallback, and may be down. */
 #define OTHER_TIMEOUT (2 * SECOND)
 /* How far a time may be ahead of a member's clock before it is rejected as in the future. */
 #define CLOCK_TOLERANCE (2 * SECOND)

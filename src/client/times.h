@@ -12,9 +12,11 @@
 
 enum { TIMES_REVISIONS_MAX = 10000 }; /* the most revisions in one request */
 
-/* The revision that the cluster had at the moment `text` (base/moment.h). It may be compacted. `timeout` limits
- * each call, in nanoseconds. The error is written for users: ERROR_INVALID if the text is no time or lies in
- * the future, ERROR_NOT_FOUND if no member knows, as with an original etcd. */
+/*
+ * Finds the revision that the cluster had at the time `text` (base/moment.h). That revision may be compacted.
+ * `timeout` limits each call, in nanoseconds. Errors are worded for users: ERROR_INVALID for a malformed or future
+ * time, ERROR_NOT_FOUND if no member knows the revision, as with an original etcd.
+ */
 struct error *times_revision_at(struct blocking_client *client, const char *text, int64_t timeout,
                                 int64_t *revision) __attribute__((warn_unused_result));
 

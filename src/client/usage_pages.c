@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-/* An original etcd counts all remaining keys for each page, so small keys get large pages. The first one is
- * small, because nothing is known about the values yet. */
+/* Keys per page. The first page is small, because the size of the values is still unknown. Later pages grow
+ * if the values are small, because an original etcd counts all remaining keys for every page. */
 enum { LIMIT_FIRST = 16, LIMIT_MAX = 16384 };
 
 struct size {
@@ -108,7 +108,7 @@ void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeRespon
     side->sizes = arena_alloc(side->arena, page->n_kvs * sizeof(*side->sizes));
     side->count = side->at = 0;
 
-    /* The tally needs ascending keys within the range, whatever the server has sent. */
+    /* Skip keys that are out of range or out of order, which the tally cannot accept. */
     Etcdserverpb__RangeResponse last_accepted = {.header = page->header, .more = page->more};
     for (size_t i = 0; i < page->n_kvs; i++) {
         struct bytes key = message_bytes(page->kvs[i]->key);

@@ -26,7 +26,8 @@ void usage_pages_free(struct usage_pages *pages);
 /* The request for the next page, valid until the next call; NULL: all are read. */
 const Etcdserverpb__RangeRequest *usage_pages_next(struct usage_pages *pages);
 void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page);
-/* The keys that have been read, and all that are known to exist; 0 before the first page. */
+/* Sets *done to the number of keys read, and *total to the number known to exist. Both are 0 before the first
+ * page. */
 void usage_pages_progress(const struct usage_pages *pages, uint64_t *done, uint64_t *total);
 /* Frees `pages`. The response's `since` is 0 if growth is not known. */
 Cetcdpb__UsageResponse *usage_pages_finish(struct usage_pages *pages, struct arena *arena);
