@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Each text is preceded by its size, so that no name can pass for another one. */
+/* Writes a length byte and the text at *at, and returns the copy. The length keeps different lists of names
+ * from having the same encoding. */
 static struct bytes put_text(uint8_t **at, struct bytes text)
 {
     *(*at)++ = (uint8_t)text.size;

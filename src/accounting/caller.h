@@ -24,7 +24,7 @@ struct caller_names {
 struct caller {
     size_t references;
     struct caller_names names;
-    struct bytes client; /* encodes all names but the address: equal for the connections of a client */
+    struct bytes client; /* all names except the address, encoded; identifies the client */
     uint8_t memory[];
 };
 
@@ -49,7 +49,7 @@ static inline bool caller_is_client_of(const struct caller *caller, const struct
 /* Copies the names, truncated to CALLER_TEXT_MAX. */
 struct caller *caller_new(const struct caller_names *names)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Both accept NULL. */
+/* caller_ref and caller_unref accept NULL. */
 struct caller *caller_ref(struct caller *caller);
 void caller_unref(struct caller *caller);
 

@@ -18,7 +18,7 @@ static struct bytes socket_address(const char *path, struct arena *arena)
     return bytes_from_string(address);
 }
 
-/* `port` is empty, or begins with its colon. */
+/* Joins host and port, with an IPv6 address in its normal form. `port` is empty, or begins with a colon. */
 static struct bytes network_address(const char *host, const char *port, struct arena *arena)
 {
     struct in6_addr v6;

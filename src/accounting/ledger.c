@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Each client may have many kinds of requests, as an API server has, until all together have too many. */
+/* Limits on the rows of request kinds. A client, such as an API server, may have ROWS_OF_ONE. Once all
+ * clients together reach ROWS_OF_ALL, that limit drops to ROWS_OF_ONE_AMONG_MANY. */
 enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
 
 /* ---- clients ---- */
@@ -151,7 +152,7 @@ static void join(struct ledger *ledger, struct ledger_connection *connection,
     connection->row = NULL;
 }
 
-/* Detaches a connection from its client. Returns its reference to the caller, which must be released. */
+/* Detaches a connection from its client. Returns connection->caller; release it with caller_unref. */
 static struct caller *leave(struct ledger *ledger, struct ledger_connection *connection)
 {
     LIST_REMOVE(connection, link);

@@ -35,7 +35,7 @@ void ledger_advance(struct ledger *ledger, int64_t now);
 
 /* ---- connections ---- */
 
-/* Registers a new connection. The names are copied, and ledger_match reports `owner`. */
+/* Registers a new connection. The names are copied. ledger_match passes `owner` to its callback. */
 struct ledger_connection *ledger_connect(struct ledger *ledger, const struct caller_names *names, void *owner)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Removes a connection, whose streams must be closed already. */
@@ -60,7 +60,8 @@ void ledger_check_leases(struct ledger *ledger, bool (*exists)(void *context, in
 
 /* ---- watch streams ---- */
 
-/* The stream stays with the connection's present client. `watches` is borrowed until it is closed. */
+/* Registers a watch stream. It counts for the connection's current client, even after ledger_rename.
+ * `watches` must stay valid until the stream is closed. */
 struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_connection *connection,
                                          const struct watch_stream *watches)
     __attribute__((returns_nonnull, warn_unused_result));
@@ -80,8 +81,8 @@ size_t ledger_slow_streams(const struct ledger *ledger);
  * NULL. */
 void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request,
                  const struct caller *left_out, struct arena *arena, Cetcdpb__ClientListResponse *response);
-/* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. Returns the client
- * if the target is its id, in `arena`; otherwise NULL. */
+/* Calls `visit` with the owner of each connection that matches `target` (ClientKillRequest.target). If the
+ * target is a client id, returns that client, allocated in `arena`; otherwise NULL. */
 Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
                               void (*visit)(void *context, void *owner), void *context, struct arena *arena);
 

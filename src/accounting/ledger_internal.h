@@ -36,7 +36,8 @@ struct ledger_connection {
     LIST_ENTRY(ledger_connection) link;
 };
 
-/* An event may go to ten thousand streams, so their bytes reach the meters only once a second. */
+/* A watch stream. Its sent bytes are added to the meters only once a second, because one event may go to ten
+ * thousand streams. */
 struct ledger_stream {
     uint64_t unmetered;                       /* bytes sent, but not yet added to the meters */
     LIST_ENTRY(ledger_stream) unmetered_link; /* in ledger.unmetered while there are such bytes */
@@ -59,11 +60,11 @@ struct ledger {
     LIST_HEAD(, ledger_stream) unmetered;
 };
 
-/* The row of a client under which this kind counts. */
+/* Returns the client's row that counts requests of this kind. */
 struct kind_row *ledger_row(struct ledger *ledger, struct ledger_client *client, const struct kind *kind)
     __attribute__((returns_nonnull));
 void ledger_meter_streams(struct ledger *ledger);
-/* All clients, the heaviest first, and their sum. Free the result. */
+/* Returns all clients, the heaviest first, and their total load in *all. The caller frees the array. */
 struct weighed *ledger_rank(const struct ledger *ledger, struct load *all);
 
 #endif

@@ -56,9 +56,11 @@ void cost_add(struct cost *sum, const struct cost *cost);
 void gauges_add(struct gauges *sum, const struct gauges *gauges);
 void load_add(struct load *sum, const struct load *load);
 
-/* The largest share that `part` has of any measure of `all`, from 0 to 1. So the client that reads most and the one
- * with the most leases are both heavy. Amounts that are too small to matter count little, and the past only decides
- * between parts that are idle. */
+/*
+ * Returns the largest share that `part` has of any measure of `all`, from 0 to 1. So the client that reads most and
+ * the client with the most leases both rank high. Tiny amounts count little. Past totals only break ties between
+ * idle parts.
+ */
 double load_weight(const struct load *part, const struct load *all);
 
 /* An item with its sort key, for weighed_sort. */

@@ -37,7 +37,8 @@ static size_t size_of_levels(struct bytes key, size_t most, size_t *levels)
     return size;
 }
 
-/* Looks at eight bytes at a time, because it runs for every request. */
+/* Returns the number of bytes before the key's first digit. Scans eight bytes at a time, because it runs for
+ * every request. */
 static size_t size_before_digit(struct bytes key)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), high = ones * 0x80;

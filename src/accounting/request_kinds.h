@@ -22,8 +22,8 @@ struct kind {
     bool has_exact_key;   /* the only key is the prefix itself */
 };
 
-/* The kind of a request for these keys (api/keys.h). The prefix points into `key`. A key without levels is cut
- * off before its first digit. */
+/* Returns the kind of a request for this key range (api/keys.h). The prefix points into `key`. If the key has
+ * no slash-terminated level, the prefix ends before its first digit. */
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
 /* Returns the narrowest kind that covers the keys of both. Its prefix points into that of `first`. */
 struct kind kind_of_both(const struct kind *first, const struct kind *second);
@@ -61,8 +61,8 @@ static inline bool kind_row_fits(const struct kind_row *row, const struct kind *
            bytes_equal(own->prefix, kind->prefix);
 }
 
-/* The row under which this kind counts; valid until the generation changes. Beyond `limit` rows, only the empty
- * prefix of each method gets one. `now` is in nanoseconds. */
+/* Returns the row that counts requests of this kind, valid until kinds->generation changes. Once there are
+ * `limit` rows, a new row is added only for a method's empty prefix. `now` is in nanoseconds. */
 struct kind_row *kinds_row(struct kinds *kinds, const struct kind *kind, size_t limit, int64_t now)
     __attribute__((returns_nonnull));
 /* Adds all rows of `kinds` to `sum`. */

@@ -39,7 +39,8 @@ void slow_log_free(struct slow_log *log);
 
 /* Whether such a request would be kept. It is cheap, so ask before describing the request. */
 bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int64_t node_time);
-/* Copies the keys and takes a reference to the caller, if it keeps the request. */
+/* Records the request if it is slow enough. The log then copies the keys and takes a reference to
+ * request->caller. */
 void slow_log_add(struct slow_log *log, const struct slow_request *request);
 
 /* Answers a SlowLog request, except for the header. `wall` is `now` in nanoseconds since 1970. The client of

@@ -40,7 +40,8 @@ static struct item *list_add(struct list *list, const char *name, const Protobuf
     return item;
 }
 
-/* Ends the list. Returns its messages, with their sums in the field at `load_offset`. */
+/* Empties the list and returns its messages, the heaviest first. Each message gets its summed load in the
+ * field at `load_offset`. */
 static void *list_finish(struct list *list, size_t load_offset, const struct load *all, size_t *count)
 {
     struct weighed *ranked = arena_alloc(list->arena, HASH_COUNT(list->items) * sizeof(*ranked));
@@ -113,8 +114,8 @@ static void add_client(struct list *list, const Cetcdpb__Client *client)
     JOIN(sum, client, leases, list->arena);
 }
 
-/* Every member reports the same queue, but only one knows the holder, and one that has restarted knows less of the
- * past. */
+/* Merges one member's report of a lock into `sum`. All members report the same queue, but only one knows the
+ * holder, and a restarted member reports times that are too short. */
 static void add_lock(Cetcdpb__ClientListResponse *sum, Cetcdpb__Lock *lock, struct arena *arena)
 {
     size_t i = 0;
@@ -223,7 +224,8 @@ bool summary_write_author(struct buf *out, Cetcdpb__AuthorsResponse *const *answ
 
 void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis)
 {
-    /* A put is always for a single key, and of a transaction only the first operation is known. */
+    /* Omit "single keys" for Put, where it is always true, and for Txn, where only the first operation is
+     * known. */
     bool tells_single =
         kind->single_keys && strcmp(kind->method, "Put") != 0 && strcmp(kind->method, "Txn") != 0;
     buf_append_string(out, kind->method);

@@ -145,8 +145,11 @@ static double under_way(const double *numbers)
            positive(numbers[WRITES_BEGUN] - numbers[WRITES_ENDED]);
 }
 
-/* Each write takes one sync, one round trip and one apply, and each read one round trip. etcd probes its peers only
- * every few seconds, so the round trip may have to be the mean since its start. */
+/*
+ * Estimates the waits of an original etcd. It assumes one sync, one round trip and one apply per write, and one
+ * round trip per read. etcd probes its peers only every few seconds; if the interval has no probe, the mean round
+ * trip since startup is used.
+ */
 static void estimate(struct waits *waits, const struct interval *interval, double own_reads)
 {
     const double *now = interval->after;
@@ -186,7 +189,8 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     const uint32_t seen = before->seen & after->seen;
     struct waits waits = {.source = WAITS_UNKNOWN};
 
-    /* Detect a restart. etcd derives its start time from the host's at each scrape, so allow a second of jitter. */
+    /* Detect a restart. etcd recomputes its start time from the host's boot time at each scrape, so allow a
+     * second of jitter. */
     if (span <= 0 || after->numbers[STARTED_AT] > before->numbers[STARTED_AT] + 1 ||
         after->numbers[CPU_TIME] < before->numbers[CPU_TIME])
         return waits;
@@ -203,8 +207,9 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     }
     waits.of[WAIT_READER] += lasting(&interval, OPEN_SNAPSHOTS);
 
-    /* Two scrapes measure the calls in flight poorly, so only a large surplus counts. Our members show a surplus while
-     * one log entry takes seconds to apply, because they update their wait counters between entries. */
+    /* Add the calls in flight that the waits do not explain. Two scrapes measure them poorly, so only a large
+     * surplus counts. Our members show a surplus while one log entry takes seconds to apply, because they
+     * update their wait counters between entries. */
     double open = MIN(under_way(before->numbers), under_way(after->numbers));
     if (open > 2 * waits_service(&waits))
         waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : obstacle(&interval)] +=

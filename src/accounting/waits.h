@@ -34,8 +34,11 @@ struct waits {
 /* Builds a sample without a scrape, from the totals of one of our members since `started`. */
 struct wait_sample wait_sample_of(const struct waits *totals, double started);
 
-/* `span` is the time between two samples of one member, in nanoseconds. `own_reads` is how many reads the tool has made
- * there meanwhile, one at a time. The result is WAITS_UNKNOWN and zero if the member has restarted. */
+/*
+ * Computes the waits between two samples of one member, taken `span` nanoseconds apart. `own_reads` is how many
+ * reads the tool itself sent to the member meanwhile, one at a time. If the member has restarted, the result is
+ * WAITS_UNKNOWN with all numbers zero.
+ */
 struct waits waits_between(const struct wait_sample *before, const struct wait_sample *after, int64_t span,
                            double own_reads);
 
@@ -61,7 +64,7 @@ struct wait_user {
     double amount, share; /* the client's measure_of, and its fraction of all clients' total */
 };
 
-/* The client with the most of a measure, such as MEASURE_COMPACTIONS. Never etcdtop. */
+/* Returns the client with the highest value of a measure, such as MEASURE_COMPACTIONS. Ignores etcdtop. */
 struct wait_user waits_heaviest(const Cetcdpb__ClientListResponse *clients, enum measure_id measure);
 /* Returns the client that uses most of the resource behind a wait. For lock holders, see clients->locks instead. */
 struct wait_user waits_user(const Cetcdpb__ClientListResponse *clients, enum wait wait);
