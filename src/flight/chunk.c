@@ -109,7 +109,7 @@ static bool take_chunk(struct bytes data, struct chunk *chunk)
     return true;
 }
 
-/* Whether the end of a file is what a crash or a full disk leaves of a write. */
+/* Whether the file's tail looks like a partial write, as left by a crash or a full disk. */
 static bool is_torn(struct bytes tail)
 {
     while (tail.size > 0 && tail.data[tail.size - 1] == 0) tail.size--;

@@ -44,7 +44,7 @@ static void prefix_size(struct buf *out, size_t start)
     out->size += room;
 }
 
-/* Appends `key` and the value if that differs, and returns whether it does. */
+/* If the value has changed, appends `key` and the value's delta, and returns true. */
 static bool encode_value(struct buf *out, uint64_t key, const ProtobufCFieldDescriptor *field,
                          const void *before, const void *now)
 {
@@ -166,7 +166,8 @@ static bool apply_list(ProtobufCMessage *message, const ProtobufCFieldDescriptor
     struct wire_reader reader = wire_reader_of(delta);
     uint64_t count, passed, value;
     if (!wire_next_varint(&reader, &count) || count > DELTA_ELEMENTS_MAX) return false;
-    /* Each new message takes two bytes at least, so a short delta cannot ask for much memory. */
+    /* Reject a count that the delta is too short for; each new message takes at least two bytes. This keeps a
+     * short delta from allocating much memory. */
     if (field->type == PROTOBUF_C_TYPE_MESSAGE && count > count_in(message, field) + delta.size / 2)
         return false;
     char *elements = resize_list(message, field, count, arena);

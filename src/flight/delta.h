@@ -29,7 +29,8 @@ static inline uint64_t delta_unzigzag(uint64_t coded)
     return coded >> 1 ^ (0 - (coded & 1));
 }
 
-/* Appends nothing if the two are equal. `before` may be NULL, which stands for an empty message. */
+/* Appends the delta from `before` to `now`, which is empty if they are equal. A NULL `before` stands for an
+ * empty message. */
 void delta_encode(struct buf *out, const ProtobufCMessage *before, const ProtobufCMessage *now);
 /* Changes the message in place, with new parts from `arena`. Returns false if the delta is malformed; the message is
  * then still valid. */

@@ -28,7 +28,8 @@ void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain);
  * connections. */
 void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t details);
 
-/* What is unusual in a second. This is no diagnosis: it only chooses the seconds that are worth keeping and judging. */
+/* The signs of trouble in one sample. They are not a diagnosis: they only select the samples worth keeping
+ * and analysing. */
 struct sample_trouble {
     uint32_t signs; /* one bit for each sign of trouble; 0: none */
     uint32_t wait;  /* the longest wait in this second, in milliseconds */

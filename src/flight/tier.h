@@ -32,15 +32,19 @@ typedef void tier_record_fn(void *context, const struct chunk_record *record);
 struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context)
     __attribute__((warn_unused_result));
 void tier_close(struct tier *tier);
-/* Whether somebody has removed its oldest or its newest file. Then it must be opened again. */
+/* Whether the tier's oldest or newest file was deleted from outside. If so, reopen the tier. */
 bool tier_has_lost_files(const struct tier *tier);
-/* The first write must begin a chunk, and so must the one after an error. */
+/* Appends encoded records. They must begin a new chunk in the first call, and in the first call after an
+ * error. */
 struct error *tier_append(struct tier *tier, struct bytes records) __attribute__((warn_unused_result));
 /* Removes all files but the newest `count`. */
 void tier_shrink(struct tier *tier, size_t count);
 
-/* Appends the chunks that the request asks for from one file: the first that may have some, from *number on. Sets
- * *number to where to go on, or to 0 at the end. It does both even if it returns an error. */
+/*
+ * Reads the first file, from file *number on, that may have chunks matching the request, and appends those chunks
+ * to `out`. Sets *number to the next file to read, or to 0 at the end. `out` and *number are updated even after an
+ * error.
+ */
 struct error *tier_read(struct tier *tier, const Cetcdpb__FlightReadRequest *request, uint32_t *number,
                         struct buf *out) __attribute__((warn_unused_result));
 

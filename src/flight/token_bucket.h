@@ -15,7 +15,8 @@ struct token_bucket {
     int64_t at; /* the time of the last refill, in nanoseconds */
 };
 
-/* Gives back one token for each `period` that has passed, and returns how many are still spent. The clock may step. */
+/* Refills one token for each `period` that has passed, and returns how many are still spent. Tolerates jumps
+ * of the clock. */
 double token_bucket_spent(struct token_bucket *bucket, int64_t now, int64_t period);
 
 /* A bucket for each topic. A topic is a number that all repetitions of an event share. Zero-initialised means empty. */
@@ -27,8 +28,8 @@ struct topic_buckets {
     } rows[TOPIC_BUCKETS_MAX];
 };
 
-/* Returns the topic's row, brought up to date. A new topic takes over the row that has spent least, with its debt, so
- * that a flood of ever new topics has a limit, too. */
+/* Returns the topic's row, with its bucket refilled. A new topic replaces the row with the fewest spent
+ * tokens and inherits that count, so a flood of distinct topics is limited too. */
 struct topic_bucket *token_bucket_of_topic(struct topic_buckets *topics, uint32_t topic, int64_t now,
                                            int64_t period) __attribute__((returns_nonnull));
 

@@ -119,7 +119,8 @@ static void write_record(struct flight_writer *writer, struct stream *stream, st
     if (writer->problem != NULL || stream->chunk_size >= CHUNK_FULL) end_chunk(stream);
 }
 
-/* Writes a sample as a delta. If it shares memory with the stream's previous sample, it is invalid afterwards. */
+/* Writes a sample as a delta. If `sample` shares memory with stream->sample, do not use it after this
+ * call. */
 static void write_sample(struct flight_writer *writer, struct stream *stream,
                          const Cetcdpb__FlightSample *sample, struct chunk_record record)
 {
@@ -174,7 +175,8 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
     bool is_grave = wait >= 1000 || sample->status->leader == 0 || sample->n_others > 0;
     bool is_detail = record.kind == CHUNK_TURNING && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
     bool is_new_minute = seconds->sample != NULL && record.wall / MINUTE != seconds->sampled.wall / MINUTE;
-    /* The first sample after a start is no delta, and takes as much space as ten others. */
+    /* Skip the first sample after a start while the byte budget is used up. It is stored in full, and is as
+     * large as ten deltas. */
     if (minutes->sample == NULL && spent >= MINUTES_BURST) return;
 
     if (is_detail || is_new_minute) {

@@ -5,10 +5,10 @@
  *               allows, also the heaviest clients, and every second in which a trouble begins, changes or ends
  *     events    for a week
  *
- * The token buckets outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that is
- * nearly full the files stop growing; on a full one the older seconds are removed, and only fatal errors are written.
- * Other entries then wait in a small backlog in memory, until there is room.
- * It reads no clock. One thread at a time, which waits for the disk. */
+ * The token buckets outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that
+ * is nearly full the files stop growing; on a full one the older seconds are removed, and only fatal errors are
+ * written. Other entries then wait in a small backlog in memory, until there is room. It reads no clock. Only one
+ * thread at a time may use a writer, and calls block on the disk. */
 #ifndef FLIGHT_WRITER_H
 #define FLIGHT_WRITER_H
 
@@ -36,12 +36,14 @@ struct flight_writer *flight_writer_new(struct fs *fs, const char *folder, const
     __attribute__((returns_nonnull, warn_unused_result));
 void flight_writer_free(struct flight_writer *writer);
 
-/* The entry is borrowed. If it cannot be written it is lost, and the writer tries again with later ones. */
+/* Writes the entry, which is borrowed. After a write error the entry is lost, but later entries are still
+ * tried. */
 void flight_writer_add(struct flight_writer *writer, const struct flight_entry *entry);
 /* Returns why the last entry could not be written; NULL if it was written. */
 const struct error *flight_writer_problem(const struct flight_writer *writer);
 
-/* Reads one file at most. The response lies in `arena`, and has no header. */
+/* Answers a FlightRead request from at most one file. The response is allocated in `arena`, and has no
+ * header. */
 Cetcdpb__FlightReadResponse *flight_writer_read(struct flight_writer *writer,
                                                 const Cetcdpb__FlightReadRequest *request,
                                                 struct arena *arena) __attribute__((returns_nonnull));
