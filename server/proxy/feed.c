@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-enum { EVENTS_FIELD = 11 }; /* of WatchResponse */
+enum { EVENTS_FIELD = 11 }; /* the field number of WatchResponse.events */
 
 /* A watched key range, and the feeds that serve it. */
 struct span {
@@ -23,9 +23,9 @@ struct feed {
     struct client_watch *watch;
     char *token;
     bool prev_kv, requires_leader;
-    bool is_live;       /* it has caught up with the member's revision at its creation */
+    bool is_live;       /* the feed has caught up with `created_at` */
     int64_t next;       /* the next revision that it delivers; 0: unknown until it is created */
-    int64_t created_at; /* the member's revision at its creation */
+    int64_t created_at; /* the member's revision when it created the watch */
     struct feed_readers readers;
     bool is_serving;            /* a message is being delivered to the readers */
     struct feed_reader *cursor; /* the next reader that receives it */
@@ -113,7 +113,8 @@ static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *read
     return feed;
 }
 
-/* Removes the feed from its range. It is freed at the end of its watch. */
+/* Removes the feed from its span, and frees the span if no feeds are left. The feed itself is freed when its
+ * watch ends. */
 static void detach(struct feed *feed)
 {
     struct span *span = feed->span;
@@ -162,8 +163,10 @@ static void remove_reader(struct feed_reader *reader)
     metric_gauge_add(&feed->feeds->metrics.readers, -1);
 }
 
-/* A reader without a created response has not been authorized yet, so it needs a watch of its own. A feed
- * that is still catching up would delay a reader that needs new events only. */
+/*
+ * Whether the reader can share this feed. A reader without a created response has not been authorized yet, so it
+ * needs its own watch. A feed that is still catching up would delay a reader that needs only new events.
+ */
 static bool may_join(const struct feed *feed, const struct feed_reader *reader)
 {
     return reader->is_created && feed->is_live && feed->next <= reader->next_revision &&
@@ -247,7 +250,7 @@ static void on_progress(struct feed *feed, const Etcdserverpb__WatchResponse *re
     move_on(feed, revision_of(response));
     while ((reader = next_reader(feed)) != NULL) {
         if (reader->next_revision < feed->next) reader->next_revision = feed->next;
-        /* A client would resume from this revision, so it must not lie before the reader's start. */
+        /* Skip a reader that starts after this revision: its client would resume from too early a point. */
         if (reader->next_revision - 1 <= revision_of(response))
             reader->handler->on_progress(reader, response);
     }
@@ -260,7 +263,8 @@ static bool has_token_of(const struct feed_reader *reader, const struct feed *fe
     return strcmp(reader->token == NULL ? "" : reader->token, feed->token == NULL ? "" : feed->token) == 0;
 }
 
-/* Whether the feed ended for a reason that does not concern this reader, which then continues on another. */
+/* Whether the reader can continue on another feed, because the reason why this feed ended does not apply to
+ * it. */
 static bool may_go_on(const struct feed_reader *reader, const struct feed *feed,
                       const Etcdserverpb__WatchResponse *canceled, const struct client_error *error)
 {
@@ -311,7 +315,7 @@ static void serve(struct feed *feed, Etcdserverpb__WatchResponse *response)
         on_progress(feed, response);
     feed->is_serving = false;
 
-    const struct feed_reader *first = TAILQ_FIRST(&feed->readers); /* a new feed has no others */
+    const struct feed_reader *first = TAILQ_FIRST(&feed->readers); /* a new feed has only one reader */
     if (first == NULL)
         stop(feed);
     else if (starts_later)

@@ -88,8 +88,8 @@ bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_e
 void feed_join(struct feeds *feeds, struct feed_reader *reader);
 /* Detaches the reader. A handler may call it, also for a reader that is detached already. */
 void feed_leave(struct feed_reader *reader);
-/* Asks the members for a progress notification for each reader, which arrives in on_progress. A member
- * ignores this while any feed on the same stream is catching up. */
+/* Requests a progress notification for each reader, which arrives in on_progress. A member ignores the
+ * request while any feed on the same stream is catching up. */
 void feed_request_progress(struct feed_reader *const *readers, size_t count);
 
 /* Returns the events of the message that the reader has not seen and does not filter out, encoded as fields

@@ -15,7 +15,7 @@
 #include <string.h>
 
 enum { ROUNDS_MAX = 5 };           /* attempts per member to find one that is not behind */
-enum { STREAM_RESERVE = 4 << 20 }; /* bytes that a RangeStream holds here at a time */
+enum { STREAM_RESERVE = 4 << 20 }; /* buffer space reserved for a RangeStream, in bytes */
 
 /* The state of a call, allocated in the call's arena. */
 struct forward {
@@ -27,8 +27,8 @@ struct forward {
     struct blob *response; /* a unary call's response, held until its status arrives */
     enum answer_kind kind;
     struct bytes sent;   /* the encoded request, if it waits or may have to be repeated */
-    size_t tries;        /* attempts that met a member that was behind */
-    bool waits_for_room; /* the client does not read its large responses */
+    size_t tries;        /* attempts that returned an outdated revision */
+    bool waits_for_room; /* waiting for buffer space on the client's connection */
     bool is_cached;      /* the call uses the read cache */
 };
 
@@ -112,8 +112,10 @@ static bool is_behind(struct forward *forward, struct bytes response)
     return true;
 }
 
-/* A client that does not read its large responses must not fill the proxy's memory. A response for which
- * there is no room is dropped, and the read is repeated when the client has read the others. */
+/*
+ * Returns true if the response must be dropped because the client's connection has no buffer space for it. The read
+ * is retried once the client has read its earlier responses, so a slow client cannot fill the proxy's memory.
+ */
 static bool has_to_wait(struct forward *forward, size_t size)
 {
     forward->waits_for_room = answer_is_repeatable(forward->kind) && !grpc_call_has_room(forward->call, size);
@@ -148,7 +150,9 @@ static bool answer_as_owner(const struct forward *forward)
 {
     struct leasing *leasing = proxy_of(forward->call)->leasing;
     if (leasing == NULL) return false;
-    if (!grpc_call_has_room(forward->call, SIZE_MAX)) return false; /* a forwarded read can wait for room */
+    /* If the client's send buffer is full, forward the read: only that path can wait for the buffer to
+     * drain. */
+    if (!grpc_call_has_room(forward->call, SIZE_MAX)) return false;
     struct blob *response = leasing_find(leasing, range_of(forward));
     if (response != NULL) grpc_call_reply(forward->call, response);
     return response != NULL;
@@ -189,7 +193,8 @@ static void start_when_there_is_room(struct forward *forward, struct bytes messa
     if (!forward->waits_for_room) start(forward, message);
 }
 
-/* Forwards the call with the prefix before its keys. forward->request remains without it, as in the cache. */
+/* Adds the prefix to the request's keys and forwards the call. forward->request keeps the original keys,
+ * which the cache uses. */
 static void start_under_prefix(struct forward *forward, struct bytes prefix, struct bytes message)
 {
     struct arena *arena = grpc_call_arena(forward->call);

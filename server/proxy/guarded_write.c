@@ -22,8 +22,8 @@
 
 #include <assert.h>
 
-/* Members count the guards as operations of the transaction. Many small writes share one guard for the range
- * from the first key to the last. */
+/* Members count guards towards a transaction's limit of operations. A write that would need more guards than
+ * this gets a single one, from its first key to its last. */
 enum { GUARDS_MAX = 16 };
 enum { OWNERS_MAX = 128 }; /* the most owners that are asked at once for one guard */
 
@@ -58,7 +58,7 @@ static struct leasing *leasing_of(const struct guarded_write *write)
 static struct bytes end_of(const struct guard *guard, struct arena *arena)
 {
     if (guard->range_end.size > 0) return guard->range_end;
-    uint8_t *next = arena_zalloc(arena, guard->from.size + 1); /* the next key is longer by a zero byte */
+    uint8_t *next = arena_zalloc(arena, guard->from.size + 1); /* the next key is this key plus a zero byte */
     bytes_copy(next, guard->from);
     return bytes_of(next, guard->from.size + 1);
 }
@@ -119,8 +119,8 @@ static void guard_operations(struct guarded_write *write, Etcdserverpb__RequestO
 
 /* ---- the transaction ---- */
 
-/* Whether the client's operations can go directly into the guarded transaction. Without the nesting, a large
- * transaction may have as many operations as the members allow. */
+/* Whether the client's operations can go directly into the guarded transaction, instead of a nested one. The
+ * client can then use as many operations as the members allow. */
 static bool is_flat(const struct guarded_write *write)
 {
     return write->id == API_METHOD_TXN && write->is_joined &&

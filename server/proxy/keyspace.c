@@ -15,7 +15,7 @@
 struct key_field {
     const ProtobufCMessageDescriptor *message;
     size_t key;
-    size_t range_end;    /* 0: a single key; no message begins with a range_end */
+    size_t range_end;    /* 0: none; a range_end is never at offset 0 */
     bool empty_is_first; /* an empty key stands for the smallest key */
     bool is_name;        /* the field is a prefix or names a lock or an election, so it may be empty */
 };

@@ -16,7 +16,7 @@
 /* Adds the prefix; the new keys are allocated in `arena`. An empty key that a method does not allow stays
  * empty, so that the member refuses it. */
 void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);
-/* Removes the prefix. A lease may also have keys outside of it, which are left out of the response. */
+/* Removes the prefix from the response's keys. Keys of a lease that lack the prefix are left out. */
 void keyspace_leave(struct bytes prefix, ProtobufCMessage *response);
 
 #endif

@@ -18,7 +18,8 @@ static const int64_t lease_seconds = 10;
 
 static const int64_t call_timeout = 5 * SECOND, drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
                      renewal_retry_pause = 500 * MILLISECOND;
-/* How long a released key is not acquired again, so that others can write to it. etcd's proxy does the same. */
+/* The delay before a released key may be acquired again, which lets other proxies write to it. etcd's proxy
+ * also has this delay. */
 static const int64_t rest_pause = 2 * SECOND;
 static const int64_t users_pause = 60 * SECOND; /* how long leasing pauses once authentication is seen */
 
@@ -285,7 +286,7 @@ static void on_acquired(void *context, struct client_reply *reply)
     struct leasing *leasing = request->leasing;
     const Etcdserverpb__TxnResponse *response = leasing_response(leasing, reply);
     leasing->acquisitions--;
-    if (request->lease == leasing->lease) /* otherwise the tenure has ended with the lease */
+    if (request->lease == leasing->lease) /* otherwise the ownership has ended with the lease */
         end_acquisition(leasing, buf_bytes(&request->key), response);
     leasing_give_back_surplus(leasing);
     owner_request_free(request);
@@ -428,7 +429,7 @@ static void ignore_reply(void *context, struct client_reply *reply)
     (void)context, (void)reply;
 }
 
-/* Ends the lease, and with it all tenures at once. */
+/* Revokes the proxy's lease, which releases all owned keys at once. */
 static void drop_lease(struct leasing *leasing, client_reply_fn *done)
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
@@ -549,7 +550,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     struct client_call_options options = soon();
     (void)loop;
     if (leasing->watch == NULL) watch_rows(leasing);
-    if (leasing->is_asking) return; /* the answer sets the timer */
+    if (leasing->is_asking) return; /* the callback of that request sets the timer */
 
     leasing->is_asking = true;
     leasing->asked_at = time_since_boot();

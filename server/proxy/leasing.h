@@ -12,12 +12,12 @@
  *                Later reads are answered here (ownership.h).
  *     write      guarded_write.c puts every write into a transaction that fails when another proxy owns one of
  *                its keys. It then writes "REVOKE", and tries again once the owner has deleted PREFIX + KEY.
- *     revoke     One watch on the prefix tells the proxy that one of its keys is to be given back. It stops to
- *                answer reads of KEY at once, and then deletes PREFIX + KEY.
+ *     revoke     One watch on the prefix tells the proxy that one of its keys is to be given back. It stops answering
+ *                reads of KEY at once, and then deletes PREFIX + KEY.
  *
  * Why no read is stale: while PREFIX + KEY exists, only its owner writes to KEY, and it exists until the
  * owner deletes it or the lease ends. The lease ends no earlier than its TTL after the proxy has *sent* the
- * last successful renewal. The proxy stops to answer after two thirds of this time, by a clock that also runs
+ * last successful renewal. The proxy stops answering after two thirds of this time, by a clock that also runs
  * while the machine sleeps. A write without an answer may take effect at any time, so its keys are given
  * back: the write cannot succeed in a later tenure.
  *
@@ -62,7 +62,8 @@ void leasing_end_all(struct leasing *leasing);
 
 struct ownership *leasing_ownership(struct leasing *leasing);
 
-/* Return PREFIX + KEY for a client's key, and the matching end for a client's range. */
+/* leasing_key returns PREFIX + KEY for a client's key. leasing_range_end converts the end of a client's range
+ * to match. */
 ProtobufCBinaryData leasing_key(const struct leasing *leasing, struct bytes key, struct arena *arena);
 ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct bytes range_end,
                                       struct arena *arena);
@@ -77,7 +78,7 @@ Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struc
 /* Returns the result of the transaction's read at `index`, or an empty result if the response lacks it. */
 const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse *response, size_t index);
 
-/* Gives the key back if its tenure began before `revision`. */
+/* Releases the key if this proxy acquired it before `revision`. */
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision);
 /* Gives keys back until the table (ownership.h) is within its limits. */
 void leasing_give_back_surplus(struct leasing *leasing);

@@ -82,7 +82,7 @@ static void drop(struct ownership *ownership, struct owned_key *key)
 static void set_value(struct ownership *ownership, struct owned_key *key, int64_t revision,
                       const Mvccpb__KeyValue *kv)
 {
-    if (revision < key->revision) return; /* the answers to two writes came in another order */
+    if (revision < key->revision) return; /* the responses to two writes arrived out of order */
     ownership->bytes -= key->value.size;
     buf_deinit(&key->value);
     key->revision = revision;
@@ -124,8 +124,8 @@ static bool is_too_large(const struct ownership *ownership)
     return ownership->count > OWNERSHIP_KEYS_MAX || ownership->bytes > OWNERSHIP_BYTES_MAX;
 }
 
-/* Returns the key to evict. One that is being acquired must stay, because only its entry shows if the answer is
- * outdated. */
+/* Returns the least recently used key, for eviction. Skips keys that are being acquired: their entries are
+ * needed to detect an outdated response. */
 static struct owned_key *least_needed(struct ownership *ownership)
 {
     struct owned_key *key = TAILQ_LAST(&ownership->used, owned_key_list);

@@ -6,7 +6,7 @@
  *     unknown ── a read ──▶ acquiring ── acquired ──▶ owned ── ended ──▶ resting ── after a pause ──▶ unknown
  *                               └───────────────────── refused ─────────────▲
  *
- * A tenure is the time for which a key stays owned. Its name is the revision at which it began, so a late
+ * A tenure is the time for which a key stays owned. It is identified by the revision at which it began, so a late
  * event or answer that belongs to an earlier tenure is recognised.
  *
  * The value of an owned key answers reads, except while this proxy itself writes to the key: it does not know
@@ -49,8 +49,11 @@ struct ownership_metrics *ownership_metrics(struct ownership *ownership);
 enum ownership_answer ownership_read(struct ownership *ownership, struct bytes key, int64_t now,
                                      const Mvccpb__KeyValue **kv);
 
-/* Report the result of an acquisition. On success, the proxy owns the key from `revision` on, when its value was
- * `kv` (NULL: none). If the ownership has ended meanwhile, the result is false and the caller must release the key. */
+/*
+ * Call ownership_acquired or ownership_refused when an acquisition ends. `revision` is when the proxy became the
+ * owner, and `kv` is the key's value then (NULL: none). ownership_acquired returns false if the ownership has ended
+ * meanwhile; the caller must then release the key.
+ */
 bool ownership_acquired(struct ownership *ownership, struct bytes key, int64_t revision,
                         const Mvccpb__KeyValue *kv, int64_t rests_until) __attribute__((warn_unused_result));
 void ownership_refused(struct ownership *ownership, struct bytes key, int64_t rests_until);

@@ -95,7 +95,8 @@ bool proxy_has_users(struct grpc_call *call)
     return true;
 }
 
-/* For --experimental-enable-grpc-logging. Messages are left out because some contain passwords. */
+/* Logs a finished call, for --experimental-enable-grpc-logging. Messages are left out because some contain
+ * passwords. */
 static void log_call(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     const char *name = grpc_code_name(code);
@@ -138,13 +139,13 @@ static const struct grpc_method *const *make_methods(const struct proxy_config *
     return served;
 }
 
-/* ---- endpoints that follow the members ---- */
+/* ---- updating the endpoints from the member list ---- */
 
 struct endpoint_sync {
     struct proxy *proxy;
     int64_t interval;
     struct loop_timer timer;
-    struct buf logged; /* the endpoints that the log has named last, each followed by a comma */
+    struct buf logged; /* the endpoints last logged, each followed by a comma */
 };
 
 static void log_endpoints(struct endpoint_sync *sync, const char *const *endpoints, size_t count)

@@ -1,4 +1,5 @@
-/* The command line of `etcd grpc-proxy`. It has etcd's flags, and reads neither variables nor a file. */
+/* The command line of `etcd grpc-proxy`. It has etcd's flags, and reads neither environment variables nor a
+ * configuration file. */
 #include "server/proxy/proxy.h"
 
 #include "base/duration.h"
@@ -153,7 +154,7 @@ static struct error *set_members(struct command *command)
         .tls = {.insecure_skip_verify = flag_bool(set, "insecure-skip-tls-verify"),
                 .certificate_file = text(command, "cert"),
                 .key_file = text(command, "key"),
-                /* A member would treat every client of the proxy as the user of that name. */
+                /* A member would take the certificate's common name as the user of every proxied call. */
                 .forbid_common_name = true,
                 .ca_file = text(command, "cacert")},
         .keep_alive_time = keep_alive == 0 ? -1 : keep_alive,

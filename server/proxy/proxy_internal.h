@@ -38,10 +38,10 @@ static inline struct proxy *proxy_of(const struct grpc_call *call)
 const char *proxy_token(struct grpc_call *call);
 /* The options for forwarding the call: its deadline and its metadata. */
 struct client_call_options proxy_call_options(struct grpc_call *call);
-/* Ends the call with the member's error; NULL: with success. An error about the user shows that
- * authentication is on (proxy_has_users). */
+/* Ends the call with the member's error, or successfully if `error` is NULL. An error about the user shows
+ * that authentication is on (see proxy_has_users). */
 void proxy_finish(struct grpc_call *call, const struct client_error *error);
-/* Whether a member refuses the user, or the token. */
+/* Whether the error means that a member rejected the user or the token. */
 bool proxy_is_about_user(const struct client_error *error);
 /* Decodes a request into `arena`. When it is malformed this ends the call and returns NULL. */
 ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, struct bytes message,
@@ -56,8 +56,8 @@ static inline void proxy_saw_revision(struct proxy *proxy, int64_t revision)
     if (revision > proxy->newest_revision) proxy->newest_revision = revision;
 }
 
-/* The handlers: for Watch, for LeaseKeepAlive, for writes with --experimental-leasing-prefix, and for all
- * other methods. */
+/* proxy_watch handles Watch, proxy_renew handles LeaseKeepAlive, and proxy_guarded_write handles writes with
+ * --experimental-leasing-prefix. proxy_forward handles all other methods. */
 extern const struct grpc_method proxy_forward, proxy_watch, proxy_renew, proxy_guarded_write;
 
 #endif

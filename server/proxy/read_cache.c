@@ -171,7 +171,8 @@ static void drop_range(struct read_cache *cache, ProtobufCBinaryData from, Proto
     }
 }
 
-/* The keys of a lock or an election begin with its name and a slash, which '0' follows in ASCII. */
+/* Drops the cached reads of a lock or an election. Its keys begin with "NAME/", so the range ends at "NAME0":
+ * '0' follows '/' in ASCII. */
 static void drop_contest(struct read_cache *cache, ProtobufCBinaryData name)
 {
     struct buf end = {0};
@@ -214,7 +215,7 @@ void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *reque
         drop_operations(cache, txn->success, txn->n_success);
         drop_operations(cache, txn->failure, txn->n_failure);
     } else if (request->descriptor == &etcdserverpb__lease_revoke_request__descriptor) {
-        /* Only the members know the keys of a lease. */
+        /* Invalidate all keys, because only the members know which keys the lease has. */
         drop_range(cache, message_binary(BYTES_EMPTY), message_binary(KEY_OPEN_END));
     } else if (request->descriptor == &v3lockpb__lock_request__descriptor) {
         drop_contest(cache, ((const V3lockpb__LockRequest *)message)->name);

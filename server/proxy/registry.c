@@ -59,7 +59,8 @@ static void on_put(void *context, struct client_reply *reply)
              LOG_STRING("prefix", registry->prefix), LOG_STRING("addr", registry->address));
 }
 
-/* The format of etcd's client library: {"Op":0,"Addr":"host:port","Metadata":"{\"name\":\"host\"}"}. */
+/* Returns this proxy's record in the format of etcd's client library:
+ * {"Op":0,"Addr":"host:port","Metadata":"{\"name\":\"host\"}"}. */
 static char *endpoint_record(const struct registry *registry)
 {
     json_t *name = json_pack("{s:s}", "name", registry->host);

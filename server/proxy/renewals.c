@@ -18,7 +18,7 @@ struct waiter {
     LIST_ENTRY(waiter) of_renewal; /* linked until `answer` is set */
     STAILQ_ENTRY(waiter) of_session;
     struct renewer *session;
-    struct blob *answer; /* waits for the responses to earlier requests of the client */
+    struct blob *answer; /* held until the client's earlier requests are answered */
 };
 
 /* A lease whose renewal is in flight, and the client requests that wait for it. */
@@ -81,8 +81,8 @@ static bool takes_more(const struct renewer *session)
     return session->waiting < WAITING_MAX && grpc_call_pending(session->call) < GRPC_SEND_HIGH;
 }
 
-/* Sends the responses whose turn has come. After a half-close the call ends with the last one, which may free
- * the session and its stream. */
+/* Sends the responses that are ready, in request order. If the client has half-closed, the last response ends
+ * the call, which may free the session and its stream. */
 static void advance(struct renewer *session)
 {
     while (session->waiting > 0 && STAILQ_FIRST(&session->waiters)->answer != NULL) {

@@ -47,7 +47,8 @@ static struct buf health_request(void)
     return packed;
 }
 
-/* "Permission denied" is a response of a healthy member, too. */
+/* Turns the result of the health read into an HTTP response. "Permission denied" counts as healthy, because a
+ * member answered. */
 static void answer_health(struct http_exchange *exchange, enum grpc_code code, struct bytes text)
 {
     struct buf body = {0};

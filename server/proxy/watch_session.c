@@ -116,7 +116,7 @@ static void watcher_free(struct watcher *watcher)
     free(watcher);
 }
 
-/* The created response has been sent, so the next request can be handled. */
+/* Resumes reading the client's requests, after the watcher's created response has been sent. */
 static void created(struct watcher *watcher)
 {
     struct session *session = watcher->session;
@@ -182,9 +182,11 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
     }
 }
 
-/* A member checks the token only when it creates a watch, but the proxy creates it again to catch up or to
- * change the member. Clients give up a canceled watch, whereas they resume a broken stream with a new
- * token. */
+/*
+ * Whether an established watch failed because its token is no longer valid. Members check the token at creation,
+ * and the proxy recreates a watch to catch up or to switch members. The whole stream must then end: clients give up
+ * a canceled watch, but resume a broken stream with a new token.
+ */
 static bool needs_new_token(const struct feed_reader *reader, const struct client_error *error)
 {
     return reader->is_created && error != NULL && proxy_is_about_user(error) &&
@@ -241,7 +243,8 @@ static void on_checked(void *context, struct bytes message)
     arena_free(arena);
 }
 
-/* After a failed read the watch gets a feed of its own, so that the member refuses it in its own words. */
+/* Attaches the watch to a feed when the permission check ends. If the check failed, the watch gets its own
+ * feed, so that the client receives the member's own refusal. */
 static void on_check_end(void *context, const struct client_error *error)
 {
     struct session *session = context;
@@ -319,7 +322,8 @@ static void create(struct session *session, const Etcdserverpb__WatchCreateReque
     set_filters(&watcher->reader, request);
 
     HASH_ADD(by_id, session->by_id, id, sizeof(watcher->id), watcher);
-    set_awaited(watcher, session->awaiting > 0); /* the answer will speak for this watch, too */
+    /* A pending progress request must wait for this watch, too. */
+    set_awaited(watcher, session->awaiting > 0);
     session->creating = watcher;
     grpc_call_pause(session->call);
 
@@ -344,7 +348,7 @@ static void cancel(struct session *session, int64_t id)
 
 /* ---- progress of a whole stream ---- */
 
-/* All watches have reported their progress. The client can rely on the lowest revision. */
+/* Answers the client's progress request with the lowest revision that its watches have reported. */
 static void tell_progress(struct session *session)
 {
     loop_timer_clear(session->proxy->loop, &session->progress_retry);
@@ -370,8 +374,8 @@ static void request_progress(struct session *session, int64_t pause)
     free(readers);
 }
 
-/* A member may have ignored the request because of another client's watch. If the reason lasts, the request
- * stays without a response, as at a member. */
+/* Retries the progress request with a doubled delay: a member may have ignored it because of another client's
+ * watch. After the last retry the request stays unanswered, as it would at a member. */
 static void retry_progress(struct loop *loop, struct loop_timer *timer)
 {
     struct session *session = CONTAINER(timer, struct session, progress_retry);
