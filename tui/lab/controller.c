@@ -364,7 +364,8 @@ static struct error *run_rules(struct controller *controller, const struct lab_w
     return NULL;
 }
 
-/* A file may be replaced if the present run goes on from it. Another run is replaced at the second try. */
+/* Fails if saving would overwrite other work. An earlier save of the current run may be overwritten at once, a
+ * different run only if the user repeats the command. */
 static struct error *check_replacement(struct controller *controller, const char *path, const char *typed)
 {
     struct buf text = {0};
@@ -387,7 +388,8 @@ static struct error *check_replacement(struct controller *controller, const char
     return error;
 }
 
-/* Reports a save, and what the file lacks: it has only the current branch up to the current moment. */
+/* Reports the save, and tells the user if something was left out: the file has only the current branch, up to the
+ * current event. */
 static void note_saved(struct controller *controller)
 {
     const struct history *history = session_history(controller->session);
@@ -414,7 +416,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     if (session_journal(controller->session)->options.external != NULL)
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
     TRY(check_replacement(controller, path, words->rest));
-    /* After a step through the past, the actions of this very event are still due. They are saved, too. */
+    /* Replay any recorded actions that are still pending at the current event, so that they are saved too. */
     TRY(session_do(controller->session, LAB_GO_TO(session_frame(controller->session)->event)));
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
@@ -495,7 +497,7 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
     if (error == NULL && controller->is_strict) error = grammar_check_time(line, before, frame);
     if (command->kind == LAB_SETUP) controller->scrolled = 0;
     if (controller->member >= (int)frame->members) controller->member = 0;
-    /* A change while time runs does not set the clock back. */
+    /* Set the displayed clock to the cluster's time, but do not let an action move it backwards. */
     if (command->kind != LAB_CHANGE || frame->now > controller->clock) controller->clock = frame->now;
     return error;
 }
@@ -592,7 +594,7 @@ static struct error *do_line(struct controller *controller, char *line)
     TRY(lab_command_find(line, &command));
 
     struct lab_modes modes;
-    if (strcmp(command->name, "default") == 0) { /* an alias for the command that undoes the first mode */
+    if (strcmp(command->name, "default") == 0) { /* undo the first non-default setting (modes.h) */
         TRY(grammar_check_command(line, NULL));
         lab_find_modes(session_frame(controller->session), &modes);
         if (modes.count == 0) return lab_error(ERROR_INVALID, SAY_NO_MODE);
@@ -618,7 +620,7 @@ static struct error *do_line(struct controller *controller, char *line)
 
     controller->follows_solutions = false;
     if (error == NULL && command->kind != LAB_TIME) controller_note_action(controller);
-    /* A branch that an action begins has the same past, and so the same solution. */
+    /* If the action has started a new branch, the task stays solved there, because the past is shared. */
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
     if (error == NULL && command->kind == LAB_SETUP)
         controller->has_unsaved_solution = controller->has_unsaved_run = false;
@@ -640,7 +642,7 @@ static struct error *do_line(struct controller *controller, char *line)
     bool runs = is_one_of(command, LAB_LIST("run", "until"));
     if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);
-    /* Even while a command has waited in vain, the task may have been fulfilled. */
+    /* Update the lesson even after an error: the task may have been solved during a wait that timed out. */
     controller_update_lesson(controller, true);
     /* If time has jumped past the task's goal, return to the first moment at which it held. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;

@@ -16,10 +16,10 @@ struct controller;
 struct controller *controller_new(struct session *session, const struct glyphs *glyphs)
     __attribute__((returns_nonnull, warn_unused_result));
 void controller_free(struct controller *controller); /* Accepts NULL. */
-/* `draw` is called before a command that takes seconds, so that the screen can say so. NULL: there is no screen. */
+/* Sets the callback that redraws the screen before a slow command, to show a notice. NULL: there is no screen. */
 void controller_set_screen(struct controller *controller, void (*draw)(void *context), void *context);
 
-/* From now on, the actions of a lesson are refused where those of a user would be (grammar.h). */
+/* Turns on strict mode: a lesson's actions must pass the same checks as a user's (grammar.h). */
 void controller_be_strict(struct controller *controller);
 
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
@@ -28,11 +28,11 @@ struct error *controller_do(struct controller *controller, const char *line)
 /* Opens a lesson (lesson_open) at its first page. */
 struct error *controller_open_lesson(struct controller *controller, const char *name)
     __attribute__((warn_unused_result));
-/* Continues a lesson at the bookmark of a saved run that was just read. An empty name means the bookmark's installed
- * lesson, if there is one; homework is then only shown, not continued. */
+/* Continues the lesson `name` at the bookmark of a saved run that was just read. If `name` is empty, uses the
+ * installed lesson that the bookmark names, if any. In that case homework is only shown, not continued. */
 struct error *controller_resume(struct controller *controller, const char *name,
                                 const struct bookmark *bookmark) __attribute__((warn_unused_result));
-/* Appends the line by which controller_resume finds the present page; nothing without a lesson. */
+/* Appends a bookmark line for the current page, which controller_resume uses. Does nothing without a lesson. */
 void controller_write_bookmark(const struct controller *controller, struct buf *out);
 void controller_handle(struct controller *controller, const struct input *input);
 /* Tells the controller how much real time has passed. */
@@ -43,12 +43,12 @@ void controller_warn(struct controller *controller, const char *text);
 const char *controller_error(const struct controller *controller);
 
 bool controller_plays(const struct controller *controller);
-/* The text of the current page, line by line; empty: there is no page. */
+/* Writes the text of the current page, line by line. Writes nothing if no page is open. */
 void controller_page_text(struct controller *controller, struct buf *out);
-/* Appends a text of the lesson, with the names of the present leader and candidate. */
+/* Appends a text of the lesson, with {leader} and {candidate} replaced by the names of those members. */
 void controller_phrase(const struct controller *controller, const struct lab_phrase *phrase, struct buf *out);
 bool controller_has_quit(const struct controller *controller);
-/* Everything that is drawn but the last row. It is valid until the next call of this module. */
+/* Fills `picture` with the screen's content, except the bottom line. It is valid until the next controller call. */
 void controller_picture(struct controller *controller, struct lab_picture *picture);
 void controller_draw(struct controller *controller, struct canvas *canvas, int width, int height);
 
@@ -63,11 +63,12 @@ enum controller_lesson {
 enum controller_lesson controller_lesson(const struct controller *controller);
 /* Returns the open lesson, or NULL. */
 const struct lesson *controller_lesson_open(const struct controller *controller);
-/* Whether the command `behaviour` opens another edition of the lesson. */
+/* Whether the lesson has separate editions for the Raft paper and for etcd, which `behaviour` switches between. */
 bool controller_has_editions(const struct controller *controller);
 /* Returns the current page, or NULL if there is no lesson or it has ended. */
 const struct lesson_page *controller_page_open(const struct controller *controller);
-/* The moment that the page's text is about: the present one, unless time alone has made the text untrue. */
+/* Returns the cluster state that the page's text describes. This is the current state, unless the mere passing of
+ * time has made the text untrue. */
 const struct lab_frame *controller_page_frame(const struct controller *controller);
 /* Returns the condition that has put the lesson off track; NULL if there is none, or a command has failed. */
 const char *controller_unmet(const struct controller *controller);
@@ -78,7 +79,7 @@ void controller_deviation_text(const struct controller *controller, struct buf *
 /* Whether a text may be shown: the lesson's preconditions and `premises` hold, and the members that it names exist. */
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
                         const struct lesson_lines *premises);
-/* Whether digits choose a prediction now. */
+/* Whether the page is asking a multiple-choice question, which the digit keys answer. */
 bool controller_offers_choices(const struct controller *controller);
 /* Answers the page's question; `choice` counts from 1. Call this only if controller_offers_choices is true. */
 void controller_choose(struct controller *controller, size_t choice);
@@ -88,7 +89,7 @@ bool controller_shows_verdict(const struct controller *controller);
 size_t controller_page(const struct controller *controller);
 /* Whether the last canvas had no room for all of the page's text. */
 bool controller_is_text_cut(const struct controller *controller);
-/* A part to which the text on the last canvas has pointed, but which was not drawn; LAB_PARTS: none. */
+/* Returns a part of the picture (parts.h) that the last screen mentioned but did not draw; LAB_PARTS: none. */
 enum lab_part controller_missing_part(const struct controller *controller);
 
 #endif

@@ -14,7 +14,7 @@
 
 enum { ACTIONS_SHOWN = 3, STATUS_ROWS_MAX = 4 };
 
-/* The paragraphs of the panel, while they are written. */
+/* The text panel that is being filled with paragraphs. */
 struct panel {
     struct controller *controller;
     struct lab_picture *picture;
@@ -22,7 +22,7 @@ struct panel {
     const struct lab_frame *frame;
 };
 
-/* Returns the text of a new paragraph, to be written. */
+/* Adds an empty paragraph to the panel, and returns the buffer for its text. */
 static struct buf *add_paragraph(const struct panel *panel, enum style style)
 {
     struct buf *text = &panel->controller->texts[panel->picture->panel_count];
@@ -240,7 +240,7 @@ static bool waits_for_timeout(const struct lab_frame *frame)
     return frame->holds_timers && frame->message_count == 0 && condition_newest_leader(frame) == LAB_NOBODY;
 }
 
-/* Writes the greeting or a figure's caption. Once time runs, a terminal needs these rows for the events. */
+/* Writes the greeting or a figure's caption. A terminal drops them once time runs, to make room for the events. */
 static void describe_free_play(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
@@ -368,7 +368,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
 }
 
-/* Draws the status message. A long error covers the rows above, because its end says what to do. */
+/* Draws the status message. A long error takes several rows instead of being cut, because its end says what to do. */
 static void draw_status(const struct controller *controller, struct canvas *canvas)
 {
     int rows = controller->status_is_error ? paragraph_rows(canvas, controller->status) : 1;

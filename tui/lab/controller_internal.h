@@ -76,7 +76,7 @@ struct controller {
         uint64_t event;
         size_t branch;
     } solved; /* the moment at which the task was solved */
-    /* The moment that the page's text is about. Time may move away from it; only an action replaces it. */
+    /* The cluster state that the page's text describes. An action replaces it, but the passing of time does not. */
     struct {
         bool is_set;
         struct lab_frame frame;
@@ -86,7 +86,7 @@ struct controller {
     struct deviation dead_end; /* a deviation that lasts until the page is reset */
     const char *failed_command;
     char failure[MESSAGE_SIZE];             /* the error text of failed_command */
-    struct buf page_runs[LESSON_PAGES_MAX]; /* the run that has last led to each page, as text; empty: none */
+    struct buf page_runs[LESSON_PAGES_MAX]; /* the latest run up to each page, as text; empty: none */
     bool follows_solutions;         /* since the lesson began, only the lesson has moved the cluster */
     struct student_action *actions; /* the student's actions on all branches, newest last */
     size_t action_count;
@@ -120,22 +120,23 @@ void controller_tell_list(struct controller *controller, enum lab_text text, con
 /* Passes a command to the session, without regard to the lesson. */
 struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
-/* Fails with the warning, unless the same command has just been refused with one. */
+/* Asks for confirmation: fails with `warning` the first time, and succeeds if the user repeats the command. */
 struct error *controller_confirm(struct controller *controller, enum lab_text warning)
     __attribute__((warn_unused_result));
-/* Called before the run is thrown away. Fails once if it has work that is not saved. */
+/* Call this before discarding the run. If there is unsaved work, it fails once to ask for confirmation. */
 struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
-/* `after` is the state right after the action. The other arguments are those of struct student_action. */
+/* Records an action of the student. `after` is the cluster's state right after it. For the other arguments, see
+ * struct student_action. */
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
                                 uint32_t deviation_checksum, const struct lab_frame *after);
 /* Whether the action lies in the past of the current branch, and so has not been undone. */
 bool controller_is_in_effect(const struct controller *controller, const struct student_action *action);
-/* The message that is explained; NULL: none is shown. */
+/* Returns the message whose explanation is on the screen, or NULL. */
 const struct lab_message *controller_explained(const struct controller *controller);
 
-/* The questions about the present state. Appends the answer to one, line by line, and returns the question. One that
- * does not arise has an empty answer. */
+/* The questions that a user can ask about the cluster's state. */
 enum question { QUESTION_POSSIBLE, QUESTION_WINNERS, QUESTION_SAFE, QUESTIONS };
+/* Appends the answer line by line, or nothing if the question does not apply. Returns the question's text. */
 const char *controller_answer(const struct controller *controller, enum question question, struct buf *out);
 
 /* Returns the pager, filled with the overlay's text. */
@@ -147,20 +148,20 @@ void controller_press(struct controller *controller, uint32_t key);
 
 /* Returns the label that says what Enter would do now. */
 enum lab_text controller_enter_label(const struct controller *controller);
-/* Whether the homework is done at present, or else the lecture is over. */
+/* For homework: whether it is solved at the current moment. For a lecture: whether it has ended. */
 bool controller_is_solved(const struct controller *controller);
 
-/* Whether the limits of the open task would be kept after this line, too. */
+/* Whether running this command line would stay within the limits of the open task. */
 bool controller_allows(const struct controller *controller, const char *line);
 /* Returns how many more actions the task's limits allow, counted up to `most`. */
 unsigned controller_actions_left(const struct controller *controller, unsigned most);
-/* A lesson without solutions cannot reach its later pages by itself. These save and load the student's run up to each
- * page, as comments below a saved run. */
+/* These save and load the student's run up to each page, as comments below a saved run. A lesson without solutions
+ * needs those runs to reach its later pages. */
 void controller_write_page_runs(const struct controller *controller, struct buf *out);
 void controller_read_page_runs(struct controller *controller, const char *text);
 
-/* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
- * command was not the mere passing of time in a scene. */
+/* Checks whether the task is solved or the scene has ended. Call this after every command. `may_derail` is false if
+ * the command has only let time pass in a scene. */
 void controller_update_lesson(struct controller *controller, bool may_derail);
 /* Call this after time has jumped ahead from the event `from`. If the open task's goal held on the way, it rewinds to
  * that moment, which is the one that grading counts. */
@@ -168,10 +169,11 @@ void controller_return_to_goal(struct controller *controller, uint64_t from);
 /* Like controller_return_to_goal, for homework whose goal held just before an action. No frame shows that moment,
  * because a replayed event is shown together with the actions after it. */
 void controller_return_to_hidden_goal(struct controller *controller, uint64_t from);
-/* The student has changed the cluster, so the page is judged by the present moment. */
+/* Records that the student has changed the cluster. The page is then checked against the new state. */
 void controller_note_action(struct controller *controller);
-/* Call this after time has moved from the event `from`, where the lesson was in the state `before`. Time alone must not
- * put a lecture off track, so this rewinds an open task, or sets an overrun scene up again. */
+/* Keeps the mere passing of time from putting a lecture off track: rewinds an open task, or sets up again a scene
+ * that has run too far. Call this after time has moved. `from` is the event and `before` the lesson's state before
+ * the move. */
 void controller_keep_on_lesson(struct controller *controller, enum controller_lesson before, uint64_t from);
 struct deviation controller_deviation(const struct controller *controller);
 /* Returns a checksum of the reason why the lesson is off track, to notice when it changes; 0: it is on track. */
@@ -185,7 +187,8 @@ struct error *controller_reset_page(struct controller *controller) __attribute__
 /* Jumps to a page, counted from 1, by replaying the lesson's own solutions up to it. */
 struct error *controller_turn_to(struct controller *controller, uint64_t page)
     __attribute__((warn_unused_result));
-/* Opens the same page in the edition for the cluster's behaviour; after the end of the lesson, the first page. */
+/* Reopens the current page in the lesson's edition (paper or etcd) that matches the cluster. If the lesson has
+ * ended, opens its first page. */
 struct error *controller_change_edition(struct controller *controller) __attribute__((warn_unused_result));
 /* Carries out the page's own solution. */
 struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));

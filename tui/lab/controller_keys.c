@@ -49,7 +49,7 @@ static void type(struct controller *controller, const char *typed)
 
 static void handle_prompt(struct controller *controller, uint32_t key)
 {
-    /* Otherwise a Backspace that is held down would leave the prompt and then throw the page's work away. */
+    /* Ignore Backspace on an empty prompt. If held down, it would close the prompt and then reset the page. */
     if (key == INPUT_BACKSPACE && controller->prompt.text.size == 0) return;
     enum prompt_outcome outcome = prompt_key(&controller->prompt, key);
     if (outcome != PROMPT_DONE && outcome != PROMPT_LEFT) return;

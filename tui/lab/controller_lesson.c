@@ -81,7 +81,7 @@ bool controller_may_say(const struct controller *controller, const struct lab_ph
     return unmet_premise(controller->lesson, controller_page_frame(controller), phrase, premises) == NULL;
 }
 
-/* The action with which the setup of homework ends; NULL: there is none. */
+/* Returns the journal's `begin` action, which ends the homework's setup, or NULL. */
 static const struct journal_action *beginning(const struct controller *controller)
 {
     const struct journal *journal = session_journal(controller->session);
@@ -97,8 +97,8 @@ static bool is_before_start(const struct controller *controller)
            beginning(controller) != NULL;
 }
 
-/* Finds why the lesson is off track in this frame. A task changes the cluster, so its page's preconditions count only
- * when it opens. Those of other pages count as long as they are shown. */
+/* Finds why the lesson is off track in this frame. A page's preconditions must hold as long as it is shown. For a
+ * task they are checked only when it opens, because solving it changes the cluster. */
 static struct deviation deviation_in(const struct controller *controller, const struct lab_frame *frame)
 {
     const struct lesson_page *page = controller_page_open(controller);
@@ -199,7 +199,7 @@ void controller_note_action(struct controller *controller)
     controller->has_acted = true;
     set_anchor(controller);
 
-    /* There is no use in returning to a moment whose next event makes the page untrue. */
+    /* Drop the anchor if a member is about to act on a request or timeout, which could make the page untrue. */
     for (size_t i = 0; i < frame->members; i++) controller->anchor.is_set &= !frame->member[i].is_prompted;
 }
 
@@ -217,7 +217,7 @@ static void give_up(struct controller *controller, enum lab_text reason, const c
     end_scene(controller);
 }
 
-/* Runs a command of the lesson. */
+/* Runs a command of the lesson. If it fails, puts the lesson off track and returns false. */
 static bool run(struct controller *controller, const char *line)
 {
     struct error *error = controller_run(controller, line);
@@ -229,7 +229,7 @@ static bool run(struct controller *controller, const char *line)
     return false;
 }
 
-/* Lets time run until the condition holds, if it ever will. */
+/* Lets time run until the condition holds. Puts the lesson off track if the condition would not be reached. */
 static void play_until(struct controller *controller, const char *condition)
 {
     if (holds(controller, condition)) return;
@@ -265,7 +265,7 @@ static bool is_within_limits(const struct lesson *lesson, const struct lesson_pa
            lesson_lost(page, frame) == NULL;
 }
 
-/* Goes to the first moment of success since the event `from`. Returns false if none lies in the past. */
+/* Rewinds to the first event since `from` at which the task was solved. Returns false if none lies in the past. */
 static bool go_back_to_goal(struct controller *controller, const struct lesson_page *page, uint64_t from)
 {
     uint64_t now = session_frame(controller->session)->event;
@@ -283,13 +283,14 @@ static bool go_back_to_goal(struct controller *controller, const struct lesson_p
     return goes;
 }
 
-/* A page's own solution, begun at the event `from`, may have run past a goal that holds only for a moment. */
+/* Rewinds to the goal if the page's own solution has run past it, since a goal may hold only for a moment. `from`
+ * is the event at which the solution began. */
 static void end_solution(struct controller *controller, const struct lesson_page *page, uint64_t from)
 {
     if (page->check != NULL && !holds(controller, page->check)) go_back_to_goal(controller, page, from);
 }
 
-/* Runs the next commands of the page's own solution. While it waits, time runs visibly. */
+/* Runs the next commands of the page's own solution. An `until` command is played on the screen, not skipped. */
 static void show_on(struct controller *controller)
 {
     static const char until[] = "until ";
@@ -328,7 +329,8 @@ static void return_to_task(struct controller *controller)
     controller->state = PAGE_TASK;
 }
 
-/* A saved run ends at the present moment. So before its solution, or on another branch, homework is not done. */
+/* Marks homework as unsolved again if the student has rewound to before the solution, or switched branches. A run
+ * saved now would not contain the solution. */
 static void reopen_homework(struct controller *controller)
 {
     if (!controller->solved.is_set || !controller->lesson->is_homework) return;
@@ -339,7 +341,7 @@ static void reopen_homework(struct controller *controller)
     return_to_task(controller);
 }
 
-/* Counts an action of this kind, unless that would break the limits. */
+/* Adds one use of `command` to the frame's tally. If that breaks a limit, undoes it and returns false. */
 static bool count_within_limits(const struct controller *controller, const char *command,
                                 struct lab_frame *frame)
 {
@@ -417,7 +419,7 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
         end_task(controller);
 }
 
-/* Whether an action was repeated since the event `from`. */
+/* Whether an action of the journal was replayed between the event `from` and the current event. */
 static bool has_repeated_action(const struct controller *controller, uint64_t from)
 {
     const struct journal *journal = session_journal(controller->session);
@@ -547,7 +549,7 @@ static struct error *replay_student_run(struct controller *controller, size_t nu
     return NULL;
 }
 
-/* Opens a page by replaying the lesson's solutions up to it. Past a task without one, it uses the student's run. */
+/* Opens a page by replaying the lesson's solutions up to it. If a task has no solution, replays the student's run. */
 static struct error *replay_solutions(struct controller *controller, size_t number, bool resets)
 {
     const struct lesson *lesson = controller->lesson;
@@ -559,7 +561,7 @@ static struct error *replay_solutions(struct controller *controller, size_t numb
     controller->action_count = 0;
 
     if (resets) TRY(controller_run(controller, "reset"));
-    /* Homework is graded from this start, whatever cluster the student has had before. */
+    /* Always start homework from the cluster size and seed that grading assumes. */
     if (lesson->is_homework)
         TRY(run_all(controller, &(const struct lesson_lines){{"members 3", "seed 1"}, 2}));
     TRY(run_all(controller, &lesson->start));
@@ -631,7 +633,8 @@ void controller_keep_on_lesson(struct controller *controller, enum controller_le
     controller_warn(controller, lab_text(SAY_TIME_WAITS));
 }
 
-/* Finds the anchor, which saved runs omit: the first moment since the last action at which the page is true. */
+/* Recomputes controller->anchor, which saved runs omit. It is the first state since the last action in which the
+ * page's preconditions hold. */
 static void find_anchor(struct controller *controller, const struct lesson_page *page)
 {
     const struct journal *journal = session_journal(controller->session);
@@ -662,7 +665,7 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
     set_picture_before(controller, 0);
 }
 
-/* An old lesson that goes on with the present cluster counts on etcd's terms and entries. */
+/* Whether the cluster must switch to etcd's behaviour. Lessons in old formats rely on etcd's terms and entries. */
 static bool needs_etcd(const struct controller *controller, const struct lesson *lesson)
 {
     return lesson->format <= LESSON_ETCD_FORMAT && session_frame(controller->session)->behaviour != LAB_ETCD;
@@ -702,7 +705,7 @@ struct error *controller_change_edition(struct controller *controller)
     return replay_solutions(controller, page, true);
 }
 
-/* A saved run goes on in the edition in which it was made. */
+/* Replaces *lesson with its edition (paper or etcd) that matches the saved run. */
 static void match_edition(const struct controller *controller, struct lesson **lesson)
 {
     struct lesson *matching = NULL;
@@ -714,8 +717,8 @@ static void match_edition(const struct controller *controller, struct lesson **l
     *lesson = matching;
 }
 
-/* Plays a saved run of homework again as grading does, to learn what the student has done and which limits were kept.
- * `replay` stands where the homework begins. */
+/* Replays saved homework as grading does, to rebuild the list of the student's actions and broken limits. The
+ * session `replay` must be at the start of the homework. */
 static struct error *replay_actions(struct controller *controller, struct session *replay)
 {
     const struct journal *journal = session_journal(controller->session);
@@ -761,7 +764,7 @@ static struct error *resume_homework(struct controller *controller, struct lesso
     return NULL;
 }
 
-/* The parts of a page in a bookmark: its scene, and then its states. */
+/* Values of bookmark.part: PART_SCENE while the scene plays, afterwards PART_READ plus the enum page_state. */
 enum { PART_SCENE, PART_READ };
 
 void controller_write_bookmark(const struct controller *controller, struct buf *out)
@@ -922,7 +925,7 @@ struct error *controller_go_on(struct controller *controller)
     const struct lesson_page *page = controller_page_open(controller);
     enum controller_lesson state = controller_lesson(controller);
     if (page == NULL) return open_next_lesson(controller);
-    /* If the lesson's own commands have put it off track, a reset would not help. */
+    /* Reset a page that is off track, unless the lesson's own commands are to blame: they would fail again. */
     if (state == CONTROLLER_OFF_TRACK && !controller->follows_solutions)
         return controller_reset_page(controller);
 
@@ -964,7 +967,7 @@ struct error *controller_show_task(struct controller *controller)
     }
 
     bool counts = session_history(controller->session)->task[0] != 0;
-    /* Only a student is asked: exports and checks have no screen. */
+    /* Showing the solution forfeits the homework, so ask first. Exports and checks have no user to ask. */
     if (page->show.count > 0 && counts && controller->asks_before_showing)
         TRY(controller_confirm(controller, SAY_SHOWING_FORFEITS));
 

@@ -69,7 +69,7 @@ static bool row_differs(const struct canvas *a, const struct canvas *b, int y)
            memcmp(canvas_cell(a, 0, y), canvas_cell(b, 0, y), size) != 0;
 }
 
-/* Writes only the rows that have changed. */
+/* Draws the screen, and appends the rows that have changed to the screencast. */
 static void take_picture(struct screencast *screencast)
 {
     const struct canvas *canvas = &screencast->canvas;
@@ -162,7 +162,7 @@ static struct error *play_session(struct screencast *screencast)
     return NULL;
 }
 
-/* Waits long enough for reading the new text. */
+/* Adds a pause to the screencast that is long enough to read the page's text. */
 static void let_read(struct screencast *screencast)
 {
     buf_clear(&screencast->line);
@@ -235,7 +235,7 @@ struct export_files export_files_of(struct arena *arena, const char *name)
     return files;
 }
 
-/* Whether the file is missing or empty, or has the mark. */
+/* Whether the file may be overwritten: it is missing or empty, or `mark` identifies it as an earlier export. */
 static bool may_replace(const char *path, const char *mark)
 {
     char start[256];

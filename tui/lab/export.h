@@ -9,7 +9,7 @@
 
 enum export_format { EXPORT_SCREENCAST, EXPORT_TRANSCRIPT, EXPORT_PICTURE, EXPORT_PAGE, EXPORT_FORMATS };
 
-/* The files to write. NULL: not in this format. */
+/* The file to write for each format; NULL: skip that format. */
 struct export_files {
     const char *paths[EXPORT_FORMATS];
 };
@@ -18,8 +18,8 @@ struct export_files {
 struct export_files export_files_of(struct arena *arena, const char *name);
 /* Fails if one of the files exists and is not an earlier export. */
 struct error *export_check_files(const struct export_files *files) __attribute__((warn_unused_result));
-/* Exports the lesson that is open in the controller, or else the session from its beginning to its present
- * event. The page is left to web/page.h. */
+/* Exports the controller's open lesson, or else the session up to its current event. This does not write the HTML
+ * format; web/page.h does. */
 struct error *lab_export(struct session *session, struct controller *controller,
                          const struct export_files *files) __attribute__((warn_unused_result));
 

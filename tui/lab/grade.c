@@ -31,7 +31,8 @@ static bool is_lesson(const char *text)
     return error == NULL;
 }
 
-/* Students hand in all kinds of files. A run begins as history_write does, or names its homework. */
+/* Reads a student's file, and fails unless it looks like a saved run: it begins like the output of history_write,
+ * or has a `task` line. */
 static struct error *read_text(const char *path, struct buf *text)
 {
     struct error *error = plain_text_read(path, text);
@@ -98,14 +99,15 @@ static bool has_passed_now(const struct session *session, const struct lesson *l
     return error == NULL;
 }
 
-/* Goes on to the event `end`, or to a moment of success on the way there. */
+/* Runs to the event `end`, but stops early if the homework is passed on the way. */
 static struct error *go_on(struct session *session, const struct lesson *lesson, uint64_t end)
 {
     TRY(session_go_until(session, end, lesson->pages[lesson->page_count - 1].check));
     return has_passed_now(session, lesson) ? NULL : session_do(session, LAB_GO_TO(end));
 }
 
-/* A student may have played on after reaching the goal, so the first moment of success counts. */
+/* Replays the run, and fails unless it solves the homework. Stops at the first success, because a student may have
+ * played on after reaching the goal. */
 static struct error *replay(struct session *session, const struct lesson *lesson, struct run *run)
 {
     const struct lab_frame *frame = session_frame(session);
@@ -196,7 +198,7 @@ static const struct lesson *lesson_of_run(const struct grade_lessons *own, const
     return named;
 }
 
-/* Each run has its own session, so none can spoil another. */
+/* Grades one run in a new session, so that runs cannot affect each other. */
 static void grade_run(const char *text, const struct grade_lessons *own, struct grade_row *row)
 {
     struct run *run = mem_zalloc(1, sizeof(*run));
@@ -244,7 +246,7 @@ struct grade_row *grade_add_row(struct grade_table *table, const char *name)
     return row;
 }
 
-/* The last row takes the place of one from `first` on that is about the same homework. */
+/* If a row at index `first` or later is for the same homework as the last row, replaces it with the last row. */
 static void replace_earlier_try(struct grade_table *table, size_t first)
 {
     struct grade_row *last = &table->rows[table->count - 1];

@@ -25,22 +25,23 @@ struct grade_row {
     bool has_passed;
 };
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is an empty table. */
 struct grade_table {
     struct grade_row *rows;
     size_t count;
 };
 
-/* A teacher's own lessons. A run that names none of them is graded by the installed one. */
+/* A teacher's own lessons. A run that names none of them is graded against the installed lesson that it names. */
 struct grade_lessons {
     struct lesson **items;
     size_t count;
-    const struct lesson *chosen; /* the homework that counts, whatever a run names; NULL: none */
+    const struct lesson *chosen; /* if not NULL, all runs are graded against this homework */
 };
 
 /* Finds a teacher's lesson by name. Returns NULL if there is none. */
 const struct lesson *grade_lesson_called(const struct grade_lessons *lessons, const char *name);
-/* Adds a row with this name for each piece of homework in the file, or one that says why there is none. */
+/* Grades a file. Adds a row labelled `name` for each piece of homework in it. If the file has no homework, adds one
+ * row with the reason. */
 void grade_file(const char *path, const char *name, const struct grade_lessons *own,
                 struct grade_table *table);
 struct grade_row *grade_add_row(struct grade_table *table, const char *name);

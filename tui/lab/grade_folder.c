@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The table is drawn on a canvas, which measures wide characters and makes control characters harmless. */
+/* Prints the table by way of a canvas, which measures wide characters and makes control characters harmless. */
 static void print_table(struct grade_row *rows, size_t count, FILE *out)
 {
     enum { CELL_MAX = 120, GAP = 2 };
@@ -51,7 +51,7 @@ struct listing {
     const char *folder; /* the only folder given, which the table leaves out of the paths; NULL: none */
     struct buf places;  /* the canonical paths, each between zero bytes, to detect duplicates */
     size_t earlier;     /* the size of `places` before the current command-line argument */
-    struct stat homework, table; /* the teacher's own files; zero: there is none */
+    struct stat homework, table; /* the lesson file and the output file; zeroed if absent */
 };
 
 static bool is_same_file(const struct stat *one, const struct stat *other)
@@ -59,7 +59,7 @@ static bool is_same_file(const struct stat *one, const struct stat *other)
     return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
 }
 
-/* The homework and the table may lie among the runs. They are no student's work. */
+/* Whether the path is the homework's lesson file or the output file. Both may be among the students' files. */
 static bool is_teachers_own(const struct listing *listing, const char *path)
 {
     struct stat status;
@@ -67,7 +67,8 @@ static bool is_teachers_own(const struct listing *listing, const char *path)
            (is_same_file(&status, &listing->homework) || is_same_file(&status, &listing->table));
 }
 
-/* Names may overlap, as "class" and "class/ada" do. A link to another student's file keeps its own row. */
+/* Adds the path unless an earlier argument has listed it, as with "class" and "class/ada". Only the folder is
+ * resolved, so a symbolic link to another student's file keeps its own row. */
 static void add_once(struct listing *listing, const char *path)
 {
     char *outer = mem_strdup(path), *inner = mem_strdup(path), *folder = realpath(dirname(outer), NULL);
@@ -124,7 +125,7 @@ static struct error *list_all(const struct words *paths, struct listing *listing
     for (size_t i = 0; i < paths->count; i++) {
         const char *path = word_string(paths, i);
         struct stat status;
-        /* A link that leads nowhere gets a row among others, as it does in a folder. */
+        /* With several paths, use lstat, so that a dangling link gets a row instead of failing the command. */
         if ((paths->count == 1 ? stat : lstat)(path, &status) != 0) return error_system(errno, "%s", path);
         if (paths->count == 1 && S_ISDIR(status.st_mode)) listing->folder = path;
         listing->earlier = listing->places.size;

@@ -7,9 +7,9 @@
 
 #include <stdio.h>
 
-/* Prints one table for all `paths`, which are files or folders. `name` is the homework as for lesson_open; "": the
- * installed one that each run names. A run that fails is a row of the table, not an error. The homework's own
- * file and the one that `out` writes get no row. */
+/* Grades all `paths`, which are files or folders, and prints one table. `name` selects the homework, as for
+ * lesson_open. If it is "", each run is graded against the installed homework that it names. A failed run is a row
+ * of the table, not an error. The homework's own file and the output file are skipped. */
 struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
     __attribute__((warn_unused_result));
 

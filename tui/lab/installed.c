@@ -12,7 +12,7 @@
 
 #define BUILT_IN_FOLDER "(built in)"
 
-/* For each lesson the name of its file and its text, both ended by a zero byte. */
+/* The pack has two zero-terminated strings for each lesson: its file name and its text. */
 EMBED(built_in_lessons, "tui/lab/lessons.pack");
 EMBED(web_assembly, "tui/lab/laboratory.wasm");
 
@@ -21,7 +21,7 @@ static const char *next_string(const char *string)
     return string + strlen(string) + 1;
 }
 
-/* Looks in places relative to the program, and then where configure has said. */
+/* Finds an installed file or folder. Looks relative to the executable first, and then in DATA_FOLDER. */
 static bool find(const char *name, char path[PATH_MAX])
 {
     static const char *const places[] = {("../share/" PACKAGE), "Documentation"};

@@ -18,7 +18,7 @@ struct installed_lessons {
 };
 
 void installed_lessons(struct installed_lessons *lessons);
-/* Appends the text of a lesson: FOLDER/FILE from that list, or any other file. */
+/* Appends the content of a lesson file. `path` is FOLDER/FILE from installed_lessons, or any other file. */
 struct error *installed_read(const char *path, struct buf *text) __attribute__((warn_unused_result));
 /* The laboratory as WebAssembly. Empty if it was not built. */
 struct bytes installed_web_assembly(void);

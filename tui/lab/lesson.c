@@ -38,7 +38,7 @@ enum line_kind {
     LINE_SWITCH
 };
 
-/* The field for the value of each key: before the first page, and on a page. */
+/* Maps each key of a lesson file to its field. lesson_keys apply before the first page, page_keys within a page. */
 static const struct line_key {
     const char *name;
     enum line_kind kind;
@@ -83,7 +83,7 @@ static struct error *add_line(struct lesson_lines *lines, const char *line)
     return NULL;
 }
 
-/* A lesson can only control the cluster. It can neither write files nor quit the program. */
+/* Rejects unknown commands and user interface commands, so that a lesson cannot write files or quit the program. */
 static struct error *check_command(const char *line)
 {
     const struct lab_command *command = NULL;
@@ -98,8 +98,9 @@ static struct error *check_condition(const char *text)
     return condition_test(text, &(const struct lab_frame){.members = 0}, &holds);
 }
 
-/* Adds a choice or hint in one language. It joins the last phrase and shifts earlier texts of its language up, so
- * translations may alternate or come as a block. If every phrase has that language, it begins a new phrase. */
+/* Adds a choice or hint in one language. The text goes into the last phrase, and earlier texts of that language
+ * shift up into the gap. So translations may alternate or come as a block. If there is no gap, a new phrase is
+ * added. */
 static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_language language, const char *text)
 {
     size_t gap = phrases->count; /* the last phrase that lacks this language, from 1 */
@@ -275,7 +276,7 @@ static bool is_setup(const char *line)
     return command != NULL && command->kind == LAB_SETUP;
 }
 
-/* A command that starts the cluster again undoes those before it. */
+/* Fails if `line` restarts the cluster, and so would undo one of the earlier commands. */
 static struct error *check_order(const struct lesson *lesson, const struct lesson_lines *earlier,
                                  const char *line)
 {
@@ -317,7 +318,7 @@ static struct error *begin_page(struct lesson *lesson, unsigned line, const char
     return NULL;
 }
 
-/* The checksum leaves out solutions and texts, so that a handout or a translation still matches. */
+/* Adds a line to the lesson's checksum. Skips solutions and texts, so that a handout or translation still matches. */
 static void add_to_checksum(struct lesson *lesson, const struct line_key *key, const char *value)
 {
     static const char *const names[] = {"do", "play", "must", "right", "check", "limit", "lost"};
@@ -353,7 +354,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     return lesson->format <= LESSON_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
-/* Lines are joined by a space, except after Chinese, and between a sign such as ” and Chinese. */
+/* Whether joining two lines needs a space. None goes after Chinese, or between a sign such as ” and Chinese. */
 static bool needs_space(struct bytes before, struct bytes after)
 {
     uint32_t last = 0, next = 0;
@@ -376,7 +377,7 @@ struct reader {
     bool follows_empty_line;
 };
 
-/* The bytes of the spaces with which the text begins, Chinese ones included. */
+/* Returns the size in bytes of the text's leading white space, including Chinese wide spaces. */
 static size_t count_spaces(const char *text)
 {
     static const char wide[] = "\u3000";
@@ -386,7 +387,7 @@ static size_t count_spaces(const char *text)
     return size;
 }
 
-/* Passes over empty lines and comments. An indented "#1" continues a text. */
+/* Advances to the next line that is neither empty nor a comment. An indented "#1" is text, not a comment. */
 static void next_line(struct reader *reader)
 {
     reader->text = BYTES_EMPTY;
@@ -437,7 +438,7 @@ static bool take_edition(struct lesson *lesson, struct bytes *line)
     return true;
 }
 
-/* The key with which the line seems to begin; NULL: none. */
+/* Returns the key if a continuation line looks like "key: value", or else NULL. */
 static const char *indented_key(struct lesson *lesson, struct bytes line)
 {
     enum lab_language language;
@@ -453,7 +454,7 @@ static const char *indented_key(struct lesson *lesson, struct bytes line)
     return is_key ? name : NULL;
 }
 
-/* The key of a name such as "text.zh"; NULL: there is none. */
+/* Looks up a key, ignoring a language suffix as in "text.zh". Returns NULL for an unknown key. */
 static const struct line_key *key_named(struct lesson *lesson, const char *name)
 {
     const char *key = arena_string(lesson->arena, bytes_of(name, strcspn(name, ".")));
@@ -478,7 +479,8 @@ static bool looks_like_item(struct bytes line)
     return false;
 }
 
-/* A list may begin only after a sentence. Otherwise a line break in "in term 2. It" would start an item. */
+/* Whether the text ends a sentence. A list may begin only there, so that a line break before the 2 in "in term 2.
+ * It" does not start an item. */
 static bool ends_sentence(struct bytes text)
 {
     static const char *const marks[] = {".", ":", "?", "!", "。", "：", "？", "！", NULL};
@@ -487,7 +489,7 @@ static bool ends_sentence(struct bytes text)
     return false;
 }
 
-/* A paragraph and an item of a list begin a new line of the text. */
+/* Appends a continuation line to the value. A new paragraph or list item is preceded by a newline. */
 static void continue_value(struct buf *value, const struct line_key *key, const struct reader *reader,
                            bool *is_list)
 {
@@ -509,7 +511,8 @@ static void hand_out(struct lesson *lesson, const struct reader *reader)
                "", (int)reader->text.size, (const char *)reader->text.data);
 }
 
-/* Reads a key and its value with the continuation lines. `page` has none, so the keys of a page may be indented. */
+/* Reads a key and its value, including indented continuation lines. `page:` is never continued, so the keys below
+ * it may be indented. */
 static struct error *read_line(struct lesson *lesson, struct reader *reader)
 {
     struct reader first = *reader;
@@ -612,7 +615,7 @@ static struct error *check_whole(struct lesson *lesson)
     return NULL;
 }
 
-/* Whether one of the lines has this command or condition. */
+/* Whether one of the lines contains both `word` and `argument`. */
 static bool any_names(const struct lesson_lines *lines, const char *word, const char *argument)
 {
     for (size_t i = 0; i < lines->count; i++)
@@ -620,8 +623,9 @@ static bool any_names(const struct lesson_lines *lines, const char *word, const 
     return false;
 }
 
-/* Forbids switching rules off in homework, except those that `allow`, the setup or the goal names, or if a limit counts
- * such actions. Old homework whose solution switches a rule allows all, so the handout does not reveal which. */
+/* Adds limits that forbid switching Raft's rules off in homework. A rule is exempt if `allow`, the setup or the
+ * goal names it. All rules are exempt if a limit already counts `rule` actions. They are also exempt in old-format
+ * homework whose solution switches a rule, so that the handout does not reveal which rule. */
 static void limit_rules(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
@@ -650,7 +654,8 @@ static bool has_word(const struct lesson_lines *lines, const char *word)
     return false;
 }
 
-/* Forbids the commands that could bypass a limit: spoil for wipe, incr for put, latency for slow. */
+/* Forbids the actions that exist only in the paper's model, unless a limit names them. Otherwise a student could
+ * bypass a limit by using `spoil` for `wipe`, `incr` for `put`, or `latency` for `slow`. */
 static void limit_commands(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
@@ -754,7 +759,7 @@ const char *lesson_broken_limit(const struct lesson *homework, const struct lab_
 {
     const char *limit = lesson_unmet(&homework->pages[homework->page_count - 1].limits, frame);
     enum lab_rule rule = lesson_forbidden_rule(homework, frame);
-    /* Old runs of old homework keep their grade. */
+    /* Tolerate a rule that is off if both homework and run have an old format, so that old grades stay valid. */
     bool is_lenient = homework->format <= LESSON_OLD_FORMAT && frame->has_old_grading;
     if (limit == NULL && rule < LAB_RULES && !is_lenient) limit = homework->rule_limits[rule];
     if (limit == NULL) limit = lesson_forbidden_command(homework, frame);
@@ -792,7 +797,7 @@ const char *lesson_say(const struct lab_phrase *phrase)
 
 /* ---- installed lessons ---- */
 
-/* The file "01-election.lesson" is the lesson "election", and number 1. */
+/* Returns the lesson's name within a file name: "election" for "01-election.lesson". */
 static struct bytes name_of(const char *file)
 {
     const char *name = file + strspn(file, "0123456789");

@@ -47,7 +47,7 @@ struct lesson_phrases {
     bool is_in_blocks; /* the file groups the phrases by language instead of alternating */
 };
 
-/* Commands, or conditions of which all must hold. */
+/* A list of commands, or a list of conditions that must all hold. */
 struct lesson_lines {
     const char *lines[LESSON_LINES_MAX];
     size_t count;
@@ -85,7 +85,7 @@ struct lesson {
     enum lab_behaviour edition;
     bool has_editions;
     bool has_next;         /* an installed lesson follows this one; never set for homework */
-    struct error *warning; /* the first line that is probably not read as it was meant; NULL: none */
+    struct error *warning; /* about the first line that is probably a mistake; NULL: none */
     const char *name;      /* the file name without number and extension */
     const char *path;      /* "": the lesson was parsed from a string */
     uint32_t checksum;     /* covers the lines that set the cluster up and judge a run */
@@ -108,12 +108,12 @@ struct lesson {
 
 /* Parses the text of a lesson. Errors contain the line number. */
 struct error *lesson_parse(const char *text, struct lesson **lesson) __attribute__((warn_unused_result));
-/* Reads the lesson anew, in that edition. */
+/* Parses the lesson's text again, and returns its edition for the Raft paper or for etcd in *made. */
 struct error *lesson_edition(const struct lesson *lesson, enum lab_behaviour edition, struct lesson **made)
     __attribute__((warn_unused_result));
 void lesson_free(struct lesson *lesson); /* Accepts NULL. */
-/* Puts the file, the line and the page before the error. `text` is a value of the lesson or a part of one; for any
- * other, the line is that of the page. Both may be NULL. */
+/* Prefixes the error with the file, line and page. If `text` points into one of the lesson's values, that value's
+ * line is reported, otherwise the page's line. `page` and `text` may be NULL. */
 struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_page *page, const char *text,
                               struct error *error) __attribute__((returns_nonnull, warn_unused_result));
 /* Whether the lesson starts a cluster of its own. Otherwise it continues with the current one. */
@@ -122,17 +122,19 @@ bool lesson_sets_up(const struct lesson *lesson);
 bool lesson_has_answer(const struct lesson_page *page);
 /* Returns the first of the conditions that does not hold; NULL: all do. */
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
-/* The first limit of the homework that is not kept now; NULL: none. A run must keep them after each action. */
+/* Returns the first limit of the homework that is broken in this frame, or NULL. A run must keep all limits after
+ * each action. */
 const char *lesson_broken_limit(const struct lesson *homework, const struct lab_frame *frame);
-/* Homework forbids each command of the paper's behaviour that none of its limits names. Returns such a limit that is
- * broken; NULL: none. */
+/* Returns the broken limit if the run has used a forbidden command, or else NULL. Homework forbids the actions that
+ * exist only in the paper's model, unless one of its limits names them. */
 const char *lesson_forbidden_command(const struct lesson *lesson, const struct lab_frame *frame);
 /* The first rule that is off although the homework does not allow that; LAB_RULES: none. */
 enum lab_rule lesson_forbidden_rule(const struct lesson *homework, const struct lab_frame *frame);
 /* The page's `lost` condition if it holds now; otherwise NULL. */
 const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *frame);
-/* Starts the homework anew in the session. Fails unless a saved run begins in the same way: that of the homework
- * `task`, with this journal, up to the event `end`. A teacher's own file may have had another name for the student. */
+/* Restarts the homework in the session, and fails unless a saved run has the same setup. `task`, `journal` and
+ * `end` are that run's homework name, actions and last event. The name may differ for a teacher's own homework,
+ * because the student's copy may have been renamed. */
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
                                const struct journal *journal, uint64_t end)
     __attribute__((warn_unused_result));

@@ -51,7 +51,7 @@ static struct error *press(struct controller *controller, uint32_t key)
     return mistake == NULL ? NULL : error_new(ERROR_INVALID, "%s", mistake);
 }
 
-/* A condition about a member that is not there never holds, with or without `not`. */
+/* Fails if a condition of the page names a nonexistent member. It could never hold, with or without `not`. */
 static struct error *check_members(struct trial *trial, const struct lesson_page *page)
 {
     const struct lesson_lines own = {{page->play, page->check, page->lost}, 3};
@@ -112,7 +112,7 @@ static struct error *solve(struct trial *trial, const struct lesson_page *page)
     return blame(trial, done, lab_error(ERROR_OTHER, SAY_DONE_NOT_SAID));
 }
 
-/* Does what the page waits for, until the next one is open. */
+/* Acts as the student on this page until the next page opens. */
 static struct error *play_page(struct trial *trial, const struct lesson_page *page)
 {
     struct controller *controller = trial->controller;

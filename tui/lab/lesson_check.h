@@ -7,7 +7,7 @@
 
 #include "tui/lab/session/session.h"
 
-/* An error names the file, the line and the problem. `out` (may be NULL) receives every frame as text. */
+/* Checks the lesson. An error names the file, line and problem. `out` (may be NULL) receives every frame as text. */
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)
     __attribute__((warn_unused_result));
 /* A lenient check that fails only if a page cannot be played. It draws nothing, and ends at a task without a solution. */

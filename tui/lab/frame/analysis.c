@@ -70,7 +70,7 @@ static struct lab_electability chance_in_new_election(const struct lab_frame *fr
                                      .wins_at_once = is_majority(frame, own, voters & near & unbound)};
 }
 
-/* The votes that a candidate has, that are on their way, or that it can still get. */
+/* Returns a bit for each member whose vote the candidate has received, has in flight, or can still get. */
 static unsigned votes_in_present_election(const struct lab_frame *frame, int number)
 {
     const struct lab_member *member = &frame->member[number];
@@ -215,7 +215,8 @@ static void note_winner(struct search *search, struct prefix log)
     }
 }
 
-/* Only a log that lacks an entry, and yet is ahead of it, can get the vote of a member that has the entry. */
+/* Whether an entry that counts as safe so far might still be overwritten. That takes a log which lacks the entry
+ * but is more up to date, because only such a log can get the vote of a member that has the entry. */
 static bool is_any_threatened(const struct search *search)
 {
     for (int i = 0; i < search->members; i++)
@@ -244,7 +245,8 @@ static void add_future(struct search *search, struct future future, int member, 
         search->futures[search->count++] = future;
 }
 
-/* The leader of `term` repairs one log, only as far as the first entry that differs. */
+/* Adds a future for each member whose log conflicts with `log`: the leader of `term` overwrites the first
+ * conflicting entry, and sends no more. */
 static void add_repairs(struct search *search, const struct future *future, struct prefix log, uint64_t term)
 {
     for (int i = 0; i < search->members; i++) {
@@ -303,7 +305,7 @@ static void explore(struct search *search, const struct future *future)
     }
 }
 
-/* The search needs every message that may arrive, and the terms at which the logs part. */
+/* Whether the frame has what the search needs: every message that may arrive, and the terms where logs diverge. */
 static bool shows_enough(const struct lab_frame *frame)
 {
     for (size_t i = 0; i < lab_messages_shown(frame); i++)

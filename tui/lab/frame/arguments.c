@@ -193,7 +193,7 @@ bool lab_action_needs_frame(const char *line)
            strstr(line, "follower") != NULL || strstr(line, "down") != NULL;
 }
 
-/* Adds the members that a group names by their roles. */
+/* Appends the name, such as S2, of each member that the group refers to by a word such as "leader". */
 static void add_meant_members(const struct lab_frame *frame, char *group, struct buf *meant)
 {
     for (char *name; (name = strsep(&group, ",")) != NULL;) {

@@ -26,23 +26,22 @@ const char *lab_word(const struct lab_words *words, size_t position);
 
 /* Parses S1, leader, follower or down (condition.h). */
 LAB_PARSER struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member);
-/* Parses "S1,S2 S3", beginning with that word. Without a second group, it contains all other members. Both
- * arrays have LAB_MEMBERS_MAX elements. */
+/* Parses two groups such as "S1,S2 S3" from the argument at `position` on. The second group defaults to all other
+ * members. Both arrays have LAB_MEMBERS_MAX elements. */
 LAB_PARSER struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words,
                                           size_t position, bool *one, bool *other);
 LAB_PARSER struct error *lab_parse_rule(const struct lab_words *words, size_t position, enum lab_rule *rule);
 /* Finds the word in a list that ends with NULL. */
 LAB_PARSER struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice);
-/* Parses a number, "next" for the message that arrives first, or "S1>S2" for the first one between these
- * two. */
+/* Parses a message: its number, "next" for the first to arrive, or "S1>S2" for the first from S1 to S2. */
 LAB_PARSER struct error *lab_parse_message(const struct lab_frame *frame, const char *name, uint64_t *number);
-/* For an empty text, these three yield `otherwise`, or the opposite of `now`. */
+/* If `text` is empty, a number or a time defaults to `otherwise`, and a switch to the opposite of `now`. */
 LAB_PARSER struct error *lab_parse_number(const char *text, uint64_t otherwise, uint64_t *number);
 LAB_PARSER struct error *lab_parse_time(const char *text, int64_t otherwise, int64_t *time); /* up to 60 s */
 LAB_PARSER struct error *lab_parse_switch(const char *text, bool now, bool *on);
 
-/* Writes an action for the list of events, with its relative words resolved in the frame before the action. For example
- * "crash leader (S2)" and "rule majority (off)". */
+/* Writes an action for the list of events, and adds what it refers to: "crash leader (S2)", "rule majority (off)".
+ * `frame` is the state before the action. */
 void lab_action_text(const struct lab_frame *frame, const char *line, char text[LAB_ANSWER]);
 /* Whether lab_action_text may add anything to the line. If not, the caller can skip building a frame. */
 bool lab_action_needs_frame(const char *line);
@@ -53,8 +52,9 @@ struct lab_request {
     const char *member;
     bool serializable;
 };
-/* Parse "[KEY=VALUE] [MEMBER]" and "[KEY] [MEMBER] [serializable]". */
+/* Parses "[KEY=VALUE] [MEMBER]". */
 LAB_PARSER struct error *lab_parse_put(struct lab_words *words, struct lab_request *request);
+/* Parses "[KEY] [MEMBER] [serializable]". */
 LAB_PARSER struct error *lab_parse_get(struct lab_words *words, struct lab_request *request);
 
 #endif

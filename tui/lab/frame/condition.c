@@ -109,7 +109,8 @@ static bool has_checksums(const char *wanted, struct lab_checksums checksums)
     return own.key == checksums.key && (takes_any_value || own.value == checksums.value);
 }
 
-/* "x=" matches every value of x. A frame truncates long texts, so those are compared by checksum. */
+/* Whether `text` matches the condition's argument. "x=" matches every value of x. A frame truncates long texts, so
+ * those are compared by checksum. */
 static bool is_text(const struct query *query, const char *text, struct lab_checksums checksums)
 {
     const char *wanted = query->text;
@@ -152,7 +153,8 @@ static bool has_caught_up(const struct lab_frame *frame, bool needs_equal_logs)
     return true;
 }
 
-/* If a round trip takes longer than the pause between heartbeats, some are always in flight. */
+/* Whether no message is in flight. Heartbeats are ignored if a round trip may take longer than the heartbeat
+ * interval, because then some are always in flight. */
 static bool is_quiet(const struct lab_frame *frame)
 {
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
@@ -293,7 +295,7 @@ static bool is_committed(const struct query *query)
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             const struct lab_entry *entry = &frame->member[i].entries[k];
-            /* In the Raft paper, a server forgets its commit index in a crash. */
+            /* In the paper's model, a crash resets the commit index, so use the entry's own flag instead. */
             bool is_known = frame->behaviour == LAB_PAPER ? entry->is_committed
                                                           : frame->first_entry + k <= frame->member[i].commit;
             if (entry->term == 0 || !is_known) continue;
@@ -334,7 +336,7 @@ static bool has_told(const struct query *query)
     return false;
 }
 
-/* The argument "2 3" means the entry with index 2 and term 3. */
+/* Whether the member's log has the given entry. The argument "2 3" means index 2 and term 3. */
 static bool has_entry(const struct query *query)
 {
     char *rest;
@@ -572,8 +574,8 @@ static uint64_t seconds(const struct query *query)
         name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_IF_NO_##text, SAY_ABOUT_##text, SAY_NOTHING \
     }
 
-/* In `arguments`, M and O are a member and another one. The other letters take the rest of the text. Lower case:
- * optional. */
+/* The help text for each letter in a condition's `arguments`. M and O stand for the first and second member. The
+ * other letters consume the rest of the text. A lower-case letter is an optional argument. */
 static const char *const argument_names[] = {
     ['m'] = "[MEMBER]", ['o'] = "[MEMBER]",     ['M'] = "MEMBER",     ['O'] = "MEMBER",    ['T'] = "TEXT",
     ['N'] = "N",        ['I'] = "INDEX [TERM]", ['E'] = "ENTRY",      ['K'] = "KEY=VALUE", ['a'] = "[KINDS]",
@@ -745,7 +747,7 @@ static struct error *read_arguments(struct part *part, char *rest)
     struct query *query = &part->query;
     for (const char *argument = condition->arguments + part->counts; *argument != 0; argument++) {
         if (takes_rest(*argument)) return read_text(part, *argument, rest);
-        /* An optional member before a text is present if the word is the name of a member. */
+        /* Skip an optional member argument before a text, unless the next word names a member. */
         if (argument[0] == 'm' && takes_rest(argument[1]) && !begins_with_member(rest)) continue;
         const char *word = next_word(&rest);
         bool is_first = *argument == 'm' || *argument == 'M';
@@ -868,7 +870,7 @@ static void say_part(const struct part *part, struct buf *out)
     buf_deinit(&text);
 }
 
-/* Ends the text at the word, and returns what follows it; NULL: it is not there. */
+/* Cuts `text` off at the first `word`, and returns the text after that word. Returns NULL if it is not found. */
 static char *split_at(char *text, const char *word)
 {
     char *next = strstr(text, word);

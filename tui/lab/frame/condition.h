@@ -18,8 +18,9 @@ struct error *condition_test(const char *text, const struct lab_frame *frame, bo
 
 /* Evaluates a condition that is known to be valid. */
 bool condition_holds(const struct lab_frame *frame, const char *text);
-/* Validates a condition, and also fails if a part can never change: it names none of the `most` members, or a text that
- * nothing has. `check_action` is given each kind of action that is counted. */
+/* Validates a condition. Also fails if a part can never change, because it names a member beyond the first `most`
+ * or a text that cannot occur. Calls `check_action` to validate the name of each action that the condition
+ * counts. */
 struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))
     __attribute__((warn_unused_result));
 
@@ -31,7 +32,7 @@ void condition_say(const char *text, const struct lab_frame *frame, struct buf *
 /* Resolves "S1" to "S7", "1" to "7", "leader", "follower" or "down". The last two mean the first such member,
  * preferably one that was not removed. Returns LAB_NOBODY if there is none at present. */
 int condition_member(const char *name, const struct lab_frame *frame);
-/* Whether the text may name a member, even if there is none by that name now. */
+/* Whether the text is a valid way to name a member, even if no such member exists now. */
 bool condition_is_member_name(const char *name);
 /* The leader that a majority can reach, with the highest term; LAB_NOBODY: there is none. */
 int condition_leader(const struct lab_frame *frame);

@@ -49,7 +49,7 @@ struct lab_key lab_key_of(struct bytes key, struct bytes value)
     return shown;
 }
 
-/* To raft, a promotion is the addition of a voter. Only the context tells them apart. */
+/* Whether the change promotes a learner. To raft that is just adding a voter, so this parses the change's context. */
 static bool is_promotion(const struct raft_conf_change_single *single, struct bytes context)
 {
     const struct raft_conf_change asked = {.type = single->type,

@@ -9,11 +9,11 @@ struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *id
 struct lab_key lab_key_of(struct bytes key, struct bytes value);
 /* Returns the checksums of the key and the value in "KEY=VALUE". */
 struct lab_checksums lab_checksums_of(const char *pair);
-/* Copies a key, a value or a request. One that is too long ends with whole characters and "...". */
+/* Copies `whole` into `text`. If it is too long, cuts it at a character boundary and adds "...". */
 void lab_shorten(char *text, size_t size, struct bytes whole);
-/* Whether the text is what lab_shorten leaves of `whole`, in LAB_TEXT bytes or more. */
+/* Whether `text` is `whole` as truncated by lab_shorten, for a buffer of at least LAB_TEXT bytes. */
 bool lab_is_shortened(const char *text, const char *whole);
-/* Whether an entry that is no put may have this text. */
+/* Whether the text could be the label of an entry other than a put, such as "new" or "+S4". */
 bool lab_is_other_entry_text(const char *text);
 
 #endif

@@ -12,13 +12,14 @@ struct lab_field {
     char value[2 * LAB_TEXT];
 };
 
-/* These return the number of fields. A leader's nextIndex and matchIndex have a number for each member, and "-" for
- * itself. A member that is down has only what is on its disk, and a message that the figure lacks only its term. */
+/* Fills in a member's variables, and returns their number. A leader's nextIndex and matchIndex have a number for
+ * each member, and "-" for itself. A member that is down has only its persistent variables. */
 size_t lab_member_fields(const struct lab_frame *frame, size_t member,
                          struct lab_field fields[LAB_FIELDS_MAX]);
+/* Fills in a message's fields, and returns their number. A message that is not in figure 2 has only its term. */
 size_t lab_message_fields(const struct lab_message *message, struct lab_field fields[LAB_FIELDS_MAX]);
 
-/* The heading under which the step stands. Steps with the same heading follow each other. */
+/* Returns the heading of the step's section in figure 2. The steps of a section are consecutive in the enum. */
 const char *lab_step_heading(enum lab_step step);
 const char *lab_step_text(enum lab_step step);
 const char *lab_step_source(enum lab_step step);

@@ -48,7 +48,8 @@ static void check_member(struct findings *findings, int number)
 
 /* ---- two members ---- */
 
-/* All entries of a term come from one log, so no term can be on both sides of a fork. */
+/* Reports a flaw if two logs have entries of the same term after they diverge. That is impossible, because all
+ * entries of a term come from one leader's log. */
 static bool check_fork(struct findings *findings, int one, int other)
 {
     const struct lab_frame *frame = findings->frame;
@@ -218,7 +219,8 @@ static void check_elections(struct findings *findings, int number)
     }
 }
 
-/* Whether the leader that wrote this entry can have committed it. If it still leads, its commitIndex tells. */
+/* Whether the leader that wrote this entry can have committed it. A majority must have the entry. If that leader
+ * still leads, its commitIndex must also cover the entry. */
 static bool could_be_counted(const struct lab_frame *frame, int holder, uint64_t index)
 {
     uint64_t term = log_term(frame, holder, index);
@@ -266,7 +268,8 @@ size_t lab_find_flaws(const struct lab_frame *frame, struct lab_flaw flaws[LAB_F
     }
     check_pairs(&findings);
 
-    /* The other checks would only repeat these flaws in a less clear way. They need whole logs and fixed voters. */
+    /* Skip the remaining checks if flaws were found, which they would only repeat less clearly. Also skip them
+     * unless the logs are complete and the voters never changed. */
     if (findings.count > 0 || !knows_past) return findings.count;
     for (int i = 0; i < (int)frame->members; i++) {
         check_vote(&findings, i);

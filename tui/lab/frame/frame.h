@@ -18,7 +18,7 @@ enum {
     LAB_KEYS_MAX = 32,
     LAB_NOTES_MAX = 24,
     LAB_FLAWS_MAX = 12,
-    LAB_BATCH_MAX = 16,    /* entries in one message of the paper's behaviour */
+    LAB_BATCH_MAX = 16,    /* most entries per message in the paper's model */
     LAB_CALLS_MAX = 50,    /* recent client requests; the help of the conditions quotes this number */
     LAB_COMMANDS_MAX = 40, /* different commands that a tally can count */
     LAB_TEXT = 32,         /* length of a key, a value or an entry */
@@ -34,7 +34,7 @@ enum lab_behaviour {
 struct lab_settings {
     int64_t timeout_min, timeout_max; /* the range of the election timeout */
     int64_t heartbeat;
-    int64_t latency;       /* a message takes this long, and up to half as long again */
+    int64_t latency;       /* a message takes between 1 and 1.5 times this long */
     bool has_no_op;        /* a new leader adds an empty entry (§8) */
     bool has_serials;      /* clients number their commands (§8) */
     bool steps_down_early; /* a leader gives up once it has logged a configuration without itself */
@@ -138,9 +138,9 @@ struct lab_member {
     int64_t waits, has_waited;             /* length and elapsed part of the election or heartbeat timer */
     enum raft_vote votes[LAB_MEMBERS_MAX]; /* the answers that a candidate has received */
     bool voters[LAB_MEMBERS_MAX];          /* by the member's own configuration, which may be out of date */
-    unsigned quorums[2]; /* the voters as bits, and the old ones in a joint change; 0: unknown or none */
+    unsigned quorums[2]; /* bit sets: [0] voters, [1] old voters of a joint change; 0: unknown or none */
     uint64_t first, last, last_term, commit, applied;
-    uint64_t stored_term; /* with etcd's behaviour, a member that is down has its term and vote only here */
+    uint64_t stored_term; /* etcd only: the term (and below, the vote) of a member that is down */
     int stored_vote;
     uint64_t stored; /* index of the last entry on its disk */
     struct {
@@ -219,7 +219,7 @@ struct lab_frame {
     struct lab_settings settings;
     unsigned fired; /* a bit for each enum lab_step in the last event in which a member acted */
     int fired_by;   /* the member that applied the rules in `fired` */
-    struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why the last typed state cannot occur */
+    struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why Raft cannot reach the state that the user typed */
     size_t flaw_count;
     bool is_typed;      /* nothing has happened since a state was typed */
     bool was_corrupted; /* a rule was off, or a disk or a matchIndex was corrupted */
@@ -275,7 +275,8 @@ static inline int64_t lab_time_left(const struct lab_frame *frame, const struct 
     return runs ? member->waits - member->has_waited : INT32_MIN;
 }
 
-/* Whether a candidate counts the vote of that member. Of real processes, only one configuration is known. */
+/* Whether the candidate counts this member's vote. For real processes, the candidate's own configuration is
+ * unknown, so the cluster's is used. */
 static inline bool lab_counts_vote(const struct lab_frame *frame, const struct lab_member *candidate,
                                    size_t voter)
 {

@@ -25,7 +25,7 @@ struct inference {
         enum raft_role role;
         int vote;
     } typed[LAB_MEMBERS_MAX];
-    unsigned others;    /* followers of which neither term nor vote was typed */
+    unsigned others;    /* a bit for each follower with neither term nor vote given */
     bool have_moved_on; /* assume that `others` have seen elections that left no entry */
     struct choice choices[2 * LAB_MEMBERS_MAX + 1];
     size_t count, checks;
@@ -155,7 +155,8 @@ static void reopen(struct inference *search, struct choice choice)
     choose(search, choice, choice.kind == VOTE ? LAB_ANYBODY : FAR_FUTURE);
 }
 
-/* A leader commits no more than it takes to explain the commit indexes that were typed. */
+/* Sets the commit indexes that the user left out. A leader gets the lowest that explains the typed ones; other
+ * members get 0. */
 static void derive_commits(struct inference *search)
 {
     struct lab_frame *frame = search->frame;
@@ -183,7 +184,7 @@ static size_t weigh_flaws(struct inference *search)
     return count > 0 && flaws[0].kind < LAB_FLAW_NO_CANDIDATE ? count + LAB_FLAWS_MAX : count;
 }
 
-/* Takes the first value whose flaws weigh at most `enough`, or else the best. Returns their weight. */
+/* Assigns the first value whose weigh_flaws score is at most `enough`, or else the best value. Returns its score. */
 static size_t choose_best(struct inference *search, struct choice choice, size_t enough)
 {
     struct values values = values_of(search, choice);
@@ -201,7 +202,7 @@ static size_t choose_best(struct inference *search, struct choice choice, size_t
 
 /* ---- the search ---- */
 
-/* Whether a later choice of the same kind has no value left. */
+/* Whether a later variable of the same kind (term or vote) would cause a flaw with every possible value. */
 static bool is_dead_end(struct inference *search, size_t next)
 {
     for (size_t i = next + 1; i < search->count && search->choices[i].kind == search->choices[next].kind;

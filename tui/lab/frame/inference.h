@@ -10,8 +10,8 @@ struct lab_given {
     unsigned terms, votes, commits;
 };
 
-/* Searches for values that leave the frame without a flaw (analysis.h), the most usual first. If there are none, it
- * takes values with few flaws. Returns false if the search was cut short, so the flaws may be due to its choice. */
+/* Fills in the missing values so that the frame has no flaw (analysis.h), trying the likeliest first. If that is
+ * impossible, picks values with few flaws. Returns false if the search gave up, so better values may exist. */
 bool lab_infer_state(struct lab_frame *frame, struct lab_given given);
 
 #endif

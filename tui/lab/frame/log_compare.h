@@ -51,7 +51,7 @@ static inline struct log_end log_end_at(const struct lab_frame *frame, int membe
     return (struct log_end){log_term(frame, member, index), index};
 }
 
-/* The end of the log without the entries of this and later terms. */
+/* Returns where the member's log would end without its entries of `term` and later terms. */
 static inline struct log_end log_end_before(const struct lab_frame *frame, int member, uint64_t term)
 {
     uint64_t index = frame->member[member].last;
@@ -59,7 +59,7 @@ static inline struct log_end log_end_before(const struct lab_frame *frame, int m
     return log_end_at(frame, member, index);
 }
 
-/* The number of entries before the first that is known to differ. */
+/* Returns the length of the common prefix of two members' logs. Unknown entries count as equal. */
 static inline uint64_t log_shared(const struct lab_frame *frame, int one, int other)
 {
     uint64_t a = frame->member[one].last, b = frame->member[other].last, last = a < b ? a : b;

@@ -48,7 +48,7 @@ static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes
         add(modes, SAY_MODE_LATENCY, IN_MS(set->latency), LAB_LIST("latency", IN_MS(usual->latency)));
 }
 
-/* A member reads these settings when it starts, so undoing them restarts the cluster. */
+/* Adds etcd's non-default settings. Members read them at startup, so undoing them restarts the cluster. */
 static void add_of_etcd(const struct lab_frame *frame, struct lab_modes *modes)
 {
     if (!frame->pre_vote && !frame->check_quorum)

@@ -259,7 +259,7 @@ void lab_explain(const struct lab_message *message, struct buf *out)
     };
 
     const struct lab_outcome *outcome = &message->outcome;
-    /* The receiver will be in a term that the picture does not show yet. */
+    /* Tell the user if the receiver's term will have risen by the time the message arrives. */
     if (outcome->term > message->receiver_term && !outcome->raises_term) lab_say(out, SAY_WHEN_IT_ARRIVES);
     if (outcome->raises_term)
         fill_message(out,
@@ -278,7 +278,7 @@ void lab_explain(const struct lab_message *message, struct buf *out)
     const char *source = verdicts[outcome->verdict].source;
     if (source != NULL && (message->type == RAFT_PRE_VOTE || message->type == RAFT_PRE_VOTE_RESP))
         source = "9.6";
-    /* Two majorities together need not be a majority of all voters. */
+    /* Joint consensus gets its own text, because its two majorities need not be a majority of all voters. */
     if (outcome->is_joint && (outcome->verdict == LAB_WINS || outcome->verdict == LAB_COMMITS)) {
         fill_message(out, outcome->verdict == LAB_WINS ? SAY_WINS_JOINT : SAY_COMMITS_JOINT, message);
         source = "§6";

@@ -6,7 +6,7 @@
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/words/words.h"
 
-/* Whether lab_role_name says that the member is outside the cluster, in place of its role. */
+/* Whether lab_role_name labels the member as outside the cluster, instead of naming its role. */
 bool lab_is_called_outside(const struct lab_member *member);
 const char *lab_role_name(const struct lab_member *member);
 /* A short label for an arrow: "append 5", "vote? t2". */
@@ -22,18 +22,18 @@ void lab_explain(const struct lab_message *message, struct buf *out);
 
 /* Writes one line about an event. */
 void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out);
-/* What a client has asked for, with the command in the current language. */
+/* Writes a client's request, with its verb translated into the current language. */
 void lab_call_request(const struct lab_call *call, struct buf *out);
 /* Writes the state of a client's call in a word or two. */
 void lab_call_answer(const struct lab_call *call, struct buf *out);
 /* Summarises who leads, who is down, and which links are cut. */
 void lab_situation(const struct lab_frame *frame, struct buf *out);
-/* "S1 S2 | S3" if the network has fallen into parts, else the cut links: "S1-S3". Nothing if none is cut. */
+/* Writes the network's partitions ("S1 S2 | S3"), or else the cut links ("S1-S3"). Writes nothing without a cut. */
 void lab_cuts(const struct lab_frame *frame, struct buf *out);
 
 /* Returns the name of a rule in commands and conditions, such as "one-vote". */
 const char *lab_rule_name(enum lab_rule rule);
-/* The error for a word that names no rule. `phrase` is this word with those after it. */
+/* Returns the error for an unknown rule `word`. `phrase` is that word and the rest of the line, for a suggestion. */
 struct error *lab_no_rule(const char *word, const char *phrase) __attribute__((warn_unused_result));
 const char *lab_rule_text(enum lab_rule rule);
 const char *lab_property_name(enum lab_property property);

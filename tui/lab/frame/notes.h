@@ -9,7 +9,7 @@
 
 enum { LAB_NOTES_KEPT = 1 << 14 };
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is an empty ring. */
 struct lab_notes {
     struct lab_note *ring; /* grows up to LAB_NOTES_KEPT notes */
     uint64_t count;        /* number of all notes so far */
@@ -28,7 +28,7 @@ static inline struct lab_note *lab_notes_at(const struct lab_notes *notes, uint6
     return is_kept ? &notes->ring[number % LAB_NOTES_KEPT] : NULL;
 }
 
-/* Overwrites the oldest note if there is no room. The result is valid until the next call. */
+/* Appends a note, overwriting the oldest if the ring is full. The returned pointer is valid until the next call. */
 static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab_note note)
 {
     uint64_t count = notes->count++;

@@ -7,7 +7,7 @@
 
 #include "raft/raft.h"
 
-/* The rules of Raft that a class can switch off. */
+/* The rules of Raft that the user can switch off. */
 enum lab_rule {
     LAB_RULE_ONE_VOTE,
     LAB_RULE_VOTE_ON_DISK,
@@ -47,7 +47,7 @@ struct lab_outcome {
     int other;              /* the member that the receiver has voted for, or follows */
     uint64_t index;         /* the entry that the verdict is about */
     uint64_t index_term;    /* the term of the receiver's entry there; 0: it has none */
-    unsigned count, voters; /* votes or copies so far, this one included, out of so many voters */
+    unsigned count, voters; /* the votes or copies so far, including this one; the number of voters */
 };
 
 #endif

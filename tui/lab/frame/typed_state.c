@@ -303,7 +303,7 @@ struct error *typed_state_parse(const struct lab_frame *frame, const char *text,
     for (skip_separators(&reader.at); *reader.at != 0; skip_separators(&reader.at))
         TRY(take_part(&reader, take_keyword(&reader.at)));
 
-    /* "leader down" is a leader that has crashed. */
+    /* A member that is down has no role or commit index. But accept "leader down" for a crashed leader. */
     bool is_down = (state->has_life ? state->life : frame->member[state->member].life) == LAB_DOWN;
     bool has_volatile = state->commit > 0 || (!state->has_life && state->role != RAFT_FOLLOWER);
     return is_down && has_volatile

@@ -31,7 +31,7 @@ struct typed_state {
 
 struct error *typed_state_parse(const struct lab_frame *frame, const char *text, struct typed_state *state)
     __attribute__((warn_unused_result));
-/* Writes `text`, from which `state` was read, so that its log of digits reads as one term. */
+/* Rewrites `text` so that a log such as "11" means one entry of term 11. `state` must be the parsed `text`. */
 void typed_state_join_digits(const char *text, const struct typed_state *state, struct buf *out);
 /* Whether the line is a state without the command's name before it: it begins like "S1" or "term S1". */
 bool typed_state_begins(const char *line);

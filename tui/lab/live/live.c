@@ -46,7 +46,7 @@ struct live {
     size_t count;
     int64_t began, next_poll;
     struct lab_notes notes;
-    unsigned numbers; /* counts puts without a value, which store the next number */
+    unsigned numbers; /* the counter that supplies a value to puts without one */
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
     bool has_cut; /* at least one link is cut */
     uint64_t committed;
@@ -91,7 +91,7 @@ static void show_log(struct live_member *member, const struct wal_content *conte
     shown->commit = content->hard_state.commit;
 }
 
-/* Reads the log from the newest snapshot on. If the log is being cut at this moment, it is read next time. */
+/* Reads the member's WAL from the newest snapshot on. If a WAL cut gets in the way, the next poll tries again. */
 static void read_log(struct live_member *member)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
@@ -189,7 +189,7 @@ static void poll_members(struct live *live)
         if (member->shown.life == LAB_UP) ask(member);
         if (member->shown.life == LAB_DOWN) member->shown.role = RAFT_FOLLOWER;
     }
-    /* Members that were restarted have new sockets. */
+    /* Apply the cuts again, because restarted members have new sockets. */
     if (live->has_cut) error_free(links_set(live->processes, live->count, live->cut));
     if (committed > live->committed && live->committed != 0)
         note(live, LAB_NOTE_COMMIT, 0)->index = committed;

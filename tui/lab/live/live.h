@@ -13,11 +13,11 @@ struct live;
 
 /* Finds the members with data below that folder (processes.h). */
 struct error *live_new(const char *folder, struct live **live) __attribute__((warn_unused_result));
-/* Resumes members that were frozen here, ends those that were restarted, and restores all links. Accepts
- * NULL. */
+/* Frees `live`. Resumes the members that the laboratory froze, stops those it restarted, and restores all links.
+ * Accepts NULL. */
 void live_free(struct live *live);
-/* Supports crash, freeze, restart, cut, heal, put, get and transfer, and waits a moment for answers. `name` is the
- * command with which the line begins. */
+/* Runs a command line (crash, freeze, restart, cut, heal, put, get or transfer), and waits briefly for answers.
+ * `name` is the line's command. */
 struct error *live_do(struct live *live, const char *name, const char *line)
     __attribute__((warn_unused_result));
 /* Whether this command is supported here. */

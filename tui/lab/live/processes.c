@@ -79,7 +79,7 @@ static int by_name(const void *left, const void *right)
     return strcmp(((const struct process *)left)->name, ((const struct process *)right)->name);
 }
 
-/* Members that are not running are listed, too, according to the --initial-cluster of the first one. */
+/* Adds the members that are not running. Their names come from the first process's --initial-cluster. */
 static void add_missing(struct process *processes, size_t *count)
 {
     char names[PROCESS_ARGUMENTS_MAX], *rest = names, *item;
@@ -143,7 +143,7 @@ static void exec_member(const struct process *process)
         arguments[count++] = (char *)(uintptr_t)at;
     arguments[count] = NULL;
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    signal(SIGINT, SIG_IGN); /* Ctrl-C belongs to the terminal's program */
+    signal(SIGINT, SIG_IGN); /* Ctrl-C is meant for the laboratory, not for this member */
     int log = process->log[0] == '/' ? open(process->log, O_WRONLY | O_CREAT | O_APPEND, 0644) : -1;
     if (log < 0) log = open("/dev/null", O_WRONLY);
     dup2(log, STDOUT_FILENO);

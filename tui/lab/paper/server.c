@@ -71,7 +71,7 @@ bool paper_server_is_changing(const struct paper_server *server)
     return newest_config(server) != committed_config(server) || newest_config(server)->quorums[1] != 0;
 }
 
-/* A server that the newest configuration leaves out may still be needed to commit that configuration. */
+/* Voters may campaign. So may a voter whose removal is not committed yet, because it may be needed for that commit. */
 bool paper_server_may_campaign(const struct paper_server *server)
 {
     const struct paper_config *newest = newest_config(server);
@@ -83,7 +83,7 @@ bool paper_server_may_campaign(const struct paper_server *server)
     return lab_has(paper_voters(paper_server_config(server, index - 1)), server->id);
 }
 
-/* Whether the servers are a quorum. With the rule majority off, one voter less is enough. */
+/* Whether the servers are a quorum. If the rule `majority` is off, one voter short of a majority is enough. */
 static bool are_enough(struct paper_server *server, unsigned servers)
 {
     const unsigned *quorums = newest_config(server)->quorums;
@@ -205,7 +205,7 @@ static bool advance_commit_index(struct paper_server *server)
     return false;
 }
 
-/* Once the joint configuration is committed, the new one follows. */
+/* Appends and replicates the new configuration once the joint configuration is committed. */
 static void leave_joint_config(struct paper_server *server)
 {
     const struct paper_config *config = newest_config(server);
@@ -326,7 +326,7 @@ static enum lab_verdict on_request_vote(struct paper_server *server, const struc
     return before == message->from ? LAB_VOTES_AGAIN : LAB_VOTES;
 }
 
-/* Entries beyond those of the message stay, unless they follow a conflict. */
+/* Appends the message's new entries. The log is truncated only at a conflict, not because the message is shorter. */
 static enum lab_verdict take_entries(struct paper_server *server, const struct paper_message *message)
 {
     enum lab_verdict verdict = LAB_NOTHING_NEW;
@@ -345,7 +345,7 @@ static enum lab_verdict take_entries(struct paper_server *server, const struct p
         if (verdict != LAB_REPLACES) verdict = LAB_APPENDS;
     }
 
-    /* A message that comes late must not take the commit index back. */
+    /* Advance the commit index, but never let a delayed message lower it. */
     uint64_t last_new = message->index + message->count;
     uint64_t commit = message->leader_commit < last_new ? message->leader_commit : last_new;
     if (commit <= server->commit_index) return verdict;

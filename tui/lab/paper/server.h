@@ -16,7 +16,7 @@ struct paper_config {
 
 enum paper_operation { PAPER_NOTHING, PAPER_PUT, PAPER_GET, PAPER_INCREMENT, PAPER_CONFIGURE };
 
-/* All copies of an entry share its command. */
+/* The content of a log entry. All servers' copies of the entry point to the same command. */
 struct paper_command {
     enum paper_operation operation;
     const char *key, *value;
@@ -33,7 +33,8 @@ struct paper_entry {
     const struct paper_command *command;
 };
 
-/* The caller of an RPC knows which request a reply belongs to. So a reply repeats `index` and `count`. */
+/* An RPC request or reply. A reply repeats the request's `index` and `count`, because the paper assumes that the
+ * caller knows which request is being answered. */
 struct paper_message {
     enum raft_message_type type; /* RAFT_VOTE, RAFT_APP, or their replies */
     int from, to;

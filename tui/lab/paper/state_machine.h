@@ -11,7 +11,7 @@ struct paper_key {
     const struct paper_command *writer; /* the command that last wrote the key */
 };
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is an empty store. */
 struct paper_machine {
     struct paper_key *keys; /* sorted by key */
     size_t key_count;

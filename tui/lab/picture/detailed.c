@@ -74,7 +74,7 @@ static void draw_timer(const struct lab_picture *picture, const struct lab_membe
     buf_deinit(&text);
 }
 
-/* Writes what the member has stored and whom it cannot reach. */
+/* Draws the member's keys and values, and the members that it cannot reach. */
 static void draw_last_row(const struct lab_frame *frame, size_t number, struct canvas *canvas, int x,
                           int columns, int y)
 {
@@ -127,7 +127,7 @@ static int life_line(int column, size_t member)
     return column * (int)member + column / 2;
 }
 
-/* Whether no member to the left can reach any member to the right. */
+/* Whether all links are cut between the members numbered below `right` and the rest. */
 static bool is_wall(const struct lab_frame *frame, size_t right)
 {
     for (size_t a = 0; a < right; a++)

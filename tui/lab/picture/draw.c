@@ -119,8 +119,8 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
     if (out->size < NOTICES_SHORT) lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
 }
 
-/* Draws the time line. The past is bold. The part of the future that was already seen is thin; the user can return to
- * it. Other branches are marked where they leave. Returns its width. */
+/* Draws the time line and returns its width. The past is bold, and events that the user has rewound are thin. A
+ * mark shows where each other branch forks. */
 static int draw_time_line(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
     struct buf notices = {0}, behaviour = {0}; /* only the notices may be truncated */
@@ -171,8 +171,7 @@ const struct lab_message *lab_explained(const struct lab_picture *picture)
     return first;
 }
 
-/* Draws the notes from the newest on. The plain picture has few rows for them, and leaves out commands that set
- * the scene. */
+/* Draws the recent events, newest first. Next to a lesson's text, the plain picture omits commands to save rows. */
 static void draw_notes(const struct lab_picture *picture, struct canvas *canvas, int y, int rows)
 {
     const struct lab_frame *frame = picture->frame;

@@ -19,7 +19,7 @@ struct lab_paragraph {
 struct lab_picture {
     const struct lab_frame *frame;
     int64_t clock;    /* the displayed time, which lies between the frame's event and the next */
-    uint64_t end;     /* the last event of this time line that was seen */
+    uint64_t end;     /* the furthest event that this timeline has reached */
     int member;       /* selected member */
     uint64_t message; /* the explained message; 0: the next one to arrive */
     bool is_plain, shows_heartbeats; /* the detailed picture always shows heartbeats */

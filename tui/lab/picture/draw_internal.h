@@ -11,7 +11,7 @@ struct area {
     int x, y, width, height;
 };
 
-/* Signs that only these pictures use. */
+/* The symbols that the laboratory needs in addition to the canvas's glyphs. */
 struct signs {
     const char *life_line, *way, *gone, *to_right, *to_left, *wall, *commit, *yes, *no, *pause, *play, *past,
         *fork, *vote, *no_vote, *match, *next;
@@ -21,9 +21,9 @@ const struct signs *signs_of(const struct canvas *canvas);
 enum style draw_role_style(const struct lab_member *member);
 /* Returns the name of the member's role in at most nine columns. */
 const char *draw_short_role(const struct lab_member *member);
-/* draw_time_left returns the rest of a member's election timer as a fraction of the longest timeout, or a negative
- * number if no timer runs. Below TIMER_SHORT, the bar is drawn as a warning. */
+/* A timer bar is drawn as a warning when draw_time_left is below this fraction. */
 #define TIMER_SHORT 0.15
+/* Returns the rest of a member's election timer as a fraction of the longest timeout; negative if no timer runs. */
 double draw_time_left(const struct lab_frame *frame, const struct lab_member *member);
 /* Returns the fraction of its path that the message has travelled. */
 double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message);
@@ -41,7 +41,7 @@ int draw_property(const struct lab_frame *frame, enum lab_property property, con
 /* Draws the selected member's variables, and the rules that have fired, as far as they fit. */
 void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area);
 
-/* These return how many of the `rows` a picture takes if the panel needs `text` rows. */
+/* Each returns its picture's height, given `rows` for picture and panel together, and `text` rows of panel text. */
 int plain_rows(const struct lab_frame *frame, int rows, int text);
 int detailed_rows(const struct lab_frame *frame, int rows, int text);
 int variables_rows(const struct lab_frame *frame, int rows, int text);

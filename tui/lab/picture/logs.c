@@ -23,7 +23,7 @@ static const struct lab_entry *entry_at(const struct lab_frame *frame, size_t me
                : &none;
 }
 
-/* Cells grow, up to CELL_WIDE, where an entry would be cut: x=10 must not look like x=11. */
+/* Returns the column width for a log index. It grows up to CELL_WIDE, so that x=10 is not cut to look like x=11. */
 static int width_of(const struct lab_frame *frame, const struct canvas *canvas, const struct columns *columns,
                     uint64_t index)
 {

@@ -13,7 +13,7 @@ enum lab_part {
     LAB_PART_CLIENT,
     LAB_PART_COMMIT,    /* a member's commitIndex */
     LAB_PART_KNOWN,     /* an entry up to the member's commitIndex */
-    LAB_PART_COMMITTED, /* an index that is committed, whoever knows it */
+    LAB_PART_COMMITTED, /* a committed index, even if some members do not know that yet */
     LAB_PART_MATCH,
     LAB_PART_NEXT,
     LAB_PART_SNAPSHOT, /* an entry that a snapshot has replaced */

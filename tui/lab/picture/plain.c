@@ -68,7 +68,7 @@ static void draw_box(struct ring *ring, struct area box, enum style style, bool 
 
 /* ---- members ---- */
 
-/* S1 is at the top, and the others follow clockwise. The ring is stretched to fill its area. */
+/* Places the members' boxes clockwise in a ring that fills the area, with S1 at the top. */
 static void place_members(struct ring *ring)
 {
     size_t count = ring->picture->frame->members;
@@ -175,7 +175,7 @@ static void draw_member(struct ring *ring, int number)
 
 /* ---- the client and the list of cut links, in the upper corners ---- */
 
-/* The upper corners are free down to the first member at the side. */
+/* Returns the number of free rows in the upper corners, above the first member at the side. */
 static int corner_rows(const struct ring *ring)
 {
     size_t count = ring->picture->frame->members;
@@ -255,7 +255,7 @@ static void draw_line(struct ring *ring, struct point from, struct point to, enu
     }
 }
 
-/* A member that is cut off from all has a cross at its port; other cut links have one in the middle. */
+/* Marks each cut link in its middle. A member that is cut off from all others gets one mark beside its box instead. */
 static void draw_cut_links(struct ring *ring)
 {
     const struct lab_frame *frame = ring->picture->frame;
@@ -313,7 +313,7 @@ static const char *arrow(const struct ring *ring, const struct lab_message *mess
     return arrows[ring->canvas->glyphs->ascii][(eighth + 8) % 8];
 }
 
-/* A message is a label that travels, with its direction and its receiver. Returns false if there is no room. */
+/* Draws a message as a moving label with an arrow and its receiver. Returns false if there is no free space for it. */
 static bool draw_message(struct ring *ring, const struct lab_message *message, struct lab_places *places)
 {
     struct buf text = {0};
@@ -366,7 +366,7 @@ static void draw_ring(struct ring *ring, struct lab_places *places)
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         if (lab_is_shown(ring->picture, &frame->messages[i]))
             hidden += !draw_message(ring, &frame->messages[i], places);
-    /* Count the hidden messages in the lower left corner. With up to five members, a box is there, so go above it. */
+    /* Show the number of hidden messages at the lower left. Up to five members have a box there, so go above it. */
     int row = ring->area.y + ring->area.height - 1 - (frame->members > 5 ? 0 : BOX_HEIGHT);
     if (hidden > 0) canvas_printf(ring->canvas, ring->area.x, row, STYLE_DIM, "+%zu", hidden);
 }
@@ -396,7 +396,8 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
     draw_ring(&ring, places);
     if (picture->is_large) return false;
 
-    /* If only one fits, the paper's model shows figure 2 rather than the safety properties, until those are at risk. */
+    /* If figure 2 and the safety properties do not both fit, the paper's model shows the figure, unless a rule is
+     * off or a property is violated. */
     int logs = 1 + (int)frame->members, spare = area.height - logs;
     bool prefers_figure = frame->behaviour == LAB_PAPER && frame->rules_off == 0 && lab_is_safe(frame);
     bool has_properties = frame->is_checked && spare >= LAB_PROPERTIES + (prefers_figure ? FIGURE_ROWS : 0);

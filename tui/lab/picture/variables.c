@@ -7,7 +7,7 @@
 
 enum { HEADING_ROWS = 2, OWN_VARIABLES = 4, TABLE_WIDTH = 40, PANEL_ROWS = 3 };
 
-/* Each name is split over two rows, so that twelve entries fit beside them in 80 columns. */
+/* The column headings. Each is split over two rows, so that twelve log entries fit beside them in 80 columns. */
 static const struct {
     const char *above, *below;
     int width;
@@ -37,7 +37,7 @@ static void write_fields(const struct lab_field *fields, size_t count, struct bu
 
 static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, struct area *area)
 {
-    /* The later rules of the summary are the more specific ones, so they get the room first. */
+    /* Draw the rules last to first. The later ones are more specific, so they matter more if rows run out. */
     for (enum lab_step i = LAB_STEPS; i-- > 0;) {
         struct buf text = {0};
         if ((frame->fired >> i & 1) != 0)
@@ -102,7 +102,7 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     for (int i = 1; i < (int)frame->members && picture->has_letters; i++)
         canvas_printf(canvas, table, area.y + HEADING_ROWS + i, STYLE_DIM, "(%c)", 'a' + i - 1);
 
-    /* The fields stand right above the explanation of their message. */
+    /* Draw the message's fields at the bottom, right above its explanation. */
     struct lab_field fields[LAB_FIELDS_MAX];
     if (lab_explained(picture) != NULL)
         write_fields(fields, lab_message_fields(lab_explained(picture), fields), &message);

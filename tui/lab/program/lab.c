@@ -70,7 +70,7 @@ static struct error *open_file(struct session *session, const char *path, struct
     return lab_error(ERROR_INVALID, is_page ? SAY_IS_A_PAGE : SAY_IS_A_LESSON, path);
 }
 
-/* Sets the cluster up from the options and the file. *warning is to be freed, also after an error. */
+/* Sets the cluster up from the options and the file. The caller frees *warning, even after an error. */
 static struct error *begin_run(struct session *session, const struct lab_options *options,
                                struct bookmark *bookmark, struct error **warning)
 {
@@ -183,13 +183,14 @@ static void on_frame(struct loop *loop, struct loop_timer *timer)
     struct program *program = CONTAINER(timer, struct program, frame_timer);
     (void)loop;
     int64_t passed = clock_monotonic() - program->last;
-    /* If this program itself was paused, that time is not played. */
+    /* Cap the elapsed time, so that the simulation does not jump after this process was suspended. */
     controller_advance(program->controller, passed < 4 * FRAME_TIME ? passed : 4 * FRAME_TIME);
     draw(program);
     play_on(program);
 }
 
-/* The loop stands still during a search, so the keys are read here. */
+/* Whether the user has pressed Escape or Ctrl-C. A search blocks the event loop, so this reads the keys itself, and
+ * queues the other keys for later. */
 static bool is_search_stopped(void *context)
 {
     struct program *program = context;

@@ -93,7 +93,7 @@ static struct error *check_once(const struct words *words, const char *name)
     return count <= 1 ? NULL : lab_error(ERROR_INVALID, SAY_OPTION_TWICE, name);
 }
 
-/* Sets the mode, and returns the words that have chosen it. */
+/* Sets options->mode, and returns the option that selected it, for error messages. */
 static const char *choose_mode(struct lab_options *options, struct arena *arena)
 {
     options->mode = options->attach[0] != 0                       ? LAB_MODE_ATTACH
@@ -136,7 +136,8 @@ static struct error *check_options(const struct lab_options *options, const char
     return NULL;
 }
 
-/* A pattern of the shell gives --grade several names, of which only the first is its value. */
+/* Sorts the positional arguments into lessons, the run to open, and files to grade. With a shell glob after
+ * --grade, only the first name is the option's value, and the others arrive in `rest`. */
 static struct error *take_files(struct lab_options *options, struct arena *arena, const char *grade,
                                 const struct words *rest)
 {

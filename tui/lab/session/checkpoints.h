@@ -15,7 +15,7 @@ struct checkpoint {
     struct buf image;
 };
 
-/* Zero-initialised is empty. */
+/* A zeroed struct has no checkpoints. */
 struct checkpoints {
     struct checkpoint items[CHECKPOINTS_MAX];
     size_t count;

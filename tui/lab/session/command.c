@@ -21,7 +21,8 @@
 
 #define WAIT_MAX (60000 * MILLISECOND)
 
-/* The limit of one jump: hours of simulated time for five members, about as much as fits into a session's timeout. */
+/* The most events that one command may jump ahead. With five members this is hours of simulated time, and takes
+ * about as long as a session's request timeout. */
 enum { EVENTS_AHEAD_MAX = 5000000 };
 
 /* Columns of the list of commands: the keys, and where the explanation begins. */
@@ -39,7 +40,7 @@ static struct error *check_etcd(struct player *player, const char *what)
     return is_paper(player) ? lab_error(ERROR_INVALID, SAY_ONLY_IN_ETCD, what) : NULL;
 }
 
-/* Starts anew from the state that was typed before the first event, if there is one. */
+/* Restarts the cluster with these options, and repeats any `state` commands from before the first event. */
 static struct error *begin_with_state(struct player *player, const struct stage_options *options)
 {
     const struct journal *journal = &player_history(player)->journal;
@@ -283,8 +284,8 @@ static struct error *run_to(struct player *player, struct lab_words *words)
     return player_go(player, event);
 }
 
-/* Runs until that time, or until the condition holds, if there is one. It is checked whenever something
- * visible has changed. */
+/* Runs until the time `until`, or until the condition ("": none) holds. The condition is tested after each visible
+ * change. */
 static struct error *go_on(struct player *player, int64_t until, const char *condition, bool *holds)
 {
     struct stage *stage = player_stage(player);
@@ -480,7 +481,7 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
     {                                                                                                        \
         name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false, NULL                          \
     }
-/* A command that only the paper's behaviour has. */
+/* A command that exists only in the model of the Raft paper. */
 #define PAPER(name, arguments, kind, run, help)                                                              \
     {                                                                                                        \
         name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true, NULL                           \
@@ -695,7 +696,7 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
     candidates_finish(&candidates, addition);
 }
 
-/* Pads the text to that width. Arrows have more bytes than columns. */
+/* Appends the text, padded to `width` screen columns. Counting bytes would be wrong for the UTF-8 arrows. */
 static void append_column(struct buf *out, const char *text, size_t width, bool ascii)
 {
     const struct canvas canvas = {.glyphs = glyphs_get(ascii)};

@@ -48,7 +48,7 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
 const struct lab_command *lab_command_of_line(const char *line);
 /* Returns NULL if the key has no command. */
 const struct lab_command *lab_command_of_key(uint32_t key);
-/* Runs a line that is not for the screen, without writing it to the journal. */
+/* Runs a command line without recording it in the journal. The command must not be of kind LAB_SCREEN. */
 struct error *lab_command_act(struct player *player, const char *line) __attribute__((warn_unused_result));
 
 /* Completes commands and their arguments on a prompt (tui/screen/prompt.h). */

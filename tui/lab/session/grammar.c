@@ -79,7 +79,7 @@ struct word_count {
     size_t least, most;
 };
 
-/* The command's line in the help says how many words it takes. Those in brackets may be left out. */
+/* Derives a command's minimum and maximum number of arguments from its usage text. Brackets mark optional ones. */
 static struct word_count count_words(const struct lab_command *command)
 {
     static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
@@ -115,7 +115,7 @@ void grammar_strip_ignored(char *line)
     const struct lab_command *command = lab_command_of_line(line);
     if (command == NULL) return;
     lab_words_split(line, &words);
-    /* A put that does not begin with KEY=VALUE has only a member. */
+    /* Without KEY=VALUE, `put` takes only one argument, the member. */
     bool has_only_member = is_called(command, "put") && strchr(lab_word(&words, 0), '=') == NULL;
     size_t most = has_only_member ? 1 : count_words(command).most;
     if (words.count <= most) return;
@@ -193,7 +193,7 @@ static bool may_have_key(const struct lab_frame *frame, const char *key)
     return false;
 }
 
-/* "get S2" is meant as "get x S2", unless there is a key of that name. */
+/* Rejects "get S2", which was probably meant as "get x S2", unless a key of that name may exist. */
 static struct error *check_key(const char *key, const struct lab_frame *frame)
 {
     if (isdigit((unsigned char)*key) || !condition_is_member_name(key) || may_have_key(frame, key))
@@ -201,7 +201,8 @@ static struct error *check_key(const char *key, const struct lab_frame *frame)
     return lab_error(ERROR_INVALID, SAY_GET_NEEDS, key);
 }
 
-/* Whether all other voters are being removed. With the rule one-change on, only the first removal takes effect. */
+/* Whether all other voters are being removed. Always false with the rule `one-change` on, because then only the
+ * first removal takes effect. */
 static bool do_other_voters_leave(const struct lab_frame *frame, size_t member)
 {
     for (size_t i = 0; i < frame->members; i++)
@@ -262,7 +263,7 @@ static bool is_setting(const struct lab_command *command)
     return is_called(command, "pre-vote") || is_called(command, "check-quorum");
 }
 
-/* Before the first event, a setting reaches all members by starting them again. */
+/* Fails if a setting would undo a freeze, request or timeout. Before the first event, settings restart all members. */
 static struct error *check_setting(const struct lab_frame *frame)
 {
     if (frame->event > 0 || frame->is_live || frame->behaviour == LAB_PAPER) return NULL;

@@ -18,7 +18,7 @@ void real_assert_fail(const char *assertion, const char *file, unsigned line,
                       const char *function) __asm__("__real___assert_fail") __attribute__((noreturn));
 
 #ifdef __wasm__
-/* WebAssembly has no longjmp. Instead the page makes the call, and catches a trap. */
+/* WebAssembly has no longjmp. Instead, the page's JavaScript calls the function and catches a trap. */
 typedef char jmp_buf[1];
 #define longjmp(way_out, value) __builtin_trap()
 bool try(jmp_buf way_out, void (*run)(void *context), void *context) __asm__("page_attempt");

@@ -10,13 +10,13 @@
 
 #include <stdint.h>
 
-/* Fails with ERROR_CORRUPT and the text of the assertion, or with ERROR_TIMEOUT. */
+/* Calls `run`. Returns ERROR_CORRUPT with the assertion's text if one fails, or ERROR_TIMEOUT after `timeout`. */
 struct error *guard_run(void (*run)(void *context), void *context, int64_t timeout)
     __attribute__((warn_unused_result));
 /* Abandons the guarded function if its timeout has passed. Long loops call this now and then. */
 void guard_check_timeout(void);
-/* Limits the work of all guarded functions from now on, counted in events; 0: no limit. The function that exceeds the
- * budget is abandoned, which lifts the limit. Unlike a timeout, this is the same on every machine. */
+/* Sets the total number of events that guarded functions may run; 0: no limit. A function that exceeds this budget
+ * is abandoned, and the limit is removed. Unlike a timeout, a budget behaves the same on every machine. */
 void guard_set_budget(uint64_t events);
 void guard_spend(uint64_t events);
 bool guard_is_over_budget(void);

@@ -66,7 +66,7 @@ struct history {
     struct stage_outcomes outcomes; /* what became of the messages in the current timeline */
 };
 
-/* The options of a file that names none. */
+/* Returns the options that apply if a session file sets none. */
 struct stage_options journal_defaults(void);
 /* The format in which a run with these options is saved. */
 int journal_format(const struct stage_options *options);
@@ -87,15 +87,14 @@ void history_init(struct history *history);
 void history_deinit(struct history *history);
 /* Begins a timeline without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
-/* Forks the current timeline. At the limit of branches, the oldest one except the first is dropped. */
+/* Forks the current timeline. At JOURNAL_BRANCHES_MAX, drops the oldest branch other than the original. */
 void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);
 /* Writes the present timeline up to `event` as text. */
 void history_write(const struct history *history, uint64_t event, struct buf *out);
 /* Whether the current timeline up to `event` continues the saved run `text`. */
 bool history_continues(const struct history *history, uint64_t event, const char *text);
-/* The line at which the text of history_write begins; NULL: the file was written by hand. Of several runs
- * in one file, the last one counts. */
+/* Returns the first line of the last saved run (history_write) in the text. Returns NULL for a hand-written script. */
 const char *history_start_in(const char *text);
 /* Whether the text was saved before runs named their format. */
 bool history_has_first_format(const char *text);

@@ -101,7 +101,8 @@ static struct error *read_alike(const struct lab_frame *frame, char lines[][JOUR
     return NULL;
 }
 
-/* `text` has a state for each member, with / between them. Nothing changes unless all of them can be read. */
+/* Restarts the cluster from `text`, which has the members' states separated by "/". Changes nothing if a state
+ * cannot be parsed. */
 static struct error *begin_with(struct player *player, const char *text, bool one_by_one)
 {
     struct lab_frame frame = {.members = 0};
@@ -148,14 +149,14 @@ struct error *paper_run_figure(struct player *player, struct lab_words *words)
     for (const char *at = words->rest; *at != 0; at++)
         if (strchr(" ()", *at) == NULL) name[size++] = (char)tolower((unsigned char)*at);
 
-    /* Figure 8 depends on an old entry that travels without the new one after it. */
+    /* For figure 8, send one entry per message: an old entry must arrive without the new entry after it. */
     TRY(lab_parse_choice(strcmp(name, "8") == 0 ? "8c" : name, figure_names, &figure));
     return begin_with(player, figures[figure].logs, name[0] == '8');
 }
 
 /* ---- editing a member's state ---- */
 
-/* Homework forbids editing the state, because that would reach any goal. */
+/* Fails during homework, where editing the state would let a student reach any goal. */
 static struct error *check_no_homework(struct player *player)
 {
     bool is_homework = player_history(player)->task[0] != 0 && player_frame(player)->tally.has_begun;
@@ -197,7 +198,8 @@ struct error *paper_run_spoil(struct player *player, struct lab_words *words)
 
 /* ---- settings ---- */
 
-/* A number alone means milliseconds. Shorter times than `least` would fill a run with events. */
+/* Parses a duration; a bare number is in milliseconds. Rejects less than `least`, which would flood the run with
+ * events. */
 static struct error *parse_time(const char *text, int64_t least, int64_t *time)
 {
     char whole[LAB_LINE_MAX + sizeof("ms")];

@@ -30,7 +30,7 @@ struct player {
     size_t done;            /* number of journal actions that were carried out */
 };
 
-/* The player whose stage is in the region. */
+/* The player whose cluster is currently loaded in the memory region (stage/region.h). */
 static struct player *active;
 
 static void activate(struct player *player)
@@ -258,7 +258,8 @@ struct attempt {
     bool has_succeeded;
 };
 
-/* Undoes what the function does, even if it fails an assertion. An external run cannot be copied. */
+/* Calls `run` and then restores the cluster, even after a failed assertion. Does nothing for an external run, which
+ * cannot be copied. */
 static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
 {
     struct player *player = attempt->player;

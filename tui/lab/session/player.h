@@ -9,7 +9,7 @@
 
 struct player;
 
-/* The history is borrowed. Its present content is the beginning of the session. */
+/* Creates a player that starts from the history's current content. The history is borrowed. */
 struct error *player_new(struct history *history, struct player **player) __attribute__((warn_unused_result));
 void player_free(struct player *player); /* Accepts NULL. */
 /* Returns the player's cluster. The pointer is valid until another player is used. */
@@ -31,9 +31,9 @@ struct error *player_go(struct player *player, uint64_t event) __attribute__((wa
 struct error *player_go_until(struct player *player, uint64_t event, const char *condition)
     __attribute__((warn_unused_result));
 
-/* These two run ahead and then rewind. The first finds out what becomes of the messages in flight, if the history keeps
- * outcomes. The second returns whether `until` would reach the condition. */
+/* Runs ahead to record the outcomes of the messages in flight, and rewinds. Needs a history that keeps outcomes. */
 void player_look_ahead(struct player *player);
+/* Whether `until` would reach the condition. Runs ahead to find out, and rewinds. */
 bool player_would_reach(struct player *player, const char *condition);
 
 #endif

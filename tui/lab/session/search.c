@@ -106,7 +106,8 @@ static void restart(struct player *player, size_t member)
     act(player, "restart S%zu", member + 1);
 }
 
-/* An old leader is restarted first. A candidate whose term is too low has a higher one at its next attempt. */
+/* Tries to get the member elected, restarting it first if it still leads. Retries, because the member's term may be
+ * too low at first, and each attempt raises it. */
 static bool elect(struct player *player, size_t member)
 {
     if (stage_member(player_stage(player), member)->role == RAFT_LEADER) restart(player, member);
@@ -167,7 +168,7 @@ static bool play(struct player *player, const struct search_state *state, enum l
     journal->count = journal->end = 0;
     error_free(player_restart(player));
 
-    /* The moves rely on an entry from each new leader. */
+    /* The moves assume that each new leader appends an empty entry, as in etcd. */
     if (behaviour == LAB_PAPER) act(player, "no-op on");
     for (enum lab_rule rule = 0; rule < LAB_RULES; rule++)
         if ((rules_off >> rule & 1) != 0) act(player, "rule %s off", lab_rule_name(rule));
@@ -221,7 +222,7 @@ static uint32_t digest_of(const struct lab_frame *frame)
     return sum;
 }
 
-/* Keeps the state that the player has reached, unless one like it is known. */
+/* Adds the player's current state to the search queue, unless an equivalent state was seen before. */
 static void enqueue(struct search_progress *search, struct player *player, struct search_state *state)
 {
     const struct lab_frame *frame = player_frame(player);
@@ -282,7 +283,7 @@ struct error *search_violation(struct player *player, unsigned rules_off)
     struct history *history = player_history(player), *scratch = mem_zalloc(1, sizeof(*scratch));
     struct search_progress *search = &history->search;
     struct search_job job = {.search = search};
-    /* The moves that change members are made for etcd, which changes one at a time. */
+    /* With `one-change` off, search with etcd's code: the membership moves rely on its single-member changes. */
     enum lab_behaviour behaviour =
         lab_has(rules_off, LAB_RULE_ONE_CHANGE) ? LAB_ETCD : history->journal.options.behaviour;
     if (!search->was_stopped || search->behaviour != behaviour || search->rules_off != rules_off)

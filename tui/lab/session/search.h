@@ -12,9 +12,9 @@
 
 enum { SEARCH_MOVES_MAX = 4 };
 
-/* Searches with these rules off, and writes the result to the player's history. If it finds a violation, the
- * history gets two new branches: that run, at whose end the player then stands, and the same moves with all rules
- * on. A search that was stopped goes on where it was, if the rules are the same. */
+/* Searches with these rules off, and writes the result to the player's history. A violation adds two branches: the
+ * violating run, and the same moves with all rules on. The player is left at the end of the violating run. A
+ * stopped search resumes if the rules are the same. */
 struct error *search_violation(struct player *player, unsigned rules_off) __attribute__((warn_unused_result));
 
 #endif

@@ -302,7 +302,7 @@ struct error *session_do_keeping_rules(struct session *session, const char *line
 /* What the earlier lines of a file have done. */
 struct reading {
     bool has_rules;
-    unsigned first_action; /* the number of the first line that a new start would undo; 0: none */
+    unsigned first_action; /* the first line that restarting the cluster would undo; 0: none */
 };
 
 static struct error *read_line(struct session *session, struct reading *reading, const char *line,
@@ -344,7 +344,8 @@ static struct error *read_line(struct session *session, struct reading *reading,
 /* A line's position relative to the saved run in a file. In a hand-written script, every line is PLACE_WITHIN. */
 enum place { PLACE_WITHIN, PLACE_ABOVE, PLACE_BELOW, PLACE_LAST_OF_HOMEWORK };
 
-/* `run` and `bookmark` may be NULL. Earlier releases wrote no bookmark, so the end of their runs is not marked. */
+/* Locates a line relative to the saved run, which extends from `run` to `bookmark`. Either may be NULL. Earlier
+ * releases wrote no bookmark, so the end of their runs is not marked. */
 static enum place place_of(const struct session *session, const char *line, const char *run,
                            const char *bookmark)
 {
@@ -354,12 +355,12 @@ static enum place place_of(const struct session *session, const char *line, cons
     return is_homework && strstr(line, "\nto ") == NULL ? PLACE_LAST_OF_HOMEWORK : PLACE_WITHIN;
 }
 
-/* People write their name above a saved run, or a greeting below it. These may begin like a command. */
+/* Whether the line is prose around a saved run, such as a name or a greeting. Prose may begin like a command. */
 static bool is_outside_text(const char *line, enum place place, bool is_paper)
 {
     if (place == PLACE_WITHIN) return false;
     const struct lab_command *command = lab_command_of_line(line);
-    /* "figure 8" is a remark here, and so is "S1 leads" beside a run of etcd. */
+    /* Treat "figure 8" as prose, not as a command. Do the same for "S1 leads" if the run uses etcd's code. */
     if (command != NULL && command->needs_paper && (!is_paper || command->kind == LAB_SETUP)) return true;
     if (command == NULL || place == PLACE_LAST_OF_HOMEWORK) return command == NULL;
     struct error *malformed = grammar_check_command(line, NULL);
@@ -387,7 +388,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
         struct error *warning = NULL;
         grammar_narrow(line);
         if (strncmp(line, "task ", strlen("task ")) != 0)
-            grammar_strip_comment(line); /* a name may have a # */
+            grammar_strip_comment(line); /* a task's name may contain # */
         if (*line != 0 && has_several && place == PLACE_ABOVE)
             warning = lab_error(ERROR_INVALID, SAY_SEVERAL_RUNS);
         else if (*line != 0 && is_outside_text(line, place, session_frame(session)->behaviour == LAB_PAPER))
@@ -402,7 +403,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
             error = NULL;
         }
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
-        /* Lessons and earlier releases have saved commands without effect, which is no mistake of the user. */
+        /* Do not warn of redundant commands in a saved run. Lessons and earlier releases wrote them, not the user. */
         bool is_harmless = first != NULL && error_is(warning, ERROR_EXISTS);
         if (warning != NULL && *first_warning == NULL && !is_harmless)
             *first_warning = lab_error_in(warning, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);

@@ -14,13 +14,14 @@ struct session;
 #define LAB_GO_TO(event) session_go_to_line((char[LAB_TEXT]){0}, event)
 const char *session_go_to_line(char line[LAB_TEXT], uint64_t event);
 
-/* Limits for session_limit_reading: about six hours of five members for a file, and 20 minutes for a link. */
+/* Limits for session_limit_reading. With five members, they allow about six simulated hours for a run in a file,
+ * and 20 minutes for a run in a URL. */
 enum { SESSION_FILE_EVENTS = 5000000, SESSION_LINK_EVENTS = 300000 };
 
 /* `external` (may be NULL) must outlive the session. */
 struct error *session_new(const struct stage_external_run *external, struct session **session)
     __attribute__((warn_unused_result));
-/* Creates a session for playing a run again without showing it: it keeps no checkpoints, and reads within
+/* Creates a session for replaying a run off screen. It keeps no checkpoints, and its reading limit is
  * SESSION_FILE_EVENTS. */
 struct error *session_new_replay(struct session **session) __attribute__((warn_unused_result));
 /* Creates a session that shows a running cluster of real processes (live.h). */
@@ -28,9 +29,9 @@ struct error *session_attach(const char *folder, struct session **session)
     __attribute__((warn_unused_result));
 void session_free(struct session *session); /* Accepts NULL. */
 
-/* Runs one line (command.h), which must not be for the screen, and waits for its end. */
+/* Runs one command line (command.h) to completion. The command must not be of kind LAB_SCREEN. */
 struct error *session_do(struct session *session, const char *line) __attribute__((warn_unused_result));
-/* Like session_do, but rules that are off stay so if the line starts the cluster again, except by `reset`. */
+/* Like session_do, but Raft's rules that are off stay off when a command other than `reset` restarts the cluster. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
 /* Goes forward to that event, but stops where the condition holds. */
@@ -46,14 +47,15 @@ void session_look_ahead(struct session *session);
 struct lab_note session_note_at(struct session *session, uint64_t number);
 /* Whether the condition comes to hold within a minute if nobody interferes. */
 bool session_would_reach(struct session *session, const char *condition);
-/* From now on, reading a text fails once all its lines together have played so many events, searches included. */
+/* Makes session_read fail once a text has run this many events in total, including those of searches. */
 void session_limit_reading(struct session *session, uint64_t events);
 /* Runs each line of a session file or script. # begins a comment. */
 struct error *session_read(struct session *session, const char *text) __attribute__((warn_unused_result));
-/* Like session_read. *warning (to be freed) is the first line that has not done what it says (grammar.h), or NULL. */
+/* Like session_read, but sets *warning for the first line without its intended effect (grammar.h), or to NULL. The
+ * caller frees the warning. */
 struct error *session_read_with_warning(struct session *session, const char *text, struct error **warning)
     __attribute__((warn_unused_result));
-/* `is_stopped` (NULL: never) is asked twenty times a second during a search, which ends if it returns true. */
+/* Sets a callback (may be NULL) that is polled twenty times a second during a search. Returning true stops it. */
 void session_watch_search(struct session *session, bool (*is_stopped)(void *context), void *context);
 
 #endif

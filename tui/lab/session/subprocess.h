@@ -20,7 +20,7 @@ struct subprocess {
     int errors; /* the process's stderr, for the text of a failed assertion */
 };
 
-/* Zeroed memory that later children share with this process. */
+/* Allocates zeroed memory that is shared with child processes forked later. */
 void *subprocess_share(size_t size) __attribute__((returns_nonnull));
 void subprocess_unshare(void *memory, size_t size);
 /* Starts the process if there is none, and waits until `run` has returned there. Fails as guard_run does. */

@@ -205,7 +205,7 @@ static int free_row(const struct stage *stage, size_t left, size_t right)
     return STAGE_ROWS_MAX;
 }
 
-/* Messages that were sent together are handled in the order of their numbers. */
+/* Returns the lowest-numbered message that is not tracked in stage->flights yet, or NULL. */
 static const struct sim_packet *next_new(const struct stage *stage, const struct sim_network *network)
 {
     const struct sim_packet *next = NULL;

@@ -21,7 +21,7 @@ struct decision {
     bool has_polled;
     enum raft_vote_result poll;
     unsigned votes;
-    uint64_t not_committed; /* a majority has this entry, and yet it was not committed; 0: none */
+    uint64_t not_committed; /* an index that a majority has but raft did not commit; 0: none */
     unsigned rules_missed;
 };
 

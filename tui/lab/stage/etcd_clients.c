@@ -45,7 +45,7 @@ static void describe_put(const struct node_request *request, struct arena *arena
         buf_printf(out, "OK, revision %lld", (long long)put->header->revision);
 }
 
-/* Returns false if there is no such key. */
+/* Writes the value from a range response. Returns false if the key does not exist. */
 static bool describe_range(const struct node_request *request, struct arena *arena, struct buf *out)
 {
     const Etcdserverpb__RangeResponse *range =
@@ -159,7 +159,7 @@ static struct error *id_of(const struct stage *stage, size_t member, uint64_t *i
     return *id != 0 ? NULL : lab_error(ERROR_INVALID, SAY_NOT_IN_CLUSTER, lab_name((int)member));
 }
 
-/* Sends the leader a request about a member, whose id is stored at `id` in the message. */
+/* Sends the leader a request about a member. `id` points to the message's field that receives the member's id. */
 static struct error *ask_about(struct stage *stage, size_t leader, size_t member,
                                enum node_operation operation, const ProtobufCMessage *message, uint64_t *id,
                                const char *what)

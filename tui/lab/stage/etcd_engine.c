@@ -109,7 +109,7 @@ static struct error *bootstrap(struct stage *stage)
 
     stage->limits = node_limits_default();
     if (options->one_by_one) stage->limits.max_message_bytes = 0;
-    /* The log is compacted immediately after a snapshot, so that a class does not have to wait for it. */
+    /* Compact the log right after a snapshot, so that students do not have to wait for it. */
     if (options->snapshot_count != 0) stage->limits.log_compact_step = 1;
     stage->cluster = sim_cluster_new(&(const struct sim_cluster_options){
         .seed = options->seed,
@@ -134,7 +134,7 @@ static struct error *bootstrap(struct stage *stage)
     return NULL;
 }
 
-/* A new member can start when a running member knows its address. */
+/* Tries to start the newly added member. This is retried after each event until a running member knows its address. */
 static void let_join(struct stage *stage)
 {
     size_t newcomer = sim_cluster_members(stage->cluster) - 1;

@@ -178,7 +178,7 @@ void stage_save_disk_state(struct stage *stage, size_t member)
     observe_entries(stage, raft, first, disk);
 }
 
-/* Shows a member that is down by what was on its disk. */
+/* Fills in a member that is down from its saved disk state. */
 static void observe_disk_state(const struct stage *stage, size_t member, uint64_t first,
                                struct lab_member *shown)
 {

@@ -131,7 +131,7 @@ bool hook_raft_log_maybe_commit(struct raft_log *log, uint64_t index, uint64_t t
     return real_raft_log_maybe_commit(log, index, raft_log_term_or_zero(log, index));
 }
 
-/* ---- quorums: with the rule majority off, one voter less is enough ---- */
+/* ---- quorums: with the rule `majority` off, one voter short of a majority is enough ---- */
 
 static size_t too_few(const struct raft_conf_state *config)
 {
@@ -168,7 +168,8 @@ uint64_t hook_raft_joint_committed(const struct raft_conf_state *config, raft_ac
 
 /* ---- reads and changes of members: raft has settings for these ---- */
 
-/* Even with the rule one-change off, a joint configuration can only be left: raft cannot apply another change to it. */
+/* Whether a proposal may skip raft's check for a pending membership change. This needs the rule `one-change` off.
+ * In a joint configuration only the proposal to leave it may, because raft cannot apply any other change there. */
 static bool may_overlap(const struct raft *raft, const struct raft_message *message)
 {
     if (!is_off(LAB_RULE_ONE_CHANGE) || message->type != RAFT_PROP) return false;
@@ -210,7 +211,8 @@ bool hooks_is_timing_out(const struct raft *raft)
     return raft->role == RAFT_FOLLOWER && raft->randomized_election_timeout < raft->config.election_tick;
 }
 
-/* A heartbeat between the command `timeout` and this tick has set the timer back, but must not undo the command. */
+/* Ticks raft. After the command `timeout`, makes the election timer expire even if a heartbeat has reset it since.
+ * While timers are held, keeps the timer from expiring by itself. */
 void hook_raft_tick(struct raft *raft)
 {
     if (hooks != NULL && hooks->insists_on_timeouts && hooks_is_timing_out(raft))

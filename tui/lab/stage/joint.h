@@ -7,7 +7,7 @@
 
 #include "raft/raft.h"
 
-/* The configuration after each change, from the first joint one on. Zero-initialised is empty. */
+/* The configuration after each membership change, from the first joint change on. A zeroed struct is empty. */
 struct joint_history {
     struct joint_state {
         uint64_t index;
@@ -16,18 +16,18 @@ struct joint_history {
     size_t count;
 };
 
-/* Asks a leader to make these its voters. */
+/* Proposes a joint change on the leader, with `voters` as the new set of voters. */
 enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voters);
-/* raft proposes to leave a joint configuration by an entry without data, which the write-ahead log would take for
- * damage. This gives such an entry data of the same meaning. */
+/* Fills in equivalent data for the empty entry with which raft leaves a joint configuration. The write-ahead log
+ * would mistake the empty entry for corruption. */
 void joint_fill_in(struct raft_entry *entry);
 /* Whether the configuration is joint once the member has applied all its entries. */
 bool joint_is_ahead(const struct raft *raft);
 struct error *joint_apply(struct raft *raft, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
-/* Call this after a member has applied any change of members. */
+/* Records the configuration for joint_restore. Call this after a member has applied any membership change. */
 void joint_remember(struct joint_history *history, const struct raft *raft, const struct raft_entry *entry);
-/* Call this after the start of a member that has applied the entries up to `applied`. */
+/* Restores the configuration as of the index `applied`. Call this after a member has started. */
 struct error *joint_restore(const struct joint_history *history, struct raft *raft, uint64_t applied)
     __attribute__((warn_unused_result));
 

@@ -20,7 +20,8 @@ static void end_call(struct stage *stage, size_t number, enum lab_call_state sta
         cluster->first_waiting++;
 }
 
-/* The linearizability check knows only values that clients have put, not those of a typed state. */
+/* Whether the linearizability check knows the key's value. It sees clients' puts, but not states that the user
+ * typed. */
 static bool is_known_to_check(const struct stage *stage, const struct paper_key *key)
 {
     return key == NULL || (key->writer->call != 0 && stage->paper->calls[key->writer->call - 1].is_checked);
@@ -119,7 +120,7 @@ static void redirect(struct stage *stage, size_t number, int leader)
     stage_show_call(stage, number, call->member, call->asked);
 }
 
-/* Figure 2 knows no reads, so a read is a command in the log like any other. */
+/* Handles a call that arrives or expires. Figure 2 has no special case for reads, so they go through the log. */
 void paper_run_call(struct stage *stage, size_t number)
 {
     struct paper_call *call = &stage->paper->calls[number];
@@ -232,7 +233,8 @@ static struct paper_config config_of(const struct stage *stage, size_t leader)
     return *paper_server_config(server, server->last);
 }
 
-/* The leader logs the change at once, because it is relative to the leader's present configuration. */
+/* Proposes a new configuration. Unlike a client's request, this is not delayed, because the change is based on the
+ * leader's current configuration. */
 static struct error *configure(struct stage *stage, size_t leader, unsigned voters, unsigned learners,
                                const char *text)
 {

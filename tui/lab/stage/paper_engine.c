@@ -90,7 +90,7 @@ static void wipe(struct stage *stage, size_t member)
     server->voted_for = LAB_NOBODY;
 }
 
-/* The timer of a frozen member stands still. */
+/* Freezes or thaws a member. Its timer does not run while it is frozen. */
 static void freeze(struct stage *stage, size_t number, bool is_frozen)
 {
     struct paper_member *member = &stage->paper->members[number];
@@ -118,7 +118,7 @@ static bool drop(struct stage *stage, uint64_t message)
     return true;
 }
 
-/* Once a configuration is committed, the servers that it adds are started, and those that it leaves out are shut down. */
+/* Starts the servers that the committed configuration adds, and shuts down those that it removes. */
 static void follow_config(struct stage *stage)
 {
     struct paper_cluster *cluster = stage->paper;
@@ -317,7 +317,8 @@ static uint32_t checksum_at(const struct stage *stage, size_t member, uint64_t i
     return crc32c(entry.checksums.value, entry.text, strlen(entry.text));
 }
 
-/* A leader sends its entries again and again to a member that does not answer, so that is routine, too. */
+/* Whether the message tells its receiver nothing new. Appends to a member that is not running count too, because
+ * the leader repeats them endlessly. */
 static bool is_routine(const struct stage *stage, const struct sim_packet *packet)
 {
     struct paper_message message = message_of(packet);

@@ -58,12 +58,12 @@ static inline struct paper_server *server_of(const struct stage *stage, size_t m
 
 /* ---- paper_engine.c ---- */
 
-/* Without Raft: the member logs and applies the command at once. */
+/* Logs and applies the command at once on this server alone. This is used while Raft is switched off. */
 void paper_apply_alone(struct paper_server *server, const struct paper_command *command);
 
 /* ---- paper_clients.c ---- */
 
-/* The time at which a call arrives or expires next, and its number; INT64_MAX: none waits. */
+/* Returns the next time at which a call arrives or expires, and sets *number to that call. INT64_MAX: none waits. */
 int64_t paper_next_call(const struct stage *stage, size_t *number);
 void paper_run_call(struct stage *stage, size_t number);
 /* The callback paper_environment.apply: applies an entry and answers its client. */

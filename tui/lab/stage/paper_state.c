@@ -52,7 +52,7 @@ static void set_log(struct paper_cluster *cluster, struct paper_server *server,
     while (server->last > 0 && server->log[server->last - 1].term == 0) server->last--;
 }
 
-/* An entry that was typed without a command takes it from another log's entry of the same index and term. */
+/* Fills each entry of `to` that was typed without a command from the entry of `from` with the same index and term. */
 static void share_commands(struct paper_server *to, const struct paper_server *from)
 {
     for (uint64_t i = 0; i < to->last && i < from->last; i++)
@@ -161,8 +161,9 @@ static uint64_t confirmed_by(const struct paper_member *member, const struct pap
     return was_reached && term == paper_server_term_at(leader, server->last) ? server->last : 0;
 }
 
-/* Guesses nextIndex and matchIndex of a typed leader. It counts as newly elected, unless it has an entry of its term
- * and something is committed. In that case it has had all replies, except those that would move its commitIndex. */
+/* Guesses nextIndex and matchIndex for a leader that the user has typed. If it has an entry of its own term and
+ * something is committed, assumes that it got all replies except those that would advance its commitIndex.
+ * Otherwise treats it as newly elected. */
 static void infer_progress(struct stage *stage, struct paper_server *leader)
 {
     const struct paper_cluster *cluster = stage->paper;

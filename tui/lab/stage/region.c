@@ -14,7 +14,7 @@ HOOK(free);
 HOOK(mem_resize);
 HOOK(mem_release);
 
-/* Blocks come in four sizes for each power of two. Pages that were never used cost no memory. */
+/* The allocator has four size classes per power of two. The region can be large, as untouched pages cost no memory. */
 enum { REGION_SIZE = 128 << 20, SMALLEST = 64, STEPS = 4, SIZES = 21 * STEPS };
 
 struct block {

@@ -12,10 +12,10 @@
 
 /* Discards all allocations in the region. */
 void region_clear(void);
-/* Returns whether the region was entered already; pass that to region_leave. */
+/* Redirects allocations into the region. Returns whether they were redirected already; pass that to region_leave. */
 bool region_enter(void);
 void region_leave(bool was_inside);
-/* Moves an error out of the region, after leaving it. Accepts NULL. */
+/* Moves an error from the region to the normal heap. Call this after region_leave. Accepts NULL. */
 struct error *region_take_error(struct error *error);
 
 /* Copy the region to and from a checkpoint. Call these only outside region_enter and region_leave. */

@@ -218,8 +218,8 @@ static bool has_value_of(const struct call *a, const struct call *b)
     return a->value == NULL || b->value == NULL ? a->value == b->value : strcmp(a->value, b->value) == 0;
 }
 
-/* A get is stale if its value had certainly been stored by some moment, and a call with another value began after
- * that moment and ended before the get began. */
+/* Reports a stale read. A get is stale if a call with a different value began after the get's value was certainly
+ * stored, and ended before the get began. */
 static void check_get(struct safety *safety, const struct call *get)
 {
     uint64_t stored_by = 0, first_seen = NEVER, replaced_after = 0;

@@ -14,8 +14,8 @@ struct safety_source {
     const struct stage *stage;
     uint64_t (*term_at)(const struct stage *stage, size_t member, uint64_t index);
     uint32_t (*checksum_at)(const struct stage *stage, size_t member, uint64_t index);
-    bool keeps_committed; /* a member never replaces what it has committed, so that need not be read again */
-    bool has_terms;       /* without Raft, Log Matching means nothing */
+    bool keeps_committed; /* committed entries never change, so the checker need not reread them */
+    bool has_terms;       /* false while Raft is off; Log Matching is then not checked */
 };
 
 struct safety *safety_new(void) __attribute__((returns_nonnull, warn_unused_result));

@@ -77,7 +77,8 @@ static void move_last_stop(struct stage_stops *stops, uint64_t event)
     add_stop(stops, event);
 }
 
-/* A highlight begins with a notable event and includes those right after it, up to the next message's arrival. */
+/* Records where stage_step_highlight stops. A highlight is a notable event plus the events right after it, up to
+ * the next arrival of a message. */
 static void remember_highlight(struct stage *stage)
 {
     if (stage_now(stage) <= stage->highlight_ends && !stage->has_arrival) {
@@ -258,7 +259,7 @@ struct error *stage_restart(struct stage *stage, size_t member)
     return NULL;
 }
 
-/* The restart fails if no running peer knows the member. The wipe still counts as a success. */
+/* Ignores an error from the restart, which fails if no running peer knows the member. The disk is wiped anyway. */
 struct error *stage_wipe(struct stage *stage, size_t member)
 {
     TRY(check_belongs(stage, member));

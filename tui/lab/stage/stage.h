@@ -50,8 +50,9 @@ struct stage_options {
     /* Set for saved runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not pass
      * over members that are outside the cluster. */
     bool has_old_commands;
-    /* Set for saved runs of formats 1 to 3, whose grade must stay: conditions see only the last three clients and the
-     * beginning of a long entry, and in `alone` and at the far end of `cut`, `follower` is the first one. */
+    /* Set for saved runs of formats 1 to 3, so that their grades do not change. Conditions then see only the last
+     * three client requests, and only the beginning of a long entry. `follower` means the first follower in `alone`
+     * and as the second member of `cut`. */
     bool has_old_conditions;
     bool has_old_grading; /* for formats 1 to 4: old homework passes although a rule is off */
     enum lab_behaviour behaviour;
@@ -115,9 +116,9 @@ STAGE_ACTION struct error *stage_restart(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_wipe(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_freeze(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_thaw(struct stage *stage, size_t member);
-/* The member starts an election at its next tick. */
+/* Makes the member start an election at its next tick. */
 STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
-/* Cuts both directions between the members of the two groups. */
+/* Cuts the links between the two groups in both directions, or restores them if `cut` is false. */
 void stage_cut(struct stage *stage, const bool *one, const bool *other, bool cut);
 void stage_heal(struct stage *stage);
 void stage_slow(struct stage *stage, const bool *one, const bool *other, int64_t delay);
@@ -150,8 +151,8 @@ STAGE_ACTION struct error *stage_compact(struct stage *stage, int64_t revision);
 /* Marks the start of homework: actions and time are counted from here. A second call fails. */
 STAGE_ACTION struct error *stage_begin(struct stage *stage);
 uint64_t stage_note_count(const struct stage *stage);
-/* Records an action that was carried out, and counts it. Its note comes before those of its effects, which have
- * followed the first `notes_before`. */
+/* Adds a note for a completed action, and counts the action. `notes_before` is stage_note_count from before the
+ * action. The note is inserted there, ahead of the notes about the action's effects. */
 void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before);
 
 /* ---- actions that need the paper engine ---- */
@@ -173,9 +174,9 @@ STAGE_ACTION struct error *stage_set_settings(struct stage *stage, const struct 
 void stage_hold_timers(struct stage *stage, bool holds);
 
 STAGE_ACTION struct error *stage_increment(struct stage *stage, size_t member, const char *key);
-/* The client of the last write stops waiting, and sends it again. */
+/* Makes the client of the last write stop waiting and send that write again. */
 STAGE_ACTION struct error *stage_retry(struct stage *stage, size_t member);
-/* The next answer to a client is lost. */
+/* Drops the next reply to a client. */
 void stage_drop_reply(struct stage *stage);
 
 /* ---- callbacks for an external run ---- */

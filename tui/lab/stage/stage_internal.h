@@ -60,7 +60,7 @@ struct stage {
     bool may_commit_twice; /* a rule was off or a disk was lost: an index may get another entry */
     bool is_fenced[LAB_MEMBERS_MAX];
     bool is_asked[LAB_MEMBERS_MAX];             /* the member has not run since it received a request */
-    unsigned numbers;                           /* counts puts without a value, which store the next number */
+    unsigned numbers;                           /* supplies a value to puts without one */
     bool wants_to_join;                         /* a member was added and waits for its start */
     struct stage_member known[LAB_MEMBERS_MAX]; /* the state after the last event, to detect changes */
     struct lab_member disks[LAB_MEMBERS_MAX];   /* what members that are down have stored */
@@ -71,7 +71,7 @@ struct stage {
     size_t flight_count;
     uint64_t newest_flight;
     struct lab_notes notes;
-    /* Answers to clients during the current event. They are noted after what has caused them. */
+    /* Replies to clients in the current event. They are held here so that they follow their cause in `notes`. */
     struct lab_notes answers;
     struct lab_note last_event;
     bool has_delivered;
@@ -95,13 +95,14 @@ void stage_reset_baseline(struct stage *stage);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);
 void stage_note_steps(struct stage *stage, int member, unsigned steps);
-/* The number of entries before the one that is shown as entry 1. */
+/* Returns the number of etcd's initial log entries that the display hides (enum lab_log). */
 uint64_t stage_hidden_entries(const struct stage *stage);
 
 /* Finds the running leader with the highest term; fails if there is none. */
 STAGE_ACTION struct error *stage_find_leader(const struct stage *stage, size_t *leader);
 void stage_show_call(struct stage *stage, size_t number, size_t member, const char *asked);
-/* `answer` is the value that was read, or an English text: conditions match it, so it is never translated. */
+/* Records the reply to a client. `answer` is the value that was read, or an English text. It is never translated,
+ * because conditions match it. */
 void stage_show_answer(struct stage *stage, size_t number, size_t member, const char *asked,
                        enum lab_call_state state, const char *answer);
 

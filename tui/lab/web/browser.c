@@ -21,14 +21,14 @@ static bool searches; /* a search goes on at the next `advance` */
 
 /* ---- lessons and runs ---- */
 
-/* Pauses a search that the user has started at every poll, so that the page stays responsive. */
+/* The search's is_stopped callback. It pauses the user's `find` at every poll, so that the page stays responsive. */
 static bool is_users_search(void *context)
 {
     (void)context;
     return controller->command != NULL && strcmp(controller->command->name, "find") == 0;
 }
 
-/* A teacher's lesson hides an installed one of the same name. */
+/* Returns the path of the teacher's lesson with this name, which overrides an installed lesson; otherwise `name`. */
 static const char *lesson_called(const char *name)
 {
     const struct lesson *lesson = grade_lesson_called(&own, name);
@@ -55,7 +55,8 @@ static void show(struct session *session)
     session_watch_search(session, is_users_search, NULL);
 }
 
-/* An empty name opens free play with the paper's model, in which a timeout always starts an election. */
+/* Opens a lesson in a new session. An empty name opens free play with the paper's model, in which a timeout always
+ * starts an election. */
 static struct error *open_lesson(const char *name)
 {
     struct session *session = NULL;

@@ -5,12 +5,12 @@
 
 #include "tui/lab/controller.h"
 
-/* Appends the members "heading", "details" and "items". `target` is a member (S1), the number of a message,
- * "behaviour", or "" for the cluster. Only what makes sense at present is offered. */
+/* Appends the JSON fields "heading", "details" and "items". `target` is a member (S1), a message number,
+ * "behaviour", or "" for the cluster. Only commands that make sense in the current state are offered. */
 void menu_write(struct controller *controller, const char *target, struct buf *out);
 /* Appends "buttons", the items below the lesson's text. The first is what Enter does. */
 void menu_write_lesson_buttons(const struct controller *controller, struct buf *out);
-/* Writes "actionsLeft" if a task is open: a sentence, or "" if its limits leave plenty. */
+/* Appends "actionsLeft" if a task is open: a sentence on how many actions remain, or "" if there are plenty. */
 void menu_write_actions_left(const struct controller *controller, struct buf *out);
 /* Rewrites a command line as "LABEL (line)" with its translated menu label, if it has one and the result fits. */
 void menu_translate_action(char *line, size_t size);

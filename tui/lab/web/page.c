@@ -30,7 +30,7 @@ struct lesson_set {
     size_t count;
 };
 
-/* A page has one lesson of each name, because saved runs and progress go by it. */
+/* Adds a lesson unless the set has one of that name. Names must be unique, as saved runs and progress refer to them. */
 static struct error *add_to_set(struct lesson_set *set, const char *name, bool must_be_new)
 {
     struct lesson *lesson = NULL;
@@ -68,7 +68,8 @@ static struct error *add_lesson(const struct lesson *lesson, bool hides_solution
     return error;
 }
 
-/* Embeds all lessons. If some are named, the page is for students: homework and own lessons lose their solutions. */
+/* Embeds all lessons. If `named` is not empty, the page is for students, so solutions are removed from homework and
+ * from the teacher's lessons. */
 static struct error *add_lessons(const struct words *named, struct buf *out)
 {
     struct installed_lessons installed;

@@ -8,7 +8,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Real time between two samples. At the usual speed that is 10 ms, or 1 ms while a message travels. */
+/* Playback time between two samples. At the default speed it is 10 ms of simulated time, or 1 ms in slow motion. */
 #define LOOK_TIME (50 * MILLISECOND)
 
 enum { MOMENTS_MAX = 200000 };

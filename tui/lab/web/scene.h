@@ -12,12 +12,12 @@ typedef void scene_share(void *context, const char *part, struct buf *out);
 
 /* Adds the scene's five values to an open array. If `share` is NULL, the parts are written in place. */
 void scene_write(struct controller *controller, scene_share *share, void *context, struct buf *out);
-/* Appends the members "words", "summary" and "properties", which every page needs. */
+/* Appends the JSON fields "words", "summary" and "properties", which every page needs. */
 void scene_write_words(struct buf *out);
 
 /* Adds a JSON string that is safe inside a script element, and empties `text`. `name` is NULL within an array. */
 void scene_take_string(struct buf *out, const char *name, struct buf *text);
-/* Adds an array of such strings. `cells` ends with NULL. */
+/* Adds a JSON array of strings, escaped as by scene_take_string. `cells` ends with NULL. */
 void scene_add_row(struct buf *out, const char *const *cells);
 
 #endif

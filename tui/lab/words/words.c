@@ -70,7 +70,7 @@ void lab_choose_wording(char *text)
     }
 }
 
-/* The text from which a translation takes the order of its values. */
+/* Returns the English text. The order of its {names} sets the order of the values in all languages. */
 static const char *original(enum lab_text text)
 {
     return current_frontend == LAB_BROWSER && in_browser[LAB_ENGLISH][text] != NULL
@@ -113,7 +113,8 @@ static bool begins_ideograph(uint8_t byte)
     return byte >= 0xe4 && byte <= 0xe9;
 }
 
-/* A catalogue cannot have the space between Chinese and Latin, because a value may be either: "S1" or a role. */
+/* Appends a space if the byte `next` would join Chinese and Latin text. The catalogue cannot contain this space,
+ * because a value may be in either script: "S1", or a translated role. */
 static void separate_scripts(struct buf *out, uint8_t next)
 {
     if (current_language != LAB_CHINESE || out->size == 0) return;

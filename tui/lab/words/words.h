@@ -28,7 +28,7 @@ void lab_set_language(enum lab_language language);
 enum lab_language lab_current_language(void);
 /* Selects the wording for a frontend. The default is the terminal. */
 void lab_set_frontend(enum lab_frontend frontend);
-/* Replaces each "{in a terminal|in a browser}" by one of the two. */
+/* Replaces each "{terminal wording|browser wording}" in the text with the wording for the current frontend. */
 void lab_choose_wording(char *text);
 
 /* Returns the text in the current language; "" for SAY_NOTHING. */
@@ -46,7 +46,7 @@ struct error *lab_error_list(enum error_kind kind, enum lab_text text, const cha
 struct error *lab_error_in_list(struct error *error, enum lab_text place, const char *const *values)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* Looks for the name that a misspelt word was meant to be. */
+/* The state of a search for the name closest to a misspelt word. */
 struct lab_guess {
     const char *word;
     const char *phrase;  /* may be NULL; the word and those after it, as a name may be typed with spaces */
@@ -60,7 +60,7 @@ bool lab_begins_with_name(const char *phrase, const char *name);
 struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* A number as a string, valid until the end of the block. */
+/* LAB_NUMBER formats a number as a string, which is valid until the end of the enclosing block. */
 enum { LAB_DIGITS = 24 };
 #define LAB_NUMBER(number) lab_digits((char[LAB_DIGITS]){0}, (uint64_t)(number))
 const char *lab_digits(char digits[LAB_DIGITS], uint64_t number);
@@ -70,8 +70,8 @@ const char *lab_name(int member);
 struct lab_value {
     const char *name, *text;
 };
-/* Appends the phrase with its {names} replaced. Unknown names are copied unchanged. In Chinese, a space is
- * put where a value makes an ideograph meet a letter or digit. */
+/* Appends the phrase with its {names} replaced. Unknown names are copied unchanged. In Chinese, adds a space where
+ * an inserted value would put an ideograph next to a letter or digit. */
 void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count);
 
 #endif

@@ -1,4 +1,4 @@
-/* port: what the sources expect of glibc and the WASI library lacks. It is included before each of them. */
+/* port: stand-ins for glibc features that the WASI library lacks. This is included before every source file. */
 #ifndef TUI_LAB_WEB_WASM_PORT_H
 #define TUI_LAB_WEB_WASM_PORT_H
 
