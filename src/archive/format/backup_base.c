@@ -5,7 +5,8 @@
 
 /* ---- whether a backup is needed ---- */
 
-/* A client does not see the log, so only the revisions of its series can be compared with a backup. */
+/* Compares a position with the backup's. A series that a client writes has no raft indexes, so only its
+ * revisions are compared. */
 static int compare_to(const struct archive_series *series, struct changes_position position,
                       const struct series_file *backup)
 {
@@ -103,7 +104,8 @@ static bool fits_log(const struct evidence *evidence)
            (!changes_is_partial(before) && changes_may_lead(at, evidence->after.position));
 }
 
-/* Sets *base if `file` proves that the series had the backup's state. Its time is by the clock of the series. */
+/* Whether the change file proves that the series had the backup's state. If so, *base describes the backup as
+ * a base, with its time taken from the series. */
 static bool prove(struct fs *fs, const struct archive_series *series, const struct series_file *file,
                   const struct series_file *backup, struct series_file *base)
 {
@@ -113,7 +115,7 @@ static bool prove(struct fs *fs, const struct archive_series *series, const stru
     struct error *error = rows_read_file(fs, backup->path, read_backup, &evidence);
     if (error == NULL)
         error = series_read_file(fs, series, file, &(struct changes_file){0}, take_block, &evidence);
-    error_free(error); /* what precedes damage still counts */
+    error_free(error); /* blocks read before any damage still count */
 
     *base = (struct series_file){
         .path = backup->path,

@@ -8,8 +8,8 @@
 
 #include "archive/format/series.h"
 
-/* Adds to the bases of `series` each backup that belongs to it, and that no other base leads to. For that it reads the
- * changes between each backup and the base before it. Pass the oldest backup first. */
+/* Adds a backup to the bases of `series` if it belongs to the series and its state cannot be reached from another base.
+ * This reads the changes between each backup and the preceding base. `backups` must be sorted oldest first. */
 void backup_base_add_all(struct fs *fs, struct archive_series *series, const struct series_file *backups,
                          size_t count, struct arena *arena);
 /* Whether the backup belongs to the series, and readable changes lead to it from a base. */

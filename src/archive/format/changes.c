@@ -171,7 +171,7 @@ static uint32_t le32_at(const uint8_t *at)
     return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
 }
 
-/* Ends a head of `size` bytes with its checksum. */
+/* Appends the checksum that ends a file header or block head. `size` is the head's size with the checksum. */
 static void seal(struct buf *out, size_t size, struct changes_file *file)
 {
     assert(out->size >= size - 4);
@@ -225,8 +225,9 @@ static struct error *torn(const struct changes_file *file)
     return error_new(ERROR_TORN, "it ends with an incomplete write at byte %" PRIu64, file->offset);
 }
 
-/* The first `size` bytes do not match their checksum. After a power failure, a file may have its new size, but
- * zeros from its old end or from the beginning of a sector on. */
+/* Returns the error for a wrong checksum over the first `size` bytes: a torn write or corruption. After a
+ * power failure, a file may have its new size but only zeros from its old end, or from a sector boundary.
+ * That is a torn write. */
 static struct error *mismatch(struct bytes rest, size_t size, const struct changes_file *file)
 {
     size_t written = rest.size;

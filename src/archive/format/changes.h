@@ -12,9 +12,9 @@
  *     operation   'P' bucket key value  |  'D' bucket key  |  'C' bucket             put, delete, clear
  *
  * Fixed numbers are little-endian, a bucket is one letter, keys and values follow their size as a varint. All
- * checksums are CRC-32C. That of a block's head continues the one before, so blocks cannot be moved or left out.
+ * checksums are CRC-32C. Each head's checksum is chained to the previous one, so blocks cannot be moved or left out.
  * A crash may leave half a block at the end. Format 1 is still read: its header lacks the digest, and its marks
- * end after theirs.
+ * end after the digest field.
  *
  * A writer that has missed some entries, as in a crash, reads their revisions from the database instead. Those
  * entries are *partial*: they have only keys, and their index is 0. A whole entry follows, which replaces all
@@ -26,14 +26,14 @@
 #include "backend/backend.h"
 #include "base/buf.h"
 
-/* A state of a cluster. The index orders the changes of leases and users between two revisions. It is that of
- * the raft log, or a count kept by a writer that does not see the log. */
+/* Identifies a state of a cluster. `index` orders the changes to leases and users between two revisions. It
+ * is the raft index, or the writer's own counter if the writer cannot see the raft log. */
 struct changes_position {
     int64_t revision;
     uint64_t index;
 };
 
-/* Before the first entry of a new cluster. */
+/* The position before the first entry of a new cluster. */
 #define CHANGES_EMPTY ((struct changes_position){.revision = 1})
 
 static inline int changes_compare(struct changes_position a, struct changes_position b)
@@ -47,7 +47,8 @@ static inline bool changes_is_partial(struct changes_position position)
     return position.index == 0 && position.revision > 1;
 }
 
-/* Whether one log can lead from `a` to `b`: each revision takes an entry. A restore starts the index again. */
+/* Whether one raft log can lead from `a` to `b`, given that each revision needs at least one entry. A restore
+ * resets the index, and so begins another log. */
 static inline bool changes_may_lead(struct changes_position a, struct changes_position b)
 {
     return a.revision <= b.revision && a.index <= b.index &&
@@ -94,14 +95,17 @@ struct changes_entry {
     struct bytes last_row_key, last_row_value; /* the last row of the bucket `key`; empty: no new revision */
 };
 
-/* Whether changes of this row belong in the archive. The others differ among members or follow from these. */
+/* Whether a change to this row belongs in the archive. Changes are left out if they differ among members, or
+ * can be derived from the recorded ones. */
 bool changes_records(enum backend_bucket bucket, struct bytes key, bool is_deletion);
 void changes_add_operation(struct buf *entries, const struct changes_operation *operation);
 void changes_end_entry(struct buf *entries, const struct changes_entry *entry);
 
-/* Both take from the front of their input. They return false, and leave it, if it is empty or malformed. An
- * entry is well-formed only if its rows of keys are those of its revision, in order. */
+/* Parses the first entry and advances *entries past it. Returns false, without advancing, if the input is
+ * empty or malformed. An entry's key rows must all have its revision, and be in order. */
 bool changes_next_entry(struct bytes *entries, struct changes_entry *entry);
+
+/* Like changes_next_entry, for the operations of one entry. */
 bool changes_next_operation(struct bytes *operations, struct changes_operation *operation);
 /* Whether the entry changes more than the list of members, which a restore replaces anyway. */
 bool changes_affects_restore(const struct changes_entry *entry);
@@ -119,15 +123,18 @@ struct changes_file {
 
 void changes_write_header(struct buf *out, uint64_t series, const struct changes_mark *start,
                           struct changes_file *file);
-/* The entries must have less than 4 GiB. */
+/* Appends one block to `out`. `entries` must be smaller than 4 GiB. */
 void changes_write_block(struct buf *out, struct bytes entries, const struct changes_mark *mark,
                          struct changes_file *file);
 
-/* Both take from the front of `rest`, which holds the file from file->offset to its end. ERROR_TORN: it ends too
- * early, or has only zeros left. ERROR_CORRUPT: it is damaged, or not the expected file. ERROR_INVALID: a later
- * release has written it. The position of `start` is expected, and its digest is set. */
+/* Parses the header and advances *rest, which holds the whole file. Checks start->position and sets
+ * start->digest. ERROR_TORN: the file ends too early, or only zeros remain. ERROR_CORRUPT: it is damaged, or
+ * is not the expected file. ERROR_INVALID: a later release wrote it. */
 struct error *changes_read_header(struct bytes *rest, uint64_t series, struct changes_mark *start,
                                   struct changes_file *file) __attribute__((warn_unused_result));
+
+/* Parses the next block and advances *rest, which holds the file from file->offset to its end. ERROR_TORN and
+ * ERROR_CORRUPT mean the same as above. */
 struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
                                  struct changes_file *file) __attribute__((warn_unused_result));
 

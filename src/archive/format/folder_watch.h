@@ -16,7 +16,7 @@ struct folder_watch {
 
 /* Hashes a folder's timestamps into `stamp`, which starts as 0. The folder may be missing. */
 uint32_t folder_watch_stamp(struct fs *fs, const char *path, uint32_t stamp);
-/* Whether the folders of this stamp must be listed now. If that fails, set the watch to zeros. */
+/* Whether the folders hashed into `stamp` must be listed now. If the listing then fails, zero the watch. */
 bool folder_watch_is_due(struct folder_watch *watch, uint32_t stamp, int64_t clock);
 
 #endif

@@ -20,7 +20,7 @@ static bool is_name(const char *name)
     return *name != '\0' && strlen(name) <= NAME_SIZE_MAX && !point_parse(name, &point);
 }
 
-/* Cuts "-NUMBER" and then `end` off the end of the text. */
+/* Parses the suffix "-NUMBER" followed by `end`, and removes it from the text. */
 static bool cut_number(char *text, const char *end, int64_t *number)
 {
     char *dash = strrchr(text, '-'), *rest;
@@ -85,7 +85,8 @@ static bool goes_on(void *context)
     return true;
 }
 
-/* A full backup must still fit afterwards. */
+/* Copies the database to the snapshot file `part` and verifies it. Fails unless enough disk space would
+ * remain for a full backup. */
 static struct error *copy(struct fs *fs, struct fs_file *from, uint64_t size, const char *folder,
                           const char *part)
 {

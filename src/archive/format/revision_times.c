@@ -15,7 +15,8 @@
 #define JOINED_IN_MEMORY (50 * MICROSECOND)
 #define JOINED_IN_FILE   (10 * MILLISECOND)
 
-/* Two readings of the clock that differ by more have a jump between them, or a pause. */
+/* If two successive clock readings differ by more than this, the clock has jumped or the process was
+ * paused. */
 #define JUMP_MIN (2 * SECOND)
 
 enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
@@ -56,8 +57,8 @@ static void thin_out(struct revision_times *times, int64_t now)
 
 static void append(struct revision_times *times, struct revision_period period)
 {
-    /* Periods must not overlap. They would after the clock was set back, and while the member is catching up.
-     * Of one that the clock has put after this one, it is only known that it came after its predecessor. */
+    /* Merge overlapping periods into the new one. They occur after the clock was set back, and while the member catches
+     * up. If an old period is dated entirely after the new one, use the end of its predecessor as its start. */
     while (times->count > 0 && times->periods[times->count - 1].latest > period.earliest) {
         int64_t earliest = times->periods[--times->count].earliest;
         if (earliest > period.latest)
@@ -99,7 +100,7 @@ bool revision_times_read_clock(struct revision_times *times, int64_t now)
 
 /* ---- lookups ---- */
 
-/* The first period that has a later revision, or ends at a later time. */
+/* Returns the index of the first period whose revision (with `is_time`: whose end time) exceeds `value`. */
 static size_t first_after(const struct revision_times *times, bool is_time, int64_t value)
 {
     size_t low = 0, high = times->count;

@@ -48,16 +48,17 @@ struct revision_times {
 void revision_times_deinit(struct revision_times *times);
 /* Returns the newest revision in the map, or 0 if it is empty. */
 int64_t revision_times_newest(const struct revision_times *times);
-/* Call it with each reading of the clock, at least once a second. Returns whether periods have changed. */
+/* Detects jumps of the wall clock, and merges the periods that they affect. Call it with each reading of the
+ * clock, at least once a second. Returns whether any period changed. */
 bool revision_times_read_clock(struct revision_times *times, int64_t now);
-/* Does nothing if the revision is known already. */
+/* Appends a period, unless its revision is already in the map. */
 void revision_times_add(struct revision_times *times, struct revision_period period);
 /* Forgets the revisions after this one. */
 void revision_times_cut(struct revision_times *times, int64_t revision);
 /* The period that contains the revision; all zeros if there is none. */
 struct revision_period revision_times_find(const struct revision_times *times, int64_t revision);
 
-/* The response lies in `arena` and has no header. */
+/* Answers a RevisionTimes request. The response is allocated in `arena` and has no header. */
 Cetcdpb__RevisionTimesResponse *revision_times_answer(const struct revision_times *times,
                                                       const Cetcdpb__RevisionTimesRequest *request,
                                                       int64_t now, struct arena *arena);
@@ -65,10 +66,10 @@ Cetcdpb__RevisionTimesResponse *revision_times_answer(const struct revision_time
 /* ---- the file ---- */
 
 void revision_times_write_header(const struct revision_times *times, uint64_t cluster, struct buf *out);
-/* Appends the periods after `revision`. Those within a few milliseconds are joined. */
+/* Encodes the periods after `revision` into `out`, merging periods that are a few milliseconds apart. */
 void revision_times_write(const struct revision_times *times, int64_t revision, struct buf *out);
-/* Reads into an empty map as far as the file is intact; nothing if it is that of another cluster. With
- * `cluster` 0, it may be of any. */
+/* Parses the file into an empty map, up to any damage. A file from another cluster is ignored, unless
+ * `cluster` is 0. */
 void revision_times_read(struct revision_times *times, uint64_t cluster, struct bytes file);
 /* Reads the file at `path` with revision_times_read. An unreadable file leaves the map empty. */
 void revision_times_load(struct revision_times *times, uint64_t cluster, struct fs *fs, const char *path);

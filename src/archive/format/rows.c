@@ -63,7 +63,8 @@ struct error *rows_read_mark(const struct backend_reader *reader, struct changes
     *mark = (struct changes_mark){.position.revision = scheduled.main > 1 ? scheduled.main : 1};
     TRY(seek_last(reader, MVCC_MAIN_MAX, &cursor));
     if (revision_at(&cursor) > mark->position.revision) mark->position.revision = revision_at(&cursor);
-    /* A compaction may have removed the last row of its own revision, and left others. */
+    /* Leave the digest of a compacted revision unknown: the compaction may have removed its last row but kept
+     * others. */
     if (mark->position.revision > *compacted)
         TRY(rows_read_digest(reader, mark->position.revision, &mark->digest));
     return backend_reader_index(reader, &mark->position.index);
@@ -151,7 +152,8 @@ static void add_bucket(struct rows_sums *sums, struct bytes name, const struct b
     sums->whole += bucket->rows;
 }
 
-/* A member writes some of these rows when it starts, so only a set value counts. */
+/* Adds the scheduled compaction and the auth flag to the sums. A missing row counts like an unset value,
+ * because a member creates some of these rows when it starts. */
 static struct error *add_settings(const struct backend_reader *reader, struct rows_sums *sums)
 {
     struct bolt_bucket bucket;

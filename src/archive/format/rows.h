@@ -25,8 +25,8 @@ struct error *rows_visit(const struct backend_reader *reader, enum backend_bucke
 struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)
     __attribute__((warn_unused_result));
 
-/* Hashes of a state. They take time only for leases and users, because bolt keeps a sum of all rows. Neither covers
- * the list of members. */
+/* Hashes of a database's state, without the member list. They are cheap, because bolt keeps a running sum of
+ * all rows: the cost grows only with the number of leases and users. */
 struct rows_sums {
     uint32_t shared; /* covers what is equal on all members: no passwords or remaining TTLs */
     uint32_t whole;

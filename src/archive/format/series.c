@@ -25,7 +25,7 @@
 
 #define CONTENT_MAX (UINT64_C(2) * UINT32_MAX)
 
-/* A fast level: the member's clients share the processor. */
+/* Compress fast, because the same CPUs serve the member's clients. */
 enum { COMPRESSION_LEVEL = -1 };
 
 /* ---- names ---- */
@@ -166,7 +166,7 @@ static int compare_files(const void *first, const void *second)
     return order != 0 ? order : (int)b->kind - (int)a->kind;
 }
 
-/* An open file cannot reach beyond the start of its writer's next file. */
+/* Sets an upper bound for the end of each open file: the start of the same writer's next file. */
 static void bound_open_files(struct archive_series *series)
 {
     for (struct series_file *file = series->changes, *end = file + series->change_count; file < end; file++) {
@@ -243,7 +243,8 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < count; i++) {
-        /* A confined member opens files through another process, which is too slow for thousands of them. */
+        /* Prefer stat to open. A confined member opens files through another process, which is too slow for
+         * thousands of files. */
         struct stat status;
         if (fs == fs_real() && files[i].kind == SERIES_FINISHED && stat(files[i].path, &status) == 0) {
             sum += (uint64_t)status.st_size;
@@ -261,8 +262,8 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
     return sum;
 }
 
-/* The name may go on after ".part", because bolt adds a suffix while it creates a file. A locked file is in use, but not
- * every file system has locks. */
+/* Skips locked files, which are still being written. On a file system without locks, it removes them all. Any
+ * suffix after ".part" matches, because bolt adds one while it creates a file. */
 void series_remove_parts(struct fs *fs, const struct archive_series *series)
 {
     char **names;
@@ -323,7 +324,8 @@ void series_compress(struct bytes content, struct buf *out)
     out->size += size;
 }
 
-/* The size in the frame's header is not trusted. What precedes damage is still returned. */
+/* Decompresses into `content`, without trusting the size in the frame header. After an error, `content` has
+ * the data before the damage. */
 static struct error *decompress(struct bytes packed, struct buf *content)
 {
     ZSTD_DStream *stream = ZSTD_createDStream();
@@ -345,7 +347,8 @@ static struct error *decompress(struct bytes packed, struct buf *content)
                                                            : "it is truncated");
 }
 
-/* The file is opened anew each time, because that makes a network file system look for changes. */
+/* Appends the file's bytes from `offset` on. Reopening the file each time makes a network file system check
+ * for changes. */
 static struct error *read_from(struct fs *fs, const char *path, uint64_t offset, struct buf *content)
 {
     struct fs_file *file;
@@ -374,7 +377,8 @@ struct error *series_read_content(struct fs *fs, const struct series_file *file,
     return error;
 }
 
-/* Reads the finished copy of an open file that is gone. Takes over `error`, and returns it if there is no such copy. */
+/* Reads the finished copy of an open file that has disappeared, and frees `error`. Returns `error` if there
+ * is no such copy. */
 static struct error *read_twin(struct fs *fs, const struct series_file *file, struct buf *content,
                                struct error *error)
 {
@@ -459,7 +463,8 @@ static struct error *read_on(struct fs *fs, const struct archive_series *series,
     return series_read_file(fs, series, file, &end->at, keep_mark, &end->mark);
 }
 
-/* A copy may have replaced the file, so what does not continue the part that was read is read again. */
+/* If reading on from the saved offset fails, starts again at the beginning: a copy may have replaced the
+ * file. */
 struct error *series_read_end(struct fs *fs, const struct archive_series *series,
                               const struct series_file *file, struct series_end *end)
 {

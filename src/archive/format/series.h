@@ -86,9 +86,10 @@ static inline uint64_t series_point_id(const struct archive_series *series)
     return series->id + series->is_abandoned;
 }
 
-/* ---- lists; results lie in `arena` ---- */
+/* ---- listing; results are allocated in `arena` ---- */
 
-/* All series in `directory`, oldest first. It may also be the folder "archive", or that of one series. */
+/* Lists all series, oldest first. `directory` is a backup directory, its folder "archive", or the folder of
+ * one series. */
 struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
                           struct archive_series **all, size_t *count) __attribute__((warn_unused_result));
 struct error *series_list_files(struct fs *fs, struct arena *arena, struct archive_series *series)
@@ -108,9 +109,11 @@ const char *series_link_path(const struct archive_series *series, const struct s
 uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count);
 /* Removes the temporary files that killed writers have left. */
 void series_remove_parts(struct fs *fs, const struct archive_series *series);
-/* Whether changes[i] is an open file that has been finished, as when an old copy has brought it back. */
+/* Whether changes[i] is an open file whose finished version also exists. Copying an old directory over the
+ * archive can bring such a file back. */
 bool series_is_leftover(const struct archive_series *series, size_t i);
-/* The oldest base from which no file is missing up to the end, judged by names; base_count: none. */
+/* Returns the index of the oldest base after which no change file is missing, or base_count if there is none.
+ * Only file names are checked. */
 size_t series_first_whole_base(const struct archive_series *series);
 /* The link of `later` to `earlier`, or NULL. */
 const struct series_link *series_link_to(const struct archive_series *later,
@@ -118,10 +121,11 @@ const struct series_link *series_link_to(const struct archive_series *later,
 
 /* ---- files of changes ---- */
 
-/* Reads a file from at->offset on, and moves *at; a finished file only from its beginning. `visit` gets first the
- * header, as a mark without a time, and then each block. It returns false to stop. An open file may end in an
- * incomplete block, and may have been finished since it was listed. */
+/* Receives the file's header first, as a mark without a time, and then each block. Returns false to stop. */
 typedef bool series_visit_block(void *context, struct bytes entries, const struct changes_mark *mark);
+
+/* Reads a change file from at->offset on, and advances *at. A finished file can only be read from its start.
+ * An open file may end in an incomplete block, and may have been finished since it was listed. */
 struct error *series_read_file(struct fs *fs, const struct archive_series *series,
                                const struct series_file *file, struct changes_file *at,
                                series_visit_block *visit, void *context) __attribute__((warn_unused_result));
@@ -134,7 +138,8 @@ struct error *series_read_content(struct fs *fs, const struct series_file *file,
 /* Appends the compressed form of `content`, as a finished file stores it. */
 void series_compress(struct bytes content, struct buf *out);
 
-/* The last mark of a file. Begin with zeros; later calls read only what is new. Damage ends the file. */
+/* The last mark of a file, or the last before any damage. Zero it before the first series_read_end; later
+ * calls then read only the new blocks. */
 struct series_end {
     struct changes_file at;
     struct changes_mark mark;

@@ -97,7 +97,7 @@ static struct error *read_file(struct series_replay *replay, const struct series
 static void begin(struct series_replay *replay, const struct series_file *base)
 {
     struct changes_mark own = {0};
-    /* The restore reports a damaged base. */
+    /* Ignore errors here: the restore reports a damaged base. */
     if (base->path != NULL) error_free(rows_read_file_mark(replay->fs, base->path, &own));
     replay->at = (struct changes_mark){base->position, base->time, own.digest, .steady = base->steady};
     replay->whole = base->position;

@@ -11,8 +11,8 @@
 struct series_replay {
     struct fs *fs;
     const struct archive_series *series;
-    /* Returns false to stop before the entry. If its revision is `at`'s or lower, its rows of keys were seen
-     * before. May be NULL. */
+    /* Called for each entry; returns false to stop before it. If the entry's revision is not above that of
+     * `at`, its key rows have been visited already. May be NULL. */
     bool (*visit)(void *context, const struct changes_entry *entry);
     /* Gets each mark that is further than all before it. May be NULL. */
     void (*visit_mark)(void *context, const struct changes_mark *mark);
@@ -25,11 +25,11 @@ struct series_replay {
     const char *foreign_file;      /* a file of another history, or NULL */
 };
 
-/* Begins after `base`. Returns ERROR_CORRUPT if the series goes on, but a damaged or missing file is in the way;
- * `at` then says how far it has come. */
+/* Replays the entries after `base`. Returns ERROR_CORRUPT if a damaged or missing file keeps it from reaching
+ * the end of the series. replay->at then says how far it got. */
 struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
     __attribute__((warn_unused_result));
-/* After a run: the first base after bases[first] that it has not reached; base_count: none. */
+/* Returns the index of the first base after bases[first] that the last run did not reach, or base_count. */
 size_t series_replay_next_base(const struct series_replay *replay, size_t first);
 
 #endif

@@ -83,7 +83,8 @@ static const char *path_of(struct writer *writer, const struct series_file *file
     return series_file_path(&writer->series, file, writer->scratch);
 }
 
-/* Not every file system shows a new name in the timestamps of its folder. */
+/* Forces the next refresh to list the folder. Not every file system updates a folder's timestamps for a new
+ * file. */
 static void expire_listing(struct writer *writer)
 {
     writer->watch = (struct folder_watch){0};
@@ -166,7 +167,8 @@ static bool is_own(const struct writer *writer, const struct series_file *file)
     return writer->open != NULL && is_same_file(&writer->open->file, file);
 }
 
-/* Whether the series has gone on from the last mark of changes[i], so that nothing after that is needed. */
+/* Whether a later file starts at `end`, the last mark of changes[i]. If so, any bytes after that mark are not
+ * needed. */
 static bool is_continued(const struct archive_series *series, size_t i, const struct changes_mark *end)
 {
     while (++i < series->change_count)
@@ -338,8 +340,8 @@ static struct error *open_file(struct writer *writer, int64_t steady)
                    &open->handle);
 }
 
-/* Writes the open file from `offset` on. A block that moves the position is synced, because the next file may begin
- * there. One that only records a time may be lost. */
+/* Writes the open file from `offset` on. Syncs if the block advances the position, because the next file may
+ * begin there. A block that only records a time is safe to lose. */
 static struct error *write_from(struct writer *writer, size_t offset, bool moves)
 {
     assert(writer->open->handle != NULL && offset < writer->open->content.size);
@@ -455,7 +457,7 @@ void writer_finish_former(struct writer *writer)
     }
 }
 
-/* A series that cannot be read gets no link. */
+/* Creates a link file that records where `earlier` ends. Does nothing if that series cannot be read. */
 static struct error *add_link(struct writer *writer, struct archive_series *earlier)
 {
     struct fs *fs = writer->config.fs;
@@ -465,7 +467,8 @@ static struct error *add_link(struct writer *writer, struct archive_series *earl
     error_free(series_find_end(fs, earlier, &end));
     if (end.steady == 0) return NULL;
 
-    /* The link outlasts the first files of this series, which show that the revision fell. */
+    /* Record a drop in the revision in the link. The series' first files show it too, but retention removes
+     * them. */
     bool has_fallen = writer->tail.position.revision < end.position.revision;
     const struct series_link link = {NULL, earlier->id, end.steady,
                                      writer->config.has_other_history || has_fallen};
@@ -543,7 +546,7 @@ struct error *writer_end_base(struct writer *writer, struct fs_file *file, struc
                               struct changes_mark *mark)
 {
     assert(file != NULL && writer->part != NULL);
-    error_free(fs_file_close(file)); /* on SMB, its lock would keep out the verification */
+    error_free(fs_file_close(file)); /* close first: on SMB, the lock would block the verification */
     if (error == NULL) error = name_base(writer, mark);
     if (error != NULL) error_free(fs_remove(writer->config.fs, writer->part));
     return error;

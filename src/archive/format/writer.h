@@ -21,8 +21,8 @@ struct writer_config {
     uint64_t id; /* unique among the writers that run at once */
     bool is_from_api;
     bool has_other_history; /* the cluster is known not to continue the previous series */
-    int64_t file_age;       /* a file is finished so long after its first change; 0: after ten minutes */
-    /* The ids of the members that a restore has replaced by this cluster (replaced_cluster.h); borrowed. */
+    int64_t file_age;       /* finish a file this long after its first change; 0: after ten minutes */
+    /* The member ids of the cluster that this one replaced in a restore (replaced_cluster.h); borrowed. */
     const uint64_t *replaced;
     size_t replaced_count;
 };
@@ -51,10 +51,12 @@ struct writer {
     struct buf spare;
 };
 
-/* Both need writer_free after success. `series` is copied. `id` must be random and odd, and `start` is the state
- * before the first change. The series can be restored once it has a base. */
+/* Opens an existing series, and copies `series`. After success, release the writer with writer_free. */
 struct error *writer_open(const struct writer_config *config, const struct archive_series *series,
                           int64_t clock, struct writer **writer) __attribute__((warn_unused_result));
+
+/* Like writer_open, but creates a series. `id` must be random and odd. `start` is the state before the first
+ * change. The series can be restored once it has a base. */
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
                             int64_t clock, struct writer **writer) __attribute__((warn_unused_result));
 /* Does not touch the directory. Accepts NULL. */
@@ -62,8 +64,8 @@ void writer_free(struct writer *writer);
 
 /* Updates `series` and the tail. ERROR_NOT_FOUND: the series has been removed. */
 struct error *writer_refresh(struct writer *writer, int64_t clock) __attribute__((warn_unused_result));
-/* Appends the entries that follow the tail, durably. Without entries, it only notes that there were none up to
- * mark->time. The mark's steady clock and checksum are the writer's. */
+/* Durably appends entries after the tail. Without entries, it records that nothing changed up to mark->time.
+ * The writer supplies the mark's `steady` and `checksum` itself. */
 struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *mark)
     __attribute__((warn_unused_result));
 /* How many bytes of entries to append at once, so that a small volume can take them. */
@@ -73,7 +75,7 @@ struct error *writer_finish(struct writer *writer) __attribute__((warn_unused_re
 /* Finishes one open file that nobody writes any more, if there is one. Call it after writer_refresh. */
 struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_unused_result));
 
-/* Finishes some open files of the series that this one has succeeded, so that they can be shipped. */
+/* Finishes some of the open files of earlier series, so that they can be shipped. */
 void writer_finish_former(struct writer *writer);
 
 /* ---- bases ---- */
@@ -81,11 +83,13 @@ void writer_finish_former(struct writer *writer);
 /* A new name for a temporary file. Valid until the next writer_refresh. */
 const char *writer_part_path(struct writer *writer);
 
-/* Creates an empty file for a base. Write a snapshot file into it and sync it. Then pass the result of that to
- * writer_end_base, which closes the file, verifies it and gives it its name. Of `mark`, it takes the index, and a
- * time and a steady time by which all changes in the file had happened. It sets the revision and the digest. */
+/* Creates an empty file for a base. The caller writes a snapshot into it, syncs it, and calls
+ * writer_end_base. */
 struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
     __attribute__((warn_unused_result));
+
+/* Closes, verifies and renames the base. `error` is the result of writing it. The caller sets the mark's index, and a
+ * time and a steady time by which all changes in the file had happened. This sets its revision and digest. */
 struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
                               struct changes_mark *mark) __attribute__((warn_unused_result));
 

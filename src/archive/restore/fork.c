@@ -59,7 +59,8 @@ static bool find_fork(struct fs *fs, const struct archive_series *series, size_t
     return false;
 }
 
-/* Marks changes[first] and the files that begin where one of these ends. Returns the last mark. */
+/* Follows the chain of files that starts at changes[first], and sets is_in[] for each. Returns the chain's
+ * last mark. */
 static struct changes_mark follow_branch(struct fs *fs, const struct archive_series *series, size_t first,
                                          bool *is_in)
 {

@@ -18,7 +18,7 @@ struct inventory {
     struct changes_mark *ends;     /* the last mark of each series */
     const char **forks;            /* for each series, the note from fork_split, or NULL */
     size_t count;
-    /* Snapshot files, with the positions that they hold; revision 0: it cannot be read. */
+    /* The snapshot files below have their positions set. Revision 0 means that a file cannot be read. */
     struct series_file *backups; /* the full backups, oldest first */
     size_t backup_count;
     struct series_file *named_files;

@@ -14,7 +14,8 @@ struct copy {
     struct changes_mark end;
 };
 
-/* Numbers all copies: first the series, then the full backups, each from newest to oldest. */
+/* Returns the copy with this number. The series come first, then the full backups, each from newest to
+ * oldest. */
 static struct copy copy_at(const struct inventory *inventory, size_t number)
 {
     assert(number < inventory->count + inventory->backup_count);
@@ -70,7 +71,7 @@ static uint32_t digest_in_backup(struct fs *fs, const char *path, int64_t revisi
 
 enum relation { UNKNOWN, CONTINUES, CONTRADICTS };
 
-/* What `later` shows about the end of `earlier`. */
+/* Whether `later` continues or contradicts the last state of `earlier`. */
 static enum relation relation_of(const struct inventory *inventory, const struct copy *later,
                                  const struct copy *earlier)
 {
@@ -92,8 +93,9 @@ static enum relation relation_of(const struct inventory *inventory, const struct
 
 /* ---- judging one copy ---- */
 
-/* Each revision takes an entry of the log, so a cluster with more revisions than entries was restored at no less than
- * the difference. A client does not know the index, so its series counts from its first base. */
+/* Whether `chosen` was restored with its revision bumped past the end of `other`. Each revision needs a log
+ * entry, so revision minus index is a lower bound for the restored revision. A client's series has no raft
+ * index, so its first base is used instead. */
 static bool was_left_behind(const struct copy *chosen, const struct copy *other)
 {
     const struct changes_position end = chosen->end.position;
@@ -111,7 +113,7 @@ static bool was_restored(const struct copy *copy)
     return (copy->series == NULL || !copy->series->is_from_api) && !changes_may_lead(CHANGES_EMPTY, start);
 }
 
-/* Whether the cluster may have gone on in `other`, although that has no higher revision. */
+/* Whether `other` may be more recent than `chosen`, even though its revision is not higher. */
 static bool may_be_newer(const struct inventory *inventory, const struct copy *chosen,
                          const struct copy *other)
 {
@@ -122,7 +124,7 @@ static bool may_be_newer(const struct inventory *inventory, const struct copy *c
     return other->end.time > chosen->end.time + RESTORE_PLAN_LAG;
 }
 
-/* The copy that began next after this one had ended; its path is NULL if there is none. */
+/* Returns the first copy that began after `earlier` ended. Its path is NULL if there is none. */
 static struct copy next_after(const struct inventory *inventory, const struct copy *earlier)
 {
     struct copy next = {0};
@@ -145,7 +147,8 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
         return follows(inventory, other, chosen) || relation_of(inventory, chosen, other) != CONTINUES;
     if (was_left_behind(chosen, other)) return false;
 
-    /* Looking into a series takes a replay. A backup needs none if the next copy, which is judged too, has its data. */
+    /* Compare with the next copy first, because comparing with a series needs a replay. If the next copy
+     * continues `other`, it is enough that the next copy gets checked. */
     const struct copy next = next_after(inventory, other);
     enum relation to_next = next.path == NULL ? UNKNOWN : relation_of(inventory, &next, other);
     if (to_next == CONTINUES) return false;
@@ -157,7 +160,8 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
 
 /* ---- listing the other histories ---- */
 
-/* One line stands for a history, although each member may have a series of it, and many backups. */
+/* Whether the history of `other` is listed already. Each history is reported once, although it may have many
+ * backups and a series for each member. */
 static bool is_listed(const struct inventory *inventory, const struct copy *listed, size_t count,
                       const struct copy *other)
 {

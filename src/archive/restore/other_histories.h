@@ -11,8 +11,8 @@
 
 #include "archive/restore/restore_plan.h"
 
-/* Adds each other history to the plan, with a note. Unless the plan is for the newest state, only histories count that
- * were lost before the plan's own began. */
+/* Adds each rival history to the plan, with a note. Without `is_newest`, it adds only histories that were
+ * lost before the planned history began. */
 void other_histories_find(const struct inventory *inventory, struct restore_plan *plan, bool is_newest);
 
 #endif

@@ -50,7 +50,7 @@ static struct error *report(const struct restoring *restoring, enum archive_step
 
 /* ---- compacting, and comparing hashes ---- */
 
-/* A key whose lease is unknown would never expire. */
+/* Creates a key's lease if the database lacks it. Otherwise the key would never expire. */
 static void require_lease(void *context, int64_t lease, struct bytes key)
 {
     struct restoring *restoring = context;
@@ -95,7 +95,8 @@ static void compare(struct restoring *restoring, uint32_t hash)
                           checksum->position.revision, restoring->plan.series->path, hash, checksum->hash);
 }
 
-/* Hashes of different compactions cannot be compared. */
+/* Compares the store's HashKV with the one that a client recorded, if both have the same compacted
+ * revision. */
 static struct error *compare_hash_kv(struct restoring *restoring, struct mvcc_store *store)
 {
     const struct changes_position seen = restoring->plan.at.checksum.position;
@@ -111,7 +112,8 @@ static struct error *compare_hash_kv(struct restoring *restoring, struct mvcc_st
     return error;
 }
 
-/* A restore that raises the revision leaves a key without a name, which no client sees. */
+/* Counts the keys that clients can see. This skips the empty key that a restore leaves when it bumps the
+ * revision. */
 static uint64_t count_keys(const struct mvcc_store *store)
 {
     const struct mvcc_span named = {.from = BYTES_LITERAL("\0"), .open = true};
@@ -166,7 +168,8 @@ static struct error *pass_checksum(struct restoring *restoring, struct changes_p
 
 /* ---- replaying ---- */
 
-/* A client learns of a compaction late, so its base may have a later one. */
+/* Sets the scheduled compaction, but never lowers it. A client learns of compactions late, so its base may
+ * already have a later one. */
 static struct error *raise_compaction(struct backend *backend, struct bytes revision)
 {
     struct bytes before;
@@ -203,7 +206,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     }
     restoring->restored->entries++;
 
-    /* A batch sorts the rows of leases and users by insertion, so it must not have very many. */
+    /* Commit when the batch is large. Limit its operations too, because it insertion-sorts lease and user
+     * rows. */
     if (backend_pending_bytes(backend) < BATCH_BYTES &&
         backend_pending_operations(backend) < BATCH_BYTES / 512)
         return NULL;
@@ -212,7 +216,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     return report(restoring, ARCHIVE_REPLAYING, restoring->replay.bytes, restoring->plan.bytes);
 }
 
-/* The series may have grown since the plan was made. */
+/* Applies one entry. Stops after the planned number, because the series may have grown since the plan was
+ * made. */
 static bool take_entry(void *context, const struct changes_entry *entry)
 {
     struct restoring *restoring = context;
@@ -272,7 +277,7 @@ static struct error *finish(struct restoring *restoring)
 
 /* ---- running a restore ---- */
 
-/* With a large map, the file would grow in large steps, which a small volume may not have. */
+/* Start with a small mmap. With a large one, the file grows in steps that may not fit on a small volume. */
 static const struct backend_options output_options = {.no_sync = true, .initial_map_size = 1 << 15};
 
 /* Copies the plan's base snapshot to the output and opens it. After ERROR_CORRUPT, the caller may try another base. */
@@ -342,7 +347,8 @@ static struct error *prepare_for_member(struct restoring *restoring)
     return sync_output(restoring->restore);
 }
 
-/* Tries one base after the other, while they are damaged or give another state than the point's. */
+/* Plans and runs the restore. Retries with another base if the base is damaged, or the result does not match
+ * the point's hash. */
 static struct error *run(const struct archive_restore *restore, struct inventory *inventory,
                          struct archive_restored *restored)
 {

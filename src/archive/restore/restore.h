@@ -29,13 +29,14 @@ struct archive_place {
     size_t count;
 };
 
-/* Cuts a list at its commas, unless they are part of the name of a directory. */
+/* Splits a comma-separated list of directories. A comma in the name of an existing directory does not
+ * split. */
 struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena);
 
 enum archive_step { ARCHIVE_COPYING, ARCHIVE_REPLAYING, ARCHIVE_COMPACTING, ARCHIVE_VERIFYING };
 
 struct archive_progress {
-    /* `total` 0: unknown. Returns false to stop with ERROR_CANCELED. May be NULL. */
+    /* Reports progress; `total` is 0 if unknown. Returns false to stop with ERROR_CANCELED. May be NULL. */
     bool (*goes_on)(void *context, enum archive_step step, uint64_t done, uint64_t total);
     void *context;
 };
@@ -66,8 +67,8 @@ enum archive_doubt {
     /* These two are added to a kind above, and make archive_restore_checked refuse. */
     ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
     ARCHIVE_DOUBT_HASH = 32,
-    /* Why there is a choice. */
-    ARCHIVE_DOUBT_RIVAL = 64,     /* another history has ended, and nothing shows that this was meant */
+    /* These give the reason for ARCHIVE_DOUBT_CHOICE. */
+    ARCHIVE_DOUBT_RIVAL = 64,     /* another history has ended, perhaps by accident */
     ARCHIVE_DOUBT_GIVEN_UP = 128, /* a restore has ended the other history */
 };
 
@@ -90,7 +91,8 @@ struct archive_rivals {
 struct archive_extent {
     int64_t revision;
     int64_t time; /* the latest in any series */
-    /* The compacted revision with which the highest series began, as a restore sets it; -1: unknown. */
+    /* The compacted revision, as set by a restore, at the start of the series that reaches highest; -1:
+     * unknown. */
     int64_t origin;
 };
 
@@ -106,7 +108,7 @@ struct archive_restored {
     uint64_t keys, leases, users;
     int64_t agreed; /* the revision at which it had the cluster's hash; 0: none was compared */
     struct archive_notes notes;
-    struct archive_rivals rivals; /* also set after an error that leaves a choice */
+    struct archive_rivals rivals; /* also set after an error, if there are points to choose from */
     struct archive_extent extent;
 };
 
@@ -116,18 +118,19 @@ bool archive_is_directory(struct fs *fs, const char *path);
 /* Finds how far the directories reach. The revision is 0 if nothing can be read. */
 struct archive_extent archive_measure(const struct archive_place *place);
 
-/* The point that archive_restore would give, without its check, and without writing anything. Errors as below. */
+/* Finds the point that archive_restore would restore, without writing anything or computing the point's hash.
+ * Returns the same errors. */
 struct error *archive_locate(const struct archive_place *place, struct archive_target target,
                              struct arena *arena, struct archive_restored *restored)
     __attribute__((warn_unused_result));
 
-/* Texts lie in `arena`. ERROR_NOT_FOUND: the archive lacks the point, and the text says what it has.
- * ERROR_CORRUPT: a damaged file is in the way. ERROR_INVALID: the target fits several points. */
+/* Builds the database. Strings are allocated in `arena`. ERROR_NOT_FOUND: the archive lacks the point; the message
+ * lists what it has. ERROR_CORRUPT: a needed file is damaged. ERROR_INVALID: the target matches several points. */
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored) __attribute__((warn_unused_result));
 
-/* Describes a database that was copied from a snapshot file, and brings it to the state that archive_restore would
- * give for that file. Its time is 0. */
+/* Takes a database that was copied from a snapshot file, and finishes it as archive_restore would for that
+ * file. Fills in *restored, with a time of 0. */
 struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
                             struct archive_restored *restored) __attribute__((warn_unused_result));
 

@@ -31,7 +31,8 @@ static void list_rivals(struct buf *text, const struct archive_restore *restore,
     }
 }
 
-/* Takes over `failure`, which is NULL if the restore has given a state. */
+/* Builds the error that asks the operator to choose a point. Takes ownership of `failure`, which is NULL if
+ * the restore succeeded. */
 static struct error *ask_for_choice(const struct archive_restore *restore,
                                     const struct archive_restored *restored, struct error *failure,
                                     struct arena *arena)

@@ -9,8 +9,9 @@
 
 #include "archive/restore/restore.h"
 
-/* As archive_restore. Also returns ERROR_INVALID for a doubt, and ERROR_CORRUPT if the hash is not the cluster's.
- * Notes of the `accepted` kinds (archive_doubt) pass. To count the keys of rivals, it restores each to the output. */
+/* Like archive_restore, but returns ERROR_INVALID if the result is in doubt, and ERROR_CORRUPT if its hash
+ * differs from the cluster's. Doubts of the `accepted` kinds (archive_doubt) are allowed. Each rival is
+ * restored to the output path to count its keys. */
 struct error *archive_restore_checked(const struct archive_restore *restore, unsigned accepted,
                                       struct arena *arena, struct archive_restored *restored)
     __attribute__((warn_unused_result));

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Two series whose times of one revision differ by more than this have different histories. */
+/* If two series date the same revision further apart than this, they have different histories. */
 #define CLOCK_TOLERANCE MINUTE
 /* A writer that has missed an election cannot time changes for a few seconds. The operator may accept that much
  * uncertainty. */
@@ -92,7 +92,8 @@ static bool is_reached(const struct search *search)
     if (!has_point(search->target))
         return search->target.revision != 0 && at.revision >= search->target.revision;
 
-    /* Another member's archive may lack the last entries, such as an election. The check shows whether they mattered. */
+    /* A lower index may do: another member's archive may lack the last entries, such as an election. The
+     * point's hash shows later whether they mattered. */
     return changes_compare(at, point) >= 0 ||
            (at.revision == point.revision && (search->replay.is_stopped || search->target.point.has_check));
 }
@@ -103,7 +104,7 @@ static struct error *limit_by_damage(struct error *error, const struct changes_m
                       at->position.revision, moment_text(at->time).text);
 }
 
-/* Makes no plan if the series ends too early. */
+/* Plans a replay from `base` to the target. Leaves plan->base unset if the series ends too early. */
 static struct error *try_base(const struct inventory *inventory, const struct archive_series *series,
                               const struct series_file *base, struct archive_target target,
                               struct restore_plan *plan)
@@ -150,7 +151,8 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     return NULL;
 }
 
-/* In a client's series, only the bases have users, so one of a later time is avoided. */
+/* Plans a replay to target.point from the nearest base. In a client's series, it avoids bases made after the
+ * target time, because users come only from the base. */
 static struct error *try_position(const struct inventory *inventory, const struct archive_series *series,
                                   struct archive_target target, struct restore_plan *plan)
 {
@@ -164,8 +166,8 @@ static struct error *try_position(const struct inventory *inventory, const struc
                : try_base(inventory, series, best, (struct archive_target){.point = target.point}, plan);
 }
 
-/* A base that has the target's revision may have later changes of leases and users, so the one before it is
- * tried first. */
+/* Plans a replay to target.revision, preferably from a base with a lower revision. A base at the target
+ * revision may already have later changes to leases and users. */
 static struct error *try_revision(const struct inventory *inventory, const struct archive_series *series,
                                   struct archive_target target, struct restore_plan *plan)
 {
@@ -243,7 +245,8 @@ static struct error *refuse_crossings(const struct scan *scan)
     return error;
 }
 
-/* Whether `time` is after the series' end only because the writer lags. If another series reaches it, it lies in a gap. */
+/* Whether `time` is after the series' end only because the writer lags. If another series reaches that time,
+ * the cause is a gap instead. */
 static bool is_within_lag(const struct inventory *inventory, const struct archive_series *series, int64_t end,
                           int64_t time)
 {
@@ -312,8 +315,8 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
     return NULL;
 }
 
-/* Members with directories of their own have the same positions in different series. Any of them will do for a point
- * whose check can prove the result. */
+/* Whether to search this series for the point. If the series that the point names is missing, another member's series
+ * will do, since positions are the same on all members. The point must then have a hash to verify the result. */
 static bool may_have_point(const struct inventory *inventory, const struct archive_series *series,
                            struct archive_point point)
 {
@@ -438,7 +441,8 @@ static bool confirms(const struct inventory *inventory, int64_t time, const stru
            llabs(same.at.time - time) <= RESTORE_PLAN_LAG;
 }
 
-/* An older series must not pass for the last state because the newest is damaged. */
+/* Whether the damaged series `failed` is newer than the plan. The plan must then not be offered as the newest
+ * state. */
 static bool hides_failure(const struct inventory *inventory, const struct restore_plan *plan,
                           const struct archive_series *failed)
 {
@@ -447,7 +451,7 @@ static bool hides_failure(const struct inventory *inventory, const struct restor
                : is_later(inventory, failed, plan->series);
 }
 
-/* Makes no plan if no series has the target. */
+/* Tries each series and keeps the best plan. Leaves plan->base unset if no series has the target. */
 static struct error *choose_series(const struct inventory *inventory, struct archive_target target,
                                    struct restore_plan *plan)
 {
@@ -496,7 +500,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
 
     if (best == NULL) return NULL;
     *plan = *best;
-    plan->rivals.count = 0; /* a later base has led around any damage */
+    plan->rivals.count = 0; /* a later base has bypassed any damage */
     const char *fork = inventory->forks[best->series - inventory->series];
     if (fork != NULL) NOTE(inventory, plan, MOMENT, "%s", fork);
     return NULL;
@@ -541,7 +545,8 @@ static struct error *find_named_point(const struct inventory *inventory, const c
     return error;
 }
 
-/* The writers of a member's series have the ids of its cluster's members. */
+/* Whether the backup may be a later state of the plan's cluster. A member uses its id as its writer id, so
+ * the backup must list the series' last writer as a member. */
 static bool continues(const struct inventory *inventory, const struct series_file *backup,
                       const struct restore_plan *plan)
 {
@@ -551,7 +556,8 @@ static bool continues(const struct inventory *inventory, const struct series_fil
            backup_has_member(inventory->fs, backup->path, series->changes[series->change_count - 1].writer);
 }
 
-/* A full backup takes the place of the archive if it is a later state of the same cluster. Its name has only seconds. */
+/* Switches the plan to the newest full backup if there is no plan, or if the backup is a later state of the
+ * same cluster. A backup's time comes from its name, and is accurate only to a second. */
 static void weigh_backups(const struct inventory *inventory, struct archive_target target,
                           struct restore_plan *plan)
 {

@@ -10,7 +10,8 @@
 #include "archive/restore/inventory.h"
 #include "base/duration.h"
 
-/* A series that is being written lags by about a second, and "now" should be found in it. */
+/* How far past the end of a series a target time may lie. A live series lags by about a second, and "now"
+ * should still be found in it. */
 #define RESTORE_PLAN_LAG (2 * SECOND)
 
 struct restore_plan {
@@ -21,7 +22,7 @@ struct restore_plan {
     uint64_t bytes, entries;
     uint64_t made_by;   /* the index of the entry that made its revision; 0: unknown */
     bool is_beyond_end; /* the time lies just after the end of the series */
-    bool is_in_doubt;   /* the writer got the next change late, and it may be from before the time */
+    bool is_in_doubt;   /* the next change was recorded late, and may predate the target time */
     struct archive_notes notes;
     struct archive_rivals rivals;
 };
@@ -35,7 +36,7 @@ int64_t restore_plan_start_time(const struct archive_series *series);
 uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct archive_series *series,
                                 int64_t revision);
 
-/* Errors as for archive_restore. */
+/* Makes the plan for `target`. Returns the same errors as archive_restore. */
 struct error *restore_plan_choose(const struct inventory *inventory, struct archive_target target,
                                   struct restore_plan *plan) __attribute__((warn_unused_result));
 

@@ -4,9 +4,9 @@
 
 #include <assert.h>
 
-/* Writers make a mark every few seconds. */
+/* The longest interval between readings while a writer runs. Writers record a mark every few seconds. */
 #define CLOSE (5 * SECOND)
-/* Members apply a change at slightly different times. */
+/* The tolerance for times that are out of order: members apply a change at slightly different times. */
 #define JITTER (2 * SECOND)
 
 static size_t kept(const struct timeline *timeline)
@@ -32,7 +32,8 @@ static void step(struct timeline *timeline, struct changes_position state, int64
     timeline->last = time;
 }
 
-/* The time of a base was read after it was made, so the entries that follow it may be a little earlier. */
+/* Feeds the pending base's time to the timeline, or `next` if that is slightly earlier. A base's time is read
+ * after the base is made, so the next entries may predate it. */
 static void settle_base(struct timeline *timeline, int64_t next)
 {
     if (timeline->base == 0) return;

@@ -30,9 +30,11 @@ struct timeline {
     struct changes_position lost_after;
 };
 
-/* A replay begins at a base of this time. If it is not the first, the one before has ended at `lost_after`. */
+/* Starts a replay from a base whose time is `base`. `lost_after` is where the previous replay ended, if there
+ * was one. */
 void timeline_begin(struct timeline *timeline, int64_t base, struct changes_position lost_after);
-/* `state` is the position before the entry, or that of the mark. */
+/* These feed the timeline. `state` is the position before the entry, at the mark, or at the end of the
+ * series. */
 void timeline_take_entry(struct timeline *timeline, struct changes_position state,
                          const struct changes_entry *entry);
 void timeline_take_mark(struct timeline *timeline, struct changes_position state, int64_t time);
@@ -40,7 +42,8 @@ void timeline_end(struct timeline *timeline, struct changes_position state);
 
 /* Whether the readings on both sides are so close that a writer was running at the wanted time. */
 bool timeline_is_close(const struct timeline_crossing *crossing);
-/* Whether a clock went back past the time. A series may begin with entries from just before its first mark. */
+/* Whether a clock was set back across the wanted time. With one crossing, a small step is ignored: a series may begin
+ * with entries from just before its first mark. */
 bool timeline_is_ambiguous(const struct timeline *timeline);
 /* Returns the most plausible crossing, or NULL if there is none or several are equally likely. */
 const struct timeline_crossing *timeline_choose(const struct timeline *timeline);

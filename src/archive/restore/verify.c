@@ -69,7 +69,7 @@ static struct error *read_base(struct fs *fs, const struct series_file *base, ui
     return error_new(ERROR_CORRUPT, "%s has revision %" PRId64, base->path, mark.position.revision);
 }
 
-/* Keeps only the bases that are intact. */
+/* Verifies each file of the series, and drops damaged bases from the inventory. */
 static struct error *read_files(struct verification *verification, struct archive_series *series)
 {
     struct fs *fs = verification->inventory.fs;
@@ -121,7 +121,8 @@ static bool check_entry(void *context, const struct changes_entry *entry)
     return verification->flaw == NULL;
 }
 
-/* Returns the first base after the span. */
+/* Replays from bases[first] as far as possible, and reports that span. Returns the index of the first base
+ * after it. */
 static size_t find_span(struct verification *verification, const struct archive_series *series, size_t first)
 {
     const struct changes_mark *at = &verification->replay.at;

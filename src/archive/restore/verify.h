@@ -5,7 +5,7 @@
 #include "archive/format/named_point.h"
 #include "archive/restore/restore.h"
 
-/* Every moment from the first to the last can be restored. */
+/* A period in which every moment can be restored. */
 struct archive_span {
     const char *folder;
     uint64_t cluster;
@@ -25,9 +25,9 @@ struct archive_report {
     uint64_t entries;
 };
 
-/* Checks each full backup, named point and base as member_verify_snapshot does, each checksum of the changes, and that
- * they lead from every base to the next, revision by revision. The report lies in `arena`. Problems are no
- * error. */
+/* Checks each full backup, named point and base as member_verify_snapshot does. Also checks the checksums of
+ * the change files, and that no revision is missing between bases. Damage is listed in the report, not
+ * returned as an error. The report is allocated in `arena`. */
 struct error *archive_verify(const struct archive_place *place, const struct archive_progress *progress,
                              struct arena *arena, struct archive_report *report)
     __attribute__((warn_unused_result));

@@ -17,7 +17,7 @@ struct full_backup {
     struct changes_position position; /* the position of the database */
 };
 
-/* As backup_make. Adds to `loss` also after an error. */
+/* Like backup_make. Adds whatever it removed for space to `loss`, even if it fails. */
 struct error *full_backup_make(const struct full_backup *backup, const struct snapshot_source *source,
                                int64_t now, struct backup_made *made, struct retention_loss *loss)
     __attribute__((warn_unused_result));

@@ -14,8 +14,8 @@ struct redundant_backup {
     struct changes_mark mark;
 };
 
-/* Removes the oldest backup that has the same data as the next one; or that next one, if it is damaged. Returns false
- * if there is no such pair. */
+/* Finds the oldest two consecutive backups with the same data, and removes the older one. If the newer one is
+ * damaged, removes that instead. Returns false if there is no such pair. */
 bool redundant_backups_remove_duplicate(const struct writer_config *place);
 /* Lists the backups whose state the newest generation of `series` can restore, oldest first. The newest backup is never
  * among them. Returns their number. */

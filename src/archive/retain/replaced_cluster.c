@@ -34,7 +34,8 @@ static bool was_replaced(const struct writer_config *place, const struct archive
     return false;
 }
 
-/* An existing marker is never replaced, because only the cluster's first series directly followed the restore. */
+/* Marks `series` as replaced by the writer's cluster. An existing marker is never replaced, because only the
+ * cluster's first series directly followed the restore. */
 static void write_note(const struct writer *writer, const struct archive_series *series, struct arena *arena)
 {
     const struct writer_config *place = &writer->config;

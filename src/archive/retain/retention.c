@@ -53,7 +53,8 @@ static void add_file(struct survey *survey, struct unit *unit, const struct seri
     unit->bytes += series_size_of(survey->place->fs, file, 1);
 }
 
-/* Whether a change file ends before `base`, and can go with the previous one. The file with the tail never does. */
+/* Whether a change file ends before `base`, and so can be removed with the previous base. Always false for
+ * the file that holds the tail. */
 static bool ends_before(struct survey *survey, const struct archive_series *series, struct series_file *file,
                         const struct series_file *base, const struct changes_mark *tail)
 {
@@ -185,7 +186,7 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
             (all[i].cluster != place->cluster && !is_predecessor(survey, &all[i], all, count)))
             survey->has_spared = true;
         else
-            error_free(add_other(survey, &all[i])); /* what cannot be read stays */
+            error_free(add_other(survey, &all[i])); /* an unreadable series is kept */
     }
     if (own->id != 0) add_units(survey, own, &survey->tail, (struct unit){.is_own = true});
     return NULL;
@@ -193,8 +194,8 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
 
 /* ---- removing ---- */
 
-/* Counts the files that wait to be shipped. Old open files in the writer's own series do not: they are damaged or have a
- * finished copy. */
+/* Counts the unit's files that wait to be shipped. Skips old open files of the writer's own series, which are
+ * damaged or have a finished copy. */
 static size_t count_unshipped(const struct survey *survey, const struct unit *unit)
 {
     size_t count = 0;
@@ -204,14 +205,15 @@ static size_t count_unshipped(const struct survey *survey, const struct unit *un
     return count;
 }
 
-/* The full backups of a cluster whose place the writer's has taken outlive its series, and then expire in their turn. */
+/* Assigns the full backups of a replaced cluster to the writer's cluster. They outlive their series, and then
+ * expire like the writer's own backups. */
 static void hand_over_backups(const struct writer_config *place, const struct archive_series *series)
 {
     if (series->change_count > 0)
         backup_hand_over(place->fs, place->directory, series->changes[0].writer, place->id);
 }
 
-/* Another writer may be removing the same files. */
+/* Removes the unit's files. A missing file is no error, because another writer may be removing them too. */
 static struct error *remove_unit(struct survey *survey, const struct unit *unit)
 {
     assert(unit->is_own || !survey->policy->keeps_former);
@@ -229,7 +231,8 @@ static struct error *remove_unit(struct survey *survey, const struct unit *unit)
     return unit->next_base == NULL ? fs_remove_tree(fs, unit->series->path) : NULL;
 }
 
-/* A series that has gone on beside the writer's is a copy from another member. */
+/* Whether the unit is older than the policy's age. A series that has grown alongside the writer's is a copy
+ * from another member, so its own end must be that old, too. */
 static bool has_expired(const struct survey *survey, const struct unit *unit)
 {
     assert(survey->own.base_count > 0);
@@ -241,7 +244,7 @@ static bool has_expired(const struct survey *survey, const struct unit *unit)
 
 static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t *bytes)
 {
-    /* A series with a unit that stays, so its later units stay too. */
+    /* Once a unit is kept, the later units of its series are kept too. */
     const struct archive_series *staying = NULL;
     for (const struct unit *unit = survey->units; unit < survey->units + survey->count; unit++) {
         if (unit->extent != RETENTION_OLD || unit->series == staying) continue;
@@ -328,7 +331,8 @@ static bool has_sound_base(const struct survey *survey)
     return call_succeeds(path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false));
 }
 
-/* Saves the newest generation by removing full backups that it can restore, if that makes enough room. */
+/* Removes full backups that the newest generation can restore, if that frees enough space to keep that
+ * generation. */
 static void remove_covered(struct survey *survey, const struct retention_need *need,
                            struct retention_loss *loss)
 {

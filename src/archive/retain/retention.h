@@ -23,7 +23,7 @@
 #include "archive/format/writer.h"
 #include "base/duration.h"
 
-/* An operator has at least this long to find that a restore went to the wrong moment. */
+/* How long an operator has to notice that a restore chose the wrong moment, and to restore again. */
 #define RETENTION_SECOND_TRY DAY
 
 struct retention_policy {
@@ -53,7 +53,7 @@ enum retention_extent { RETENTION_OLD, RETENTION_NEWEST };
 
 struct retention_need {
     const struct writer_config *place;
-    /* Without a writer or a `series`, a new series is about to begin. */
+    /* If neither this nor `series` is set, the space is for a new series. */
     const struct writer *writer;
     const struct changes_position *position; /* the cluster's current position */
     const struct retention_policy *policy;
@@ -69,15 +69,17 @@ struct retention_loss {
     int64_t from, until, span;
     size_t unshipped; /* files removed before they were shipped */
     size_t backups;   /* redundant full backups removed */
-    bool has_spared;  /* there is no room, and other clusters or histories take some */
+    bool has_spared;  /* space is still short, and other clusters or histories use some */
 };
 
-/* Removes as little as it takes, and no restore point if that would not be enough. Returns whether there is room now. */
+/* Removes just enough files to have need->bytes free. Keeps all restore points if removing them would not be
+ * enough. Returns whether there is enough space now. */
 bool retention_make_room(const struct retention_need *need, struct retention_loss *loss);
-/* Takes over an error that may be ERROR_NO_SPACE, and adds what the operator can do. Accepts NULL. */
+/* Adds advice for the operator to an ERROR_NO_SPACE. Takes ownership of the error. Accepts other errors and
+ * NULL. */
 struct error *retention_advise(const struct retention_loss *loss, struct error *error)
     __attribute__((warn_unused_result));
-/* Appends a sentence without a full stop. */
+/* Describes the loss in one sentence, without a full stop. */
 void retention_describe_loss(const struct retention_loss *loss, struct buf *out);
 
 #endif

@@ -48,7 +48,8 @@ struct runner {
 
 /* ---- parsing the command ---- */
 
-/* Appends the character at *at, or the short form of the placeholder that begins there. Leaves *at at the last one taken. */
+/* Appends the character at *at, or the short form (such as %p) of a placeholder that begins there. Leaves *at
+ * on the last character consumed. */
 static void take_character(const char **at, struct buf *word)
 {
     static const char *const forms[][2] = {{"{path}", "%p"}, {"{name}", "%f"}, {"{dir}", "%d"}, {"${", "${"}};
@@ -135,7 +136,8 @@ struct error *ship_command_words(const char *text, const char *directory, struct
 
 /* ---- the process ---- */
 
-/* No part of the name can pass for an option, or lead out of the directory. */
+/* Checks that `name` is a regular file inside the directory, and that no part of it could be mistaken for an
+ * option. */
 static struct error *check_name(const struct runner *runner, const char *name, struct arena *arena)
 {
     bool is_plain = true;
@@ -154,7 +156,8 @@ static struct error *check_name(const struct runner *runner, const char *name, s
     return error_new(ERROR_INVALID, "it is not a regular file within %s", root);
 }
 
-/* The command does not outlive the process that watches its time limit. */
+/* Starts the command in its own process group. It is killed if this process dies, since nothing would enforce
+ * its timeout. */
 static struct error *spawn(char *const *words, int output, pid_t *process)
 {
     sigset_t none;

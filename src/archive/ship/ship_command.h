@@ -1,6 +1,6 @@
 /* ship_command: a small process that runs the operator's command for one file of a directory at a time.
  *
- * A confined server cannot start programs, so this process is forked before. It holds none of its parent's files,
+ * A confined server cannot start programs, so this process is forked beforehand. It holds none of its parent's files,
  * runs nothing but the one command, and accepts only names of regular files below the one directory. It ends with
  * its parent.
  *
@@ -24,7 +24,8 @@ struct ship_command;
  * killed with its process group. */
 struct error *ship_command_start(const char *text, const char *directory, int64_t timeout,
                                  struct ship_command **command) __attribute__((warn_unused_result));
-/* Waits for the command. Unless it exits with 0, the error has the end of its output. One thread at a time. */
+/* Runs the command for one file and waits. If it fails, the error contains the end of its output. Only one
+ * thread may call this at a time. */
 struct error *ship_command_run(struct ship_command *command, const char *name)
     __attribute__((warn_unused_result));
 /* A warning if the command seems to have lost its placeholders, or NULL. Static text. */
@@ -36,7 +37,8 @@ void ship_command_stop(struct ship_command *command);
 /* Accepts NULL. */
 void ship_command_free(struct ship_command *command);
 
-/* The words of a command that is about a whole directory, for execvp. Errors as for ship_command_start. */
+/* Splits a command that operates on a whole directory into arguments for execvp. Returns the same errors as
+ * ship_command_start. */
 struct error *ship_command_words(const char *text, const char *directory, struct arena *arena, char ***words)
     __attribute__((warn_unused_result));
 

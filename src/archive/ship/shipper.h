@@ -14,10 +14,11 @@ struct shipper;
 /* Called on the shipper's thread with the error when shipping begins to fail, and with NULL when it works again. */
 typedef void shipper_tell(void *context, const char *trouble);
 
-/* Takes over the command, and copies the directory. */
+/* Starts the thread. Takes ownership of `command`, and copies the string `directory`. */
 struct error *shipper_new(struct ship_command *command, const char *directory, shipper_tell *tell,
                           void *context, struct shipper **shipper) __attribute__((warn_unused_result));
-/* Ships what waits, for a few seconds at most. `tell` is not called afterwards. Accepts NULL. */
+/* Ships the pending files for a few seconds at most, then frees the shipper. `tell` is not called afterwards.
+ * Accepts NULL. */
 void shipper_free(struct shipper *shipper);
 
 /* Any thread. Accepts NULL. */

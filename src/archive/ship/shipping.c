@@ -95,7 +95,8 @@ static int64_t read_number(struct fs *fs, const char *directory, const char *nam
     return number;
 }
 
-/* The text has a fixed size, so that it can be overwritten on a full disk. */
+/* Stores a number in a file of DIR/.shipped. The file has a fixed size, so it can be overwritten on a full
+ * disk. */
 static struct error *write_number(struct fs *fs, const char *directory, const char *name, int64_t number)
 {
     char *path = mem_printf("%s" FOLDER "/%s", directory, name),
@@ -131,7 +132,7 @@ struct error *shipping_use_command(struct fs *fs, const char *directory, uint32_
     if (read_number(fs, directory, COMMAND) == checksum) return NULL;
 
     char *folder = mem_printf("%s" FOLDER, directory);
-    error_free(datadir_make_folder(fs, folder)); /* writing into it reports the failure */
+    error_free(datadir_make_folder(fs, folder)); /* if this fails, so does the write below */
     free(folder);
     TRY(shipping_write_trial(fs, directory, SHIPPING_UNTRIED));
     return write_number(fs, directory, COMMAND, checksum);
@@ -251,7 +252,7 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
     struct fs *fs = queue->round->fs;
     TRY(datadir_make_folder(fs, queue->folder));
     TRY(fs_open(fs, arena_printf(queue->arena, "%s/" LOCK, queue->folder), FS_WRITE | FS_CREATE, lock));
-    struct error *error = fs_file_lock(*lock, FS_LOCK_EXCLUSIVE); /* not every file system has locks */
+    struct error *error = fs_file_lock(*lock, FS_LOCK_EXCLUSIVE); /* without lock support, ship anyway */
     bool is_taken = error_is(error, ERROR_LOCKED);
     error_free(error);
     error = NULL;

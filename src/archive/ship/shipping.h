@@ -22,19 +22,21 @@ bool shipping_is_done(struct fs *fs, const char *directory, const char *path);
 struct shipping_round {
     struct fs *fs;
     const char *directory;
-    /* Gets the name below the directory, and the number of files that wait, this one included. */
+    /* Ships one file. `name` is relative to the directory. `waiting` counts the pending files, including this
+     * one. */
     struct error *(*ship)(void *context, const char *name, size_t waiting);
     void *context;
     struct folder_watch *watch; /* kept between rounds, so that an idle one lists no files; may be NULL */
     int64_t clock;              /* the monotonic time, for `watch` */
 };
 
-/* Ships what waits: each series in the order of its log, bases first, and then full backups and named points. Stops
- * at the first error, so that what has arrived has no holes. A file that is not whole is left out, and is an
- * error at the end. Does nothing while another process is at it. */
+/* Ships the pending files: each series in log order, bases first, then full backups and named points. Stops
+ * at the first failure, so that the remote copy has no gaps. Skips an incomplete or damaged file, and returns
+ * an error for it at the end. Does nothing while another process ships the directory. */
 struct error *shipping_run(const struct shipping_round *round) __attribute__((warn_unused_result));
 
-/* The names below `directory` of the files that are marked as shipped. ERROR_NOT_FOUND: nobody ships it. */
+/* Lists the files that are marked as shipped, relative to `directory`. ERROR_NOT_FOUND: the directory is not
+ * being shipped. */
 struct error *shipping_list_done(struct fs *fs, const char *directory, struct arena *arena,
                                  const char ***names, size_t *count) __attribute__((warn_unused_result));
 
@@ -46,7 +48,8 @@ int64_t shipping_read_trial(struct fs *fs, const char *directory);
 struct error *shipping_write_trial(struct fs *fs, const char *directory, int64_t result)
     __attribute__((warn_unused_result));
 bool shipping_knows_command(struct fs *fs, const char *directory);
-/* Forgets the trial unless this is the checksum of the command that has shipped so far. */
+/* Records the ship command's checksum. If the command has changed, resets the trial result to
+ * SHIPPING_UNTRIED. */
 struct error *shipping_use_command(struct fs *fs, const char *directory, uint32_t checksum)
     __attribute__((warn_unused_result));
 

@@ -41,7 +41,7 @@ static struct bytes entries_of(const struct backlog *backlog)
                                       : bytes_of(backlog->bytes.data + backlog->head, backlog_size(backlog));
 }
 
-/* The node waits for this, so an empty backlog trades buffers instead of copying. */
+/* If `backlog` is empty, swaps buffers instead of copying, because the node's thread is blocked meanwhile. */
 void backlog_take(struct backlog *backlog, struct backlog *newer)
 {
     assert(backlog != newer && newer->head == 0);

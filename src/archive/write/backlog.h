@@ -11,12 +11,12 @@
 /* Beyond this size, the entries are dropped. Their revisions can still be read from the database. */
 enum { BACKLOG_SIZE_MAX = 64 << 20 };
 
-/* Begin with zeros and backlog_begin_at. */
+/* Zero-initialize it, then call backlog_begin_at. */
 struct backlog {
     struct changes_mark from, to; /* the states before and after the entries; `to` has no digest */
     /* These are private. */
     struct buf bytes;
-    size_t head, tail;       /* the entries are between these; the operations of the next one follow */
+    size_t head, tail;       /* offsets of the complete entries; the unfinished entry follows */
     uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
     bool is_dropping;        /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
 };
@@ -27,7 +27,8 @@ void backlog_begin_at(struct backlog *backlog, const struct changes_mark *mark);
 void backlog_add_operation(struct backlog *backlog, const struct changes_operation *operation);
 /* An entry without operations only moves `to`. */
 void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entry);
-/* Moves the entries of `newer` to the end of `backlog`. If they do not follow its own, they replace them. */
+/* Moves the entries of `newer` to the end of `backlog`. If there is a gap between the two, drops the old
+ * entries first. */
 void backlog_take(struct backlog *backlog, struct backlog *newer);
 
 static inline size_t backlog_size(const struct backlog *backlog)
@@ -39,13 +40,14 @@ static inline size_t backlog_size(const struct backlog *backlog)
 enum backlog_fit {
     BACKLOG_FITS,      /* the member has been in that state, and has all entries since */
     BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
-    BACKLOG_TOO_EARLY, /* the member has not come so far */
+    BACKLOG_TOO_EARLY, /* the member has not reached the tail yet */
     BACKLOG_DIFFERS,   /* the member has another history */
 };
 /* Compares the backlog with a series' tail. If it fits and `drops` is set, the entries up to the tail are dropped. */
 enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark *tail, bool drops);
 
-/* The first entries, of about `size` bytes, and the mark after them. They are borrowed until the next change. */
+/* Returns about `size` bytes of the oldest entries, and sets *mark to the state after them. The bytes are
+ * valid until the backlog changes. */
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark);
 /* Drops what backlog_peek has returned. */
 void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark);

@@ -18,8 +18,8 @@
 
 #define SLOW_POLL_INTERVAL (5 * SECOND) /* for leases, users and the size */
 #define CHECKSUM_INTERVAL  (10 * MINUTE)
-/* A shorter outage cannot hide a restore of the cluster. A longer one ends the session, since a proxy may keep the watch
- * open. */
+/* An outage longer than this ends the session: the cluster may have been restored while a proxy kept the
+ * watch open. No restore fits into a shorter outage. */
 #define OUTAGE_MIN (2 * SECOND)
 /* A watch that is behind, or a snapshot, is given up after this long without data. */
 #define SILENCE_MAX (30 * SECOND)
@@ -33,7 +33,7 @@ struct known_lease {
     UT_hash_handle hh;
 };
 
-/* What the cluster had at one time. */
+/* The cluster's revision and id, and when they were polled. */
 struct poll {
     int64_t clock, time, revision;
     uint64_t cluster;
@@ -138,7 +138,8 @@ static void note_restore(struct follow *follow)
     follow->restored_until = follow->view.clock + retention_grace(&follow->config.retention);
 }
 
-/* The error ends the session, and the next one begins a new series. */
+/* Reports a gap and gives up the series. The returned error ends the session, and the next session begins a
+ * new series. */
 static struct error *leave_series(struct follow *follow, const char *why)
 {
     assert(follow->writer != NULL);
@@ -161,7 +162,7 @@ static bool remembers(const struct follow *follow, int64_t revision)
     return follow->remembered[revision % REMEMBERED].revision == revision;
 }
 
-/* Returns false if the revision was seen with other keys. */
+/* Remembers a revision's hashes. Returns false if they differ from those seen before. */
 static bool remember(struct follow *follow, int64_t revision, uint32_t digest, uint32_t sum)
 {
     struct remembered *slot = &follow->remembered[revision % REMEMBERED];
@@ -280,7 +281,8 @@ static void forget_unlisted_leases(struct session *session)
     }
 }
 
-/* The first list replaces whatever the series had. */
+/* Records the leases granted or revoked since the last call. A session's first call replaces all leases in
+ * the series. */
 static struct error *list_leases(struct follow *follow)
 {
     int64_t *ids;
@@ -304,7 +306,7 @@ static struct error *list_leases(struct follow *follow)
 
 /* ---- keys ---- */
 
-/* Returns the digest of the row. */
+/* Appends the database row for a watch event, and returns the row's digest. */
 static uint32_t add_row(struct buf *entries, const Mvccpb__Event *event, int64_t sub)
 {
     const Mvccpb__KeyValue *kv = event->kv;
@@ -330,7 +332,7 @@ static bool is_checking(const struct session *session)
     return session->next_revision <= session->mark.position.revision;
 }
 
-/* Takes the events of one revision. `time` is 0 unless the cluster has told it. */
+/* Handles the watch events of one revision. `time` is when it was made, or 0 if the cluster did not say. */
 static struct error *take_revision(struct follow *follow, Mvccpb__Event *const *events, size_t count,
                                    int64_t time)
 {
@@ -415,7 +417,7 @@ static struct error *find_compaction(struct follow *follow)
 
 /* ---- bases ---- */
 
-/* Whether somebody puts snapshots beside the archive, packed or not. */
+/* Whether the directory seems to hold snapshot files, compressed or not, besides the archive. */
 static bool has_full_backups(const struct writer_config *place)
 {
     char **names;
@@ -450,7 +452,8 @@ static struct error *begin_base(struct follow *follow)
     return NULL;
 }
 
-/* Takes over the error of a failed base snapshot. Only the first base is essential; later ones are tried again. */
+/* Handles a failed base snapshot, and takes ownership of the error. Only a failure of the first base is
+ * fatal; later bases are retried. */
 static struct error *fail_base(struct follow *follow, struct error *error)
 {
     if (!follow->has_begun) return error_wrap(error, "make a base");
@@ -461,7 +464,8 @@ static struct error *fail_base(struct follow *follow, struct error *error)
     return NULL;
 }
 
-/* Takes over the error. */
+/* Completes the base snapshot that was being received, or discards it after an error. Takes ownership of the
+ * error. */
 static struct error *end_base(struct follow *follow, struct error *error)
 {
     struct session *session = &follow->session;
@@ -614,7 +618,8 @@ static struct error *create_series(struct follow *follow)
                          follow->view.clock, &follow->writer);
 }
 
-/* Leaves the series unless the cluster has the same keys at its last revision. */
+/* Compares the keys of the cluster and the series at revision `last`. Gives up the series unless they
+ * match. */
 static struct error *compare_keys(struct follow *follow, int64_t last)
 {
     uint32_t theirs = 0, ours = 0;
@@ -632,8 +637,8 @@ static struct error *compare_keys(struct follow *follow, int64_t last)
                                              : "its files cannot be compared with the cluster");
 }
 
-/* Chooses the revision from which the watch must repeat the series, to show that the history is the same. The compacted
- * revision itself may have lost rows. */
+/* Chooses where the watch starts. It fetches the series' last revisions again, to confirm that the history is
+ * the same. The compacted revision is not compared, because it may have lost rows. */
 static struct error *plan_check(struct follow *follow)
 {
     struct session *session = &follow->session;
@@ -715,7 +720,8 @@ static void end_session(struct follow *follow)
     *session = (struct session){0};
 }
 
-/* Ends a call from the owner. An error, which it takes over, ends the session; ERROR_EXISTS is no trouble. */
+/* Ends a call from the owner, and takes ownership of the error. Any error ends the session. ERROR_EXISTS,
+ * from leave_series, does not count as a failure. */
 static void end_call(struct follow *follow, struct error *error)
 {
     arena_reset(follow->arena);
@@ -741,7 +747,8 @@ static void end_call(struct follow *follow, struct error *error)
 
 /* ---- the interface ---- */
 
-/* Begins a call from the owner, and returns whether the session goes on. A pause of this process ends it. */
+/* Begins a call from the owner, and returns whether a session is open. Ends the session if this process was
+ * paused for too long. */
 static bool begin_call(struct follow *follow, bool is_from_stream)
 {
     read_clocks(follow);
@@ -750,7 +757,8 @@ static bool begin_call(struct follow *follow, bool is_from_stream)
     return follow->session.is_open;
 }
 
-/* Between sessions, the series is only watched: files may go meanwhile. */
+/* Updates the series' health between sessions, since its files may disappear meanwhile. Retention removes
+ * nothing. */
 static void look_meanwhile(struct follow *follow)
 {
     error_free(writer_refresh(follow->writer, follow->view.clock));

@@ -34,10 +34,12 @@ struct follow_cluster {
     struct error *(*lease_ttl)(void *context, int64_t id, int64_t *ttl);
     struct error *(*list_leases)(void *context, struct arena *arena, int64_t **ids, size_t *count);
     struct error *(*auth_status)(void *context, uint64_t *revision, bool *is_enabled);
-    /* Leaves the times that the cluster does not know at 0. */
+    /* Looks up when each revision was made. Leaves a time at 0 if the cluster does not know it. */
     void (*times_of)(void *context, const int64_t *revisions, size_t count, int64_t *times);
-    /* These begin streams, of all keys and of a snapshot. The watch must end when its connection does. */
+    /* Starts a watch on all keys. The watch must end when its connection does. */
     void (*watch)(void *context, int64_t from);
+
+    /* Starts streaming a snapshot. */
     void (*snapshot)(void *context);
     /* Ends both streams. The owner must deliver no more of their messages. */
     void (*hang_up)(void *context);
@@ -69,7 +71,7 @@ struct error *follow_step(struct follow *follow) __attribute__((warn_unused_resu
 
 void follow_take_events(struct follow *follow, const Etcdserverpb__WatchResponse *response);
 void follow_take_snapshot(struct follow *follow, struct bytes part);
-/* Both take over the error, which may be NULL. */
+/* These report the end of a stream. They take ownership of the error, which may be NULL. */
 void follow_end_watch(struct follow *follow, struct error *error);
 void follow_end_snapshot(struct follow *follow, struct error *error);
 

@@ -8,7 +8,7 @@
 
 #include "base/metrics_writer.h"
 
-/* Begin with zeros, and set `fresh_at` to the time of the start. */
+/* Zero-initialize it, and set `fresh_at` to the start time. */
 struct archive_health {
     metric_gauge is_restorable;
     /* The monotonic time at which the cluster had the newest point that is, or last was, restorable. */
@@ -26,7 +26,7 @@ struct health_backups {
     uint64_t yields, unshipped_losses;
 };
 
-/* Without `has_archive`, only what holds for full backups is written. */
+/* Without `has_archive`, writes only the metrics that also apply to full backups. */
 void health_write_metrics(struct archive_health *health, bool has_archive, int64_t clock,
                           struct health_backups backups, struct metrics_writer *writer);
 

@@ -11,7 +11,8 @@
 /* Hashes one key. The hash of a state is the sum over its keys. */
 uint32_t live_keys_hash(const struct mvcc_key_value *key);
 
-/* Both hold all keys in memory, without their values. The revision must not be compacted. */
+/* These hash the keys at `revision`, which must not be compacted. They hold all keys in memory, without the
+ * values. */
 struct error *live_keys_of_database(const struct backend_reader *reader, int64_t revision, uint32_t *hash)
     __attribute__((warn_unused_result));
 struct error *live_keys_of_series(struct fs *fs, const struct archive_series *series, int64_t revision,

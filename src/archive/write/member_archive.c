@@ -11,7 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Without changes, the writer notes this often that there were none. */
+/* How often an idle writer records that nothing has changed. */
 #define MARK_INTERVAL SECOND
 /* How long a member waits for the usual writer to append a change, before it does so itself. */
 #define TAKE_OVER_AFTER SECOND
@@ -145,7 +145,8 @@ static struct error *list_series(struct member_archive *archive)
     return error;
 }
 
-/* If two members have each begun a series, both go on with the newer one, once it has a base. */
+/* Switches to the candidate series once it has grown to a state that this member has had. So two members that each
+ * began a series end up in the newer one. A member that is writing waits until the candidate has a base. */
 static void try_candidate(struct member_archive *archive)
 {
     struct writer *candidate = archive->candidate;
@@ -202,7 +203,8 @@ static void note_tail(struct member_archive *archive)
         series_manager_note_tail(archive->manager, archive->writer, archive->view.clock - age);
 }
 
-/* The last entry may have come just after the clock was read. */
+/* Returns the time for the mark after `entries`: now, if they bring the archive up to date. Their last entry
+ * may have arrived just after the clock was read; its time, `last`, is then used. */
 static int64_t time_of_mark(const struct member_archive *archive, struct bytes entries, int64_t last)
 {
     const struct member_archive_view *view = &archive->view;
@@ -232,7 +234,7 @@ static struct error *write_backlog(struct member_archive *archive)
     return NULL;
 }
 
-/* Reading from the database what lies between the tail and the backlog. */
+/* The state for reading missed changes, between the series' tail and the backlog, from the database. */
 struct catching_up {
     struct member_archive *archive;
     struct changes_mark mark, goal;
@@ -282,7 +284,7 @@ static struct error *catch_up(struct member_archive *archive, struct catching_up
              (!changes_is_partial(tail.position) &&
               !changes_may_lead(tail.position, archive->backlog.from.position)))
         leave_series(archive, "it has a different history", false);
-    /* A database that has not reached the backlog yet will soon. */
+    /* If the database has not been committed up to the start of the backlog yet, retry in a later step. */
     if (archive->writer == NULL ||
         changes_compare(catching->goal.position, archive->backlog.from.position) < 0)
         return NULL;
@@ -399,7 +401,8 @@ static bool append_meanwhile(void *context)
     return goes_on;
 }
 
-/* The time is read afterwards, so that all changes in the base are earlier. */
+/* Opens the database state for a base, and makes disk space for it. Reads the clock after the database, so
+ * that all changes in the base precede its time. */
 static struct error *begin_base(struct member_archive *archive, struct base *base)
 {
     *base = (struct base){.archive = archive};
@@ -422,7 +425,7 @@ static struct error *write_base(struct member_archive *archive, struct base *bas
     return writer_end_base(archive->writer, file, error, &base->mark);
 }
 
-/* Takes over the error. */
+/* Ends the read transaction and reports the base's result. Takes ownership of the error. */
 static void end_base(struct member_archive *archive, struct error *error)
 {
     const struct series_manager_view view = manager_view_of(archive);

@@ -43,8 +43,8 @@ struct member_archive_view {
 struct member_archive_source {
     /* Moves what the member has applied to the backlog. Returns false if the member has gone. */
     bool (*look)(void *context, struct backlog *backlog, struct member_archive_view *view);
-    /* Runs `read` on one state of the database, which stays the same until `end_reading`. `read` does not wait
-     * for the directory. */
+    /* Runs `read` in a read transaction that lasts until `end_reading`, so successive calls see the same
+     * data. `read` does no I/O in the backup directory. */
     struct error *(*read)(void *context,
                           struct error *(*read)(const struct backend_reader *reader, void *job), void *job);
     void (*end_reading)(void *context);

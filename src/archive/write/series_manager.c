@@ -17,8 +17,8 @@
 #define TRIAL_INTERVAL         DAY
 /* A trial restore waits this long after a new base, until the base's hash has been recorded. */
 #define TRIAL_AFTER_BASE (2 * SECOND)
-/* The longest delay of the first trial restore, which keeps it out of a busy startup, and of a retry after an incomplete
- * one. */
+/* The longest delay before the first trial restore, and before retrying an incomplete trial. The delay keeps
+ * trials out of a busy startup. */
 #define TRIAL_DELAY_MAX (10 * MINUTE)
 
 /* A new base is due after this fraction of the retention's age, or when the changes take this fraction of its size. */
@@ -236,7 +236,8 @@ static struct error *apply_retention(struct series_manager *manager, struct writ
     return error_first(error == NULL ? NULL : error_wrap(error, "remove old files"), second);
 }
 
-/* Changes that compress well take little room, but no less time to replay. */
+/* Whether a new base is due. The uncompressed size of the changes counts too, because it determines the
+ * replay time. */
 static bool needs_base(struct series_manager *manager, const struct writer *writer,
                        const struct series_manager_view *view)
 {
@@ -256,7 +257,7 @@ struct error *series_manager_step(struct series_manager *manager, struct writer 
 {
     end_trial(manager, view);
     update_health(manager, writer);
-    /* After a failure, the file is still readable. */
+    /* Ignore a failure: the orphan is still readable as an open file. */
     if (writer->has_tail) error_free(writer_finish_orphan(writer));
     struct error *error = apply_retention(manager, writer, view);
     update_health(manager, writer);
@@ -273,8 +274,8 @@ bool series_manager_is_base_due(const struct series_manager *manager, const stru
     return (is_wanted || series->is_base_needed) && view->clock >= manager->base_at && series->trial == NULL;
 }
 
-/* A base that fails its trial restore lengthens the pause, too, so that a lasting fault does not cause base after base.
- * An attempt that was refused for lack of space has cost nothing, and is retried soon. */
+/* Backs off after a failure. A failed trial restore counts too, so that a lasting fault does not cause base
+ * after base. An attempt that was refused for lack of space cost nothing, and is retried soon. */
 void series_manager_end_base(struct series_manager *manager, const struct series_manager_view *view,
                              struct error *error)
 {

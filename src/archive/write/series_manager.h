@@ -53,18 +53,22 @@ void series_manager_forget_series(struct series_manager *manager);
 /* Sets retention_policy.keeps_former. */
 void series_manager_keep_former(struct series_manager *manager, bool keeps_former);
 
-/* Call these before writing. After ERROR_NO_SPACE, the writer's series may be gone. A base may be for a series that
- * has no writer yet. */
+/* Makes disk space for `size` bytes of changes; call it before writing. After ERROR_NO_SPACE, the writer's
+ * series may have been removed. */
 struct error *series_manager_room_for_changes(struct series_manager *manager, const struct writer *writer,
                                               const struct series_manager_view *view, uint64_t size)
     __attribute__((warn_unused_result));
+
+/* Likewise makes disk space for a base snapshot. `writer` is NULL for a series that has not been created
+ * yet. */
 struct error *series_manager_room_for_base(struct series_manager *manager, const struct writer *writer,
                                            const struct series_manager_view *view)
     __attribute__((warn_unused_result));
 /* Records, for the metrics, that the writer's tail was the cluster's state at this monotonic time. */
 void series_manager_note_tail(struct series_manager *manager, const struct writer *writer, int64_t clock);
 
-/* Call it a few times a second, after writer_refresh. Only the writer that has the tail changes anything. */
+/* Runs retention and trial restores, and updates the metrics. Call it a few times a second, after
+ * writer_refresh. It changes files only if this writer wrote the tail. */
 struct error *series_manager_step(struct series_manager *manager, struct writer *writer,
                                   const struct series_manager_view *view) __attribute__((warn_unused_result));
 /* Whether to write a base snapshot now. `is_wanted`: the caller needs one for a reason of its own. */
