@@ -82,7 +82,8 @@ static bool mark_row(void *context, const struct mvcc_row *row)
     return true;
 }
 
-/* Marks the keys that a deletion has left, because it was refused or in a transaction's other branch. */
+/* Marks the keys that survive in a deletion's range, because the deletion was refused or its branch was not
+ * taken. */
 static void mark_survivors(struct doubts *doubts, const struct mvcc_store *store, const struct write *write)
 {
     struct buf scratch = {0};

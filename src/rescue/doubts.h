@@ -16,7 +16,7 @@ struct doubts {
     bool follows_gap;        /* entries are lost, so it is unknown which of the later ones were refused */
     bool has_lost_leases;    /* leases are lost, so a missing one may have existed */
     bool has_lost_rules;     /* alarms or users are lost, so a refused entry may now be accepted */
-    bool has_true_revisions; /* no row of a key, lease or user is lost, so entries come out as they did */
+    bool has_true_revisions; /* no key, lease or user is lost, so entries have their original effect */
     struct doubts_key *keys; /* private */
 };
 void doubts_deinit(struct doubts *doubts);
@@ -28,7 +28,8 @@ bool doubts_is_guessed(const struct doubts *doubts, struct bytes key);
 void doubts_add_loss(struct doubts *doubts, enum rescue_loss_kind kind, uint64_t first, uint64_t last);
 void doubts_note(struct doubts *doubts, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Updates the marks after an entry with these writes was applied to an inexact store at the revision `before`. */
+/* Updates the marks after an entry with these writes was applied to an inexact store. `before` is the store's
+ * revision before the entry. */
 struct error *doubts_follow_entry(struct doubts *doubts, struct mvcc_store *store, int64_t before,
                                   const struct write *writes, size_t count, bool is_sure)
     __attribute__((warn_unused_result));

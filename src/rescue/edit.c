@@ -17,7 +17,8 @@
 
 #define ROOT BYTES_LITERAL("root")
 
-/* Whether the member's --max-learners decides about the entry. */
+/* Whether the entry adds a learner to a cluster that has one already. Its outcome then depends on
+ * --max-learners. */
 static bool adds_further_learner(const struct cluster *cluster, const struct raft_entry *entry)
 {
     struct raft_conf_change change = {0};
@@ -28,7 +29,7 @@ static bool adds_further_learner(const struct cluster *cluster, const struct raf
     return change.type == RAFT_CONF_CHANGE_ADD_LEARNER_NODE;
 }
 
-/* The only voter commits its whole log. */
+/* Whether the entry is committed. If this member is the only voter, its whole log counts as committed. */
 static bool is_committed(const struct edit *edit, const struct cluster *cluster,
                          const struct raft_entry *entry)
 {
@@ -101,7 +102,8 @@ struct error *edit_close(struct edit *edit, struct error *error)
 
 /* ---- authentication ---- */
 
-/* Neither the log nor the archive learns of the change, so it is recorded, and the archive begins a new series. */
+/* The change bypasses both the log and the archive. So this records it in a file of its own, and makes the
+ * archive begin a new series. */
 struct error *edit_root_password(struct edit *edit, struct bytes hash)
 {
     struct fs *fs = edit->member.wal_options.fs;
@@ -183,7 +185,8 @@ static struct error *find_member(const struct cluster *cluster, const char *name
     return error;
 }
 
-/* Members may swap their addresses, so this is checked only at the end. */
+/* Checks that no two members share a peer URL. It runs after all updates, so that members can swap
+ * addresses. */
 static struct error *check_distinct(const struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster_member_count(cluster); i++) {
@@ -196,7 +199,8 @@ static struct error *check_distinct(const struct cluster *cluster)
     return NULL;
 }
 
-/* At its start a member takes the addresses from its snapshot and its log (member/membership.h). */
+/* Saves a raft snapshot with the new addresses, because a starting member takes them from its snapshot and
+ * log (member/membership.h). */
 static struct error *save_snapshot(struct edit *edit)
 {
     struct member *member = &edit->member;

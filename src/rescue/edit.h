@@ -2,7 +2,7 @@
  * or the members cannot reach each other.
  *
  * The directory is checked as at a start, and committed entries that the database lacks are applied first, so that
- * none of them undoes the change. The other members do not learn of a change, so each is one that leaves all members
+ * none of them undoes the change. The other members do not learn of a change, so every edit must leave all members
  * applying later entries alike.
  */
 #ifndef RESCUE_EDIT_H
@@ -20,10 +20,11 @@ struct edit {
  * ERROR_LOCKED while the member runs. After an error there is nothing to close. */
 struct error *edit_open(struct edit *edit, const struct member_options *options,
                         const struct node_config *node) __attribute__((warn_unused_result));
-/* Without an `error`, makes the changes durable. Returns `error`, or else its own. */
+/* Closes the directory, after making the changes durable if `error` is NULL. Returns the first error. */
 struct error *edit_close(struct edit *edit, struct error *error) __attribute__((warn_unused_result));
 
-/* Gives root this bcrypt hash, on this member. Only the member that answers a login compares passwords. */
+/* Sets root's bcrypt hash on this member only. That is safe, because only the member that answers a login
+ * checks the password. */
 struct error *edit_root_password(struct edit *edit, struct bytes hash) __attribute__((warn_unused_result));
 /* Turns authentication off with a log entry, which the next start applies. Refused if there are other members. */
 struct error *edit_disable_auth(struct edit *edit, bool *was_enabled) __attribute__((warn_unused_result));

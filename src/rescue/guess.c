@@ -1,6 +1,6 @@
-/* The last resort for rows that are lost: the entries that made them are still in the log, but the state that they
- * were applied to is gone. The rows around a hole tell which entries these are. Each key then gets what the last of
- * them has asked for, as if every transaction had succeeded that may have. */
+/* guess: the last resort for lost rows. The entries that made them are still in the log, but the state that
+ * they were applied to is gone. The rows around a hole identify these entries. Each key gets the value that
+ * the last entry requested, assuming that every transaction succeeded if it could have. */
 #include "rescue/mend.h"
 
 #include "api/keys.h"
@@ -74,7 +74,8 @@ static void watch(struct guessing *guessing, struct key *key, uint64_t index)
     key->watched_from = index + 1;
 }
 
-/* A borrowed row from before the compaction may be that of a key whose deletion has been removed. */
+/* Finds each key's newest row, and marks donated rows as guesses. If a donated row predates the compaction,
+ * the key's tombstone may be gone, so the log is watched for its deletion. */
 static void read_keys(struct guessing *guessing)
 {
     const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
@@ -231,7 +232,7 @@ static void take_writes(struct guessing *guessing, const struct stretch *stretch
     }
 }
 
-/* The guesses become further changes of the newest revision. */
+/* Appends a row for each guess, as a further sub-revision of the newest revision. */
 static void add_rows(struct guessing *guessing)
 {
     struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY], added = {0};

@@ -99,8 +99,8 @@ static void drop_replaced_by_snapshot(struct reading *reading)
     reading->is_received = false;
 }
 
-/* Lost records may have replaced entries that were not committed. Those of the same term as the entry after the
- * loss are safe, because a leader never replaces its own. */
+/* Marks uncommitted entries as uncertain, because lost records may have replaced them. `term` is that of the
+ * first entry after the loss. Entries of that term are safe: a leader never replaces its own. */
 static void doubt_uncommitted(struct history *history, uint64_t commit, uint64_t term)
 {
     for (size_t at = history_position(history, commit + 1); at < history->count; at++)
@@ -110,7 +110,8 @@ static void doubt_uncommitted(struct history *history, uint64_t commit, uint64_t
 static void take_entry(struct reading *reading, const struct wal_salvaged *record)
 {
     struct history *history = &reading->log->history;
-    /* A committed entry is never replaced, so such a record is from an older copy, or part of a value. */
+    /* After damage, ignore a record that would replace a committed entry. It must be from an older copy, or
+     * part of a value. */
     const struct history_entry *known = history_find(history, record->index);
     if (record->index == 0 || (reading->follows_fault && known != NULL && record->index <= history->commit))
         return;
@@ -127,7 +128,8 @@ static void take_entry(struct reading *reading, const struct wal_salvaged *recor
                                       .data = record->data}));
 }
 
-/* Only a restore writes a vote or a snapshot in the founders' term. */
+/* Handles a HardState record. A vote in the cluster's first term reveals a restore: nothing else writes a
+ * vote or a snapshot in that term. */
 static void take_state(struct reading *reading, const struct wal_salvaged *record)
 {
     struct history *history = &reading->log->history;

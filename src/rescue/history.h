@@ -23,7 +23,7 @@ struct history {
     size_t count;
     uint64_t commit;         /* the highest index that is known as committed */
     uint64_t snapshot_index; /* the index of the newest committed snapshot */
-    /* Not 0: its cluster began with a restored database, which counts as the state at this index. */
+    /* If the cluster began with a restored database, the raft index of that state; otherwise 0. */
     uint64_t restored_index;
 };
 
@@ -39,14 +39,14 @@ struct history_log {
     } segments; /* the entries point into them */
 };
 
-/* The folder need not exist. Texts are put into the arena. Call history_log_deinit after an error, too. */
+/* Reads the log in `directory`, which need not exist. Strings are allocated in `arena`. Call
+ * history_log_deinit even after an error. */
 struct error *history_log_read(struct fs *fs, const char *directory, struct arena *arena,
                                struct history_log *log) __attribute__((warn_unused_result));
 void history_log_deinit(struct history_log *log);
 
-/* Adds what `other`, from another member of the cluster, has and `history` lacks. An empty history becomes a
- * copy, so begin with the one that is furthest. Returns false, and adds nothing, if the two have committed
- * different entries. */
+/* Adds the entries that `history` lacks from another member's history. An empty history takes all entries, so merge the
+ * most up-to-date log first. Returns false, and adds nothing, if the two have committed different entries. */
 bool history_merge(struct history *history, const struct history *other);
 
 /* The position of the first entry from `index` on; `count` if there is none. */
@@ -58,9 +58,11 @@ uint64_t history_last_index(const struct history *history);
 uint64_t history_last_term(const struct history *history);
 /* Returns the last index that can be reached from `index` without a missing or uncertain entry. */
 uint64_t history_reach(const struct history *history, uint64_t index);
-/* The first of the entries that lead to `index` without a gap; index + 1 if that one is missing. */
+/* Returns the first index of the unbroken run of entries that ends at `index`, or index + 1 if that entry is
+ * missing. */
 uint64_t history_reach_back(const struct history *history, uint64_t index);
-/* Takes note of a sign that the cluster was restored at this index. Offline edits leave such signs at later ones. */
+/* Records evidence that the cluster was restored at this index. The lowest index wins, because offline edits
+ * leave the same evidence later in the log. */
 void history_note_restore(struct history *history, uint64_t index);
 /* Converts an entry for raft. The caller releases the copied data with blob_unref. */
 struct raft_entry history_raft_entry(const struct history_entry *entry);

@@ -26,7 +26,8 @@ static int compare_rows(const void *a, const void *b)
     return order != 0 ? order : first->donor - second->donor;
 }
 
-/* Sorts the rows, and keeps the most trusted of those whose keys begin with the same `significant` bytes. */
+/* Sorts the rows and removes duplicates, keeping the most trusted donor's row. Compares only the first
+ * `significant` bytes of the keys; 0: all. */
 static void settle_rows(struct state_rows *rows, size_t significant)
 {
     size_t kept = 0;
@@ -94,7 +95,8 @@ struct seen_key {
     UT_hash_handle hh;
 };
 
-/* A compaction has kept only the newest row of each key, and no deletion before its own revision. */
+/* Repeats the compaction. Up to the compacted revision, it keeps only each key's newest row, and drops the
+ * tombstones before that revision. */
 static void drop_compacted(struct state *state)
 {
     struct state_rows *rows = &state->buckets[BUCKET_KEY];
@@ -149,7 +151,8 @@ static void add_up(struct proof *proof)
     }
 }
 
-/* Free pages may hold rows of a commit that was not finished. */
+/* Tries to match the checksum by dropping donated rows from the end. Free pages may hold rows of an
+ * unfinished commit. */
 static void try_shorter(struct proof *proof)
 {
     struct state_rows *rows = &proof->state->buckets[BUCKET_KEY];
@@ -167,7 +170,7 @@ static bool may_try(const struct proof *proof)
     return proof->lacking != 0 && proof->trials < TRIALS_MAX;
 }
 
-/* Another copy of a row may be the right one. */
+/* Replaces a row by `copy` if that makes the checksum match. */
 static void try_copy(struct proof *proof, struct state_rows *rows, const struct state_row *copy)
 {
     const struct state_row *own = state_find(rows, state_row_key(copy));
@@ -188,7 +191,8 @@ static void try_copies(struct proof *proof, const struct mend_donor *donor)
     }
 }
 
-/* Tries to repair a row with a logged put of the same sizes that has its key or its value. */
+/* Tries to repair a row from the log. Candidates are puts whose key and value have the row's sizes, and match
+ * in either key or value. */
 static void try_logged_value(struct proof *proof, const struct state_row *row)
 {
     const struct writes *writes = proof->mending->writes;
@@ -213,7 +217,8 @@ static bool is_in_log(const struct writes *writes, const struct state_row *row)
     return writes_find_put(writes, own.key, own.value).last != 0;
 }
 
-/* Goes back from the newest row, and ends where the rows are older than the log. */
+/* Tries to repair each row that matches no logged put, newest first. Stops after UNLOGGED_MAX such rows,
+ * since the rest are probably older than the log. */
 static void try_logged_values(struct proof *proof)
 {
     enum { UNLOGGED_MAX = 64 };
@@ -335,7 +340,7 @@ void mend_state(const struct mending *mending, struct state *mended)
     struct state_rows *rows = &mended->buckets[BUCKET_KEY];
     bool is_located =
         damaged->proof != STATE_DISPROVEN || memchr(damaged->is_incomplete, true, BUCKET_COUNT) != NULL;
-    /* An old version of the last page leaves no other trace than the checksum. */
+    /* If only the checksum shows damage, suspect the newest rows: a stale last page leaves no other trace. */
     struct state_hole end = {.after = {damaged->compacted, INT64_MAX}, .before = STATE_END};
     state_copy(mended, damaged);
     borrow_keys(mending, is_located ? &damaged->holes : &(const struct state_holes){&end, 1}, rows);

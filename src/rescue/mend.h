@@ -13,7 +13,7 @@ struct mend_donor {
     const struct state *state;     /* also donates rows of the other buckets; may be NULL */
 };
 
-/* Everything is borrowed, also by the mended state. */
+/* All pointers are borrowed, and must outlive the mended state. */
 struct mending {
     const struct state *damaged;
     const struct mend_donor *donors; /* the most trusted first */
@@ -25,8 +25,8 @@ struct mending {
     struct doubts *doubts;
 };
 
-/* If the rows add up to the checksum again, `mended` is STATE_PROVEN. Otherwise it is the best guess, without
- * what only a member of the old cluster needs, and the doubts say what is wrong with it. */
+/* Builds `mended`, which is STATE_PROVEN if its rows match the checksum again. Otherwise it is a best guess,
+ * without the old cluster's members and alarms, and mending->doubts lists what is uncertain. */
 void mend_state(const struct mending *mending, struct state *mended);
 
 /* Guesses the keys in the remaining holes from the log entries that may have made the lost rows (guess.c). `is_located`

@@ -23,7 +23,8 @@ static bool find_hash(const struct auth_store *auth, struct bytes *hash)
     return root != NULL || auth_is_enabled(auth);
 }
 
-/* The row is written directly, because the revision of the users must stay that of the other members. */
+/* Writes root's row directly, bypassing the auth store, so that the auth revision stays the same as on the
+ * other members. */
 static void put_hash(struct backend *backend, const struct auth_store *auth, struct bytes hash)
 {
     const struct auth_user *root = auth_find_user(auth, ROOT);

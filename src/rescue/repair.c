@@ -61,7 +61,7 @@ static struct error *rebuild(const struct member_options *member, const struct r
     return error;
 }
 
-/* The lock of the log keeps other members out, also while there is no database to lock. */
+/* Opens the log to lock it. That keeps other members out even while there is no database to lock. */
 static struct error *lock_log(const struct member_options *options, struct member *member)
 {
     struct wal_content content = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
@@ -90,7 +90,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
     *is_repaired = false;
     struct error *error = lock_log(options, &locked);
     if (error != NULL) {
-        error_free(error); /* the start has failed for this reason, or will */
+        error_free(error); /* the normal start reports this error */
         return member_close(&locked);
     }
     error = rescue_source_open(options->fs, options->data_directory, options->wal_directory, NULL, &source);

@@ -16,7 +16,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
 
 /* Whether a start may have failed with this error because of damaged or missing files. */
 bool rescue_may_help(const struct error *error);
-/* Adds to such an error the advice to run `etcdutl doctor`. */
+/* Adds the advice to run `etcdutl doctor` to an error for which rescue_may_help is true. */
 struct error *rescue_advise(const struct member_options *options, struct error *error)
     __attribute__((returns_nonnull, warn_unused_result));
 

@@ -154,8 +154,9 @@ static size_t find_writes(struct run *run, uint64_t index)
     return count;
 }
 
-/* After a loss, keys no longer have the revisions that clients had read, and nearly every update by Kubernetes would
- * fail. So a guard counts as met unless something shows that it was not. */
+/* Whether to skip a transaction's revision comparison (its guard). After a loss, keys no longer have the
+ * revisions that clients had read, and nearly every Kubernetes update would fail. So a guard counts as met
+ * unless there is evidence that it failed. */
 static bool should_waive_guard(const struct run *run, const struct write *write)
 {
     struct mvcc_entry entry;

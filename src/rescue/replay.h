@@ -13,10 +13,10 @@ struct replay {
     const char *path;
     bool is_read_only; /* the file stays as it is */
     uint64_t until;    /* the entries after the database's index are applied up to this one */
-    /* Not NULL: the database is not exact. Leases that these writes rely on are granted first. */
+    /* Set if the database is not exact, otherwise NULL. Leases that these writes use are granted first. */
     const struct writes *writes;
-    /* Not NULL: entries may be missing. They are added to the doubts, and so are the keys that later ones write.
-     * At the end the outcome gets its list of keys. Requires `writes`. */
+    /* Set if entries may be missing, otherwise NULL. It records the missing entries and the keys that later
+     * entries write. At the end, the outcome's key list is filled in. Requires `writes`. */
     struct doubts *doubts;
     bool keeps_rows;      /* compactions remove nothing */
     uint64_t noted_index; /* see noted_revision */

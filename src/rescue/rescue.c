@@ -139,8 +139,8 @@ static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
     return true;
 }
 
-/* Builds the furthest exact state. *base is NULL if there is none. Unless that is the newest state, the result is
- * also read as the reference. */
+/* Builds the furthest exact state, and sets *base to the state it started from, or NULL if there is none.
+ * Unless *base is the newest state, the result is also read into rebuild->reference. */
 static struct error *build_reference(struct rebuild *rebuild, const struct state **base,
                                      struct replay *replay)
 {
@@ -162,7 +162,8 @@ static struct error *build_reference(struct rebuild *rebuild, const struct state
     return NULL;
 }
 
-/* The index in a damaged state may itself be damaged. */
+/* Whether the replay got as far as the newest state. An unverified state's index may itself be damaged, so
+ * reaching its revision and the end of the log is enough. */
 static bool reaches_newest(const struct rebuild *rebuild, const struct replay *replay)
 {
     const struct state *newest = rebuild->newest;
@@ -213,7 +214,7 @@ static struct error *build_rewound(struct rebuild *rebuild, const struct state *
     struct state start;
     state_copy(&start, &moment);
 
-    /* This row sets the revision, whose real rows may be lost. */
+    /* Add an empty row to set the store's revision, since that revision's real rows may be lost. */
     const struct state_row row = state_row_of(&mark, 0, rebuild->arena);
     ARRAY_ADD(start.buckets[BUCKET_KEY].items, start.buckets[BUCKET_KEY].count, row);
     struct error *error = write_state(rebuild, &start);
@@ -299,7 +300,8 @@ static const struct state_rows *find_later_rows(const struct selection *selectio
     return NULL;
 }
 
-/* No state says how far these rows go, so they are treated like a lost end of `base`. */
+/* Mends `base` with newer rows from loose pages. It is unknown how far those rows should go, so `base` is
+ * treated as having lost its end. */
 static struct error *add_later_rows(struct rebuild *rebuild, const struct state *base,
                                     const struct state_rows *later, struct replay *replay)
 {
@@ -413,13 +415,14 @@ static struct error *build_placed(struct rebuild *rebuild)
     if (selection->history.commit > outcome->index)
         doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
 
-    /* If a backup is further than the logs, they are old copies, and tell nothing about the end. */
+    /* If a backup is ahead of the logs, the logs are old copies, and cannot show that the result is the
+     * latest. */
     outcome->is_latest = selection->has_last_entry && outcome->index == last;
     return NULL;
 }
 
-/* Uses the state without a raft index instead. No entry can be applied to it, but its keys are exact. The notes about the
- * previous result are dropped. */
+/* Replaces the result by the state that has no raft index. No entry can be applied to that state, but its
+ * keys are exact. Drops the notes about the previous result. */
 static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
 {
     const struct state *state = rebuild->selection.unplaced;

@@ -78,8 +78,8 @@ struct rescue_options {
     struct node_config node; /* the member's configuration, or member_offline_config() */
     uint64_t map_size;       /* address space for a database; 0: the backend's default */
     bool is_trial;           /* only the outcome is wanted */
-    /* The member goes on with its log: only committed entries count, alarms stay, and a result that is not exact
-     * is not finished. */
+    /* The member will keep its log. So only committed entries are applied, alarms are kept, and the rescue
+     * stops early if the result is not exact. */
     bool is_repair;
 };
 

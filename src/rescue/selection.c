@@ -61,7 +61,8 @@ static bool has_whole_end(const struct rescue_source *source)
     return source->log.has_sound_end && source->snap_index <= last;
 }
 
-/* Every acknowledged entry is on a majority, so half of the voters include one that has it. */
+/* Whether the logs of at least half the voters have an intact end. Every acknowledged entry is on a majority,
+ * so one of these logs must have it. */
 static bool has_enough_logs(struct rescue_source *const *sources, size_t count)
 {
     size_t logs = 0, voters = 0;
@@ -105,7 +106,7 @@ static bool has_other_rows(const struct selection *selection, const struct state
     return false;
 }
 
-/* Whether the log puts a key, without a condition, up to this entry. */
+/* Whether the log has an unconditional put at or before `index`. */
 static bool has_put(struct selection *selection, uint64_t index)
 {
     const struct writes *writes = selection_writes(selection);
@@ -256,7 +257,8 @@ static void add_file(struct selection *selection, const struct state_file *file,
     if (file->loose.count > 0) ARRAY_ADD(selection->loose.items, selection->loose.count, &file->loose);
 }
 
-/* In a folder of backups, only the newest is the source's own. */
+/* Adds the source's database files. If the leading source is a folder of backups, only its newest file is
+ * trusted without a check of its history. */
 static void add_files(struct selection *selection, const struct rescue_source *source, struct doubts *doubts)
 {
     for (size_t i = 0; i < source->files.count; i++) {

@@ -31,7 +31,7 @@ struct selection {
 struct error *selection_init(struct selection *selection, struct rescue_source *const *sources, size_t count,
                              struct doubts *doubts) __attribute__((warn_unused_result));
 void selection_deinit(struct selection *selection);
-/* Decodes the history at the first call. */
+/* Returns the writes in the history, which are decoded on the first call. */
 const struct writes *selection_writes(struct selection *selection);
 
 #endif

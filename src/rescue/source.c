@@ -23,7 +23,7 @@ struct examination {
     struct fs *fs;
     const char *scratch;
     struct member member;    /* only its directory, ids and file system */
-    uint64_t received_index; /* of an intact database that the leader has sent; 0: none */
+    uint64_t received_index; /* the index of an intact database from the leader; 0: none */
     struct error *mismatch;  /* database and log do not belong together, so nothing may be built from both */
 };
 
@@ -85,7 +85,7 @@ static struct error *read_restored(struct examination *examination, const struct
     TRY(read_file(examination, examination->scratch, &file));
     file->path = file->states[0].path = part->path;
     file->states[0].is_current = false;
-    /* The archive's checksums have verified it. */
+    /* The archive's checksums have verified the state. */
     if (file->fault == NULL) file->states[0].proof = STATE_PROVEN;
     part->index = file->states[0].index = restored->index;
     file->states[0].term = 0;
@@ -184,14 +184,15 @@ static struct error *read_database(struct examination *examination)
                                    "it is a link to %s: if that volume is not mounted, mount it", target);
     free(target);
     ARRAY_ADD(source->parts.items, source->parts.count, part);
-    /* A repair may have been interrupted between its two renames. */
+    /* Look for the set-aside database: a repair may have been interrupted between its two renames. */
     path = arena_printf(source->arena, "%s" RESCUE_DAMAGED_SUFFIX, path);
     return exists(examination->fs, path) ? read_file(examination, path, &file) : NULL;
 }
 
 /* ---- the folder "snap" ---- */
 
-/* Only the newest file that is intact and the damaged ones after it matter. Returns whether it is intact. */
+/* Adds a .snap file to the source's parts, and returns whether it is intact. Files older than the newest
+ * intact one do not matter. */
 static bool read_snap_file(struct examination *examination, const char *path, uint64_t index)
 {
     struct raft_snapshot snapshot = {0};
@@ -330,8 +331,9 @@ static struct error *check_pair(const struct examination *examination, const str
     return NULL;
 }
 
-/* etcd notes no origin, but a log without a restore begins with an empty database. Differences in a few rows are
- * left to the replay, which takes them for damage. */
+/* Returns the origin revision for membership_check_pair. etcd records none, but a log without a restore
+ * starts at revision 1. For a database of only a few rows it returns 0 (unknown), and the replay treats any
+ * differences as damage. */
 static int64_t origin_for_pair(const struct rescue_source *source)
 {
     enum { FEW_ROWS = 4 };
@@ -380,7 +382,8 @@ static bool is_database_usable(const struct examination *examination, const stru
     return database_index(source) >= snapshot->index || examination->received_index == snapshot->index;
 }
 
-/* Without a checksum, a member notices only damage that keeps it from reading the rows. */
+/* Whether a member would start on the database although it is damaged. Without a checksum, a member notices
+ * only damage that makes rows unreadable. */
 static bool hides_damage(const struct examination *examination)
 {
     const struct state_file *database = examination->source->database;
@@ -477,7 +480,8 @@ static struct error *read_directory(struct examination *examination)
     return examination->mismatch;
 }
 
-/* The data directory in whose folder "snap" or "wal" the source lies, or NULL. */
+/* If the source is a file in the folder "snap" or "wal" of a data directory, returns that directory;
+ * otherwise NULL. */
 static const char *find_directory_around(const struct examination *examination)
 {
     struct rescue_source *source = examination->source;

@@ -39,7 +39,7 @@ struct rescue_source {
     bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
     bool has_rivals;   /* its archive has histories that the newest state does not continue */
     bool has_v2_keys;  /* a member refuses v2 keys, and a rescue leaves them out */
-    /* Why a member would refuse its log or lose committed entries of it, or NULL. */
+    /* Why a starting member would refuse the log or lose committed entries from it, or NULL. */
     const char *log_refusal;
     bool has_usable_database; /* a member would accept the database together with the log */
     bool lacks_volume;        /* the database is a link to a missing file */
@@ -63,23 +63,23 @@ struct rescue_source {
     uint64_t snap_index; /* the index of the newest .snap file */
 };
 
-/* `wal_directory` is that of a member with --wal-dir, or "". The last state of an archive is built at the path
- * `scratch`, which is removed again; NULL: archives are not read. Damage is no error. Returns ERROR_LOCKED while a
- * member runs on it, ERROR_NOT_FOUND if it holds nothing of etcd, and ERROR_INVALID if its database and its log
- * do not belong together. */
+/* Opens and examines a source; damage is not an error. `wal_directory` is the member's --wal-dir, or "". `scratch` is a
+ * temporary path for an archive's last state; if it is NULL, archives are skipped. ERROR_LOCKED: a member is running on
+ * the source. ERROR_NOT_FOUND: it has no etcd data. ERROR_INVALID: its database and log do not belong together. */
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
                                  const char *scratch, struct rescue_source **source)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
 void rescue_source_free(struct rescue_source *source);
 
-/* A member that was down may not know that it was removed, but the directory of another one does. */
+/* Marks `source` as removed if `other` lists it as a removed member. A member that was down may not know of
+ * its own removal. */
 void rescue_source_note_removal(struct rescue_source *source, const struct rescue_source *other);
 
-/* Whether a is further than b by the rule of raft's elections: by the last term, then by the last index. */
+/* Whether a's log is more up to date than b's, as in a raft election: by last term, then by last index. */
 bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b);
 
-/* The name of the database that a repair has replaced. */
+/* A repair keeps the old database under its name plus this suffix. */
 #define RESCUE_DAMAGED_SUFFIX ".damaged"
 
 #endif

@@ -23,7 +23,8 @@ static struct state_row row_at(struct bytes key, struct bytes value)
                               .value_size = (uint32_t)value.size};
 }
 
-/* A restore that raises the revision leaves an empty row. */
+/* Parses a key row, and returns whether it is plausible. An empty value is valid: a restore that bumps the
+ * revision leaves one. */
 static bool parse_change(struct bytes key, struct bytes value, struct state_change *change)
 {
     const struct mvcc_key_value *fields = &change->key_value;
@@ -175,7 +176,8 @@ static int compare_holes(const void *a, const void *b)
                                  ((const struct state_hole *)b)->after);
 }
 
-/* After the last compaction every revision has a row. An older version of a page may lack some. */
+/* Adds a hole wherever revisions are missing after the last compaction. Every such revision must have a row,
+ * but a stale page may lack some. */
 static void find_missing_revisions(struct state *state, struct arena *arena)
 {
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];

@@ -65,10 +65,11 @@ struct state_file {
     size_t state_count;
     struct state_rows loose; /* the rows of keys in all its pages, unsorted */
     const char *fault;       /* why a member must not use it, or NULL */
-    const char *remark;      /* damage that costs nothing, or NULL */
+    const char *remark;      /* harmless damage, or NULL */
 };
 
-/* Fails only if the file cannot be opened. `path` is borrowed, and texts are put into the arena. */
+/* Reads the states in a database file. Fails only if the file cannot be opened. `path` is borrowed, and
+ * strings are allocated in `arena`. */
 struct error *state_file_read(struct fs *fs, const char *path, struct arena *arena, struct state_file *file)
     __attribute__((warn_unused_result));
 void state_file_deinit(struct state_file *file);
@@ -91,7 +92,7 @@ struct state_difference {
     size_t altered; /* revisions with the same size but other bytes: typical of damage */
     size_t foreign; /* revisions with another size: typical of another history */
 
-    size_t only_in_a, only_in_b; /* puts, up to the lower of the two revisions */
+    size_t only_in_a, only_in_b; /* puts that only one state has, up to the lower revision */
 };
 struct state_difference state_compare(const struct state *a, const struct state *b);
 
@@ -116,7 +117,7 @@ struct state_change {
 struct state_change state_row_change(const struct state_row *row);
 /* Encodes a change as a row, in the arena. */
 struct state_row state_row_of(const struct state_change *change, uint8_t donor, struct arena *arena);
-/* Whether no row can be missing between these two, as far as their numbers show. */
+/* Whether the two revisions are consecutive, so that no row appears to be missing between them. */
 bool state_revisions_adjoin(struct mvcc_revision after, struct mvcc_revision before);
 
 #endif

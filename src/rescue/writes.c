@@ -148,8 +148,8 @@ static void add_txn(struct writes *writes, struct write write, const Etcdserverp
     if (request->n_compare > 0) add_branch(writes, write, request->failure, request->n_failure);
 }
 
-/* Notes which guards an entry makes out of date; its writes begin at `first`. One put with a revoked lease fails them
- * all. */
+/* Finishes decoding the entry whose writes begin at `first`, and records which guards it makes out of date.
+ * If one put uses a revoked lease, all the entry's writes become WRITE_UNLIKELY. */
 static void conclude(struct writes *writes, size_t first)
 {
     bool is_refused = false, makes_revision = false;

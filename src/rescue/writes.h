@@ -21,7 +21,8 @@ struct write {
     struct bytes value;     /* only for a put */
     struct bytes range_end; /* only for a deletion */
     int64_t lease;
-    /* Not 0: it is in a transaction whose one condition is that guard_key was last written at this revision. */
+    /* If not 0, the write is in a transaction whose only condition is that guard_key has this mod
+     * revision. */
     int64_t guard;
     struct bytes guard_key;
 };
