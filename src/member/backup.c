@@ -264,7 +264,8 @@ static void note_cleanup_error(const struct making *making, struct error *error)
         error_free(error);
 }
 
-/* Returns false if another process is using the file. Not every file system has locks. */
+/* Locks the file, and returns false if another process holds it. Returns true on a file system without
+ * locks. */
 static bool lock(struct fs_file *file, enum fs_lock kind)
 {
     struct error *error = fs_file_lock(file, kind);
@@ -319,7 +320,8 @@ static bool takes_place(struct rotation *rotation, int64_t period)
     return rotation->count++ < rotation->wanted;
 }
 
-/* 1970 began on a Thursday, and weeks begin on Monday. */
+/* Whether to keep the backup as a daily or weekly one. The + 3 makes weeks begin on Monday: 1970 began on a
+ * Thursday. */
 static bool is_in_rotation(struct rotation *days, struct rotation *weeks, const char *name)
 {
     int64_t day = backup_time(name) / SECONDS_PER_DAY;
@@ -352,7 +354,7 @@ static void find_expired(const struct making *making, const char *newest, char *
     backup_origin_deinit(&origin);
 }
 
-/* The digest goes last, because it does less harm without its backup than the other way round. */
+/* Removes the backup before its digest file. A stray digest does less harm than a backup without one. */
 static void remove_backup(const struct making *making, const char *name)
 {
     remove_file(making, name, "");
@@ -473,7 +475,7 @@ static struct error *take_name(struct making *making, time_t seconds)
     return error != NULL ? error : error_new(ERROR_EXISTS, "%s exists", making->path);
 }
 
-/* Trades the exclusive lock for a shared one. On SMB, the exclusive one would keep out the verification. */
+/* Reopens the file with a shared lock. On SMB, the exclusive lock would block the verification. */
 static struct error *reopen_for_reading(struct making *making)
 {
     struct fs_file *written = making->file;

@@ -23,10 +23,9 @@ struct bolt_tx;
 struct backup_place {
     struct fs *fs;
     const char *directory;
-    uint64_t keep;    /* number of backups to keep, including the new one; 0: all */
-    uint64_t reserve; /* bytes that must stay free on its disk */
-    uint64_t daily,
-        weekly; /* beyond `keep`: the last backup of so many days and weeks that have one; in UTC */
+    uint64_t keep;          /* number of backups to keep, including the new one; 0: all */
+    uint64_t reserve;       /* bytes that must stay free on its disk */
+    uint64_t daily, weekly; /* also keep the last backup of this many UTC days and weeks that have any */
     /* Keep the backups from before a restore, because it may have gone to the wrong moment. */
     bool spares_former_history;
     int64_t former_until; /* keep backups up to this time: the cluster has lost their data */
@@ -54,12 +53,13 @@ struct backup_made {
     struct error *cleanup_error; /* why an old file could not be removed, or NULL; the caller frees it */
 };
 
-/* Creates a backup of `source`, and removes old ones. `now` is the time in seconds since 1970; if its name is
- * taken, the backup gets that of a later second. Takes long. Any thread. */
+/* Creates a backup of `source`, and removes old ones. It is named after `now`, in seconds since 1970, or
+ * after a later second if that name is taken. Slow. Any thread may call it. */
 struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
                           struct backup_made *made) __attribute__((warn_unused_result));
 
-/* Removes backups that only `stays` has kept, oldest first, until so many bytes are free. Returns their number. */
+/* Removes expired backups that the `stays` callback has kept, oldest first, until `bytes` are free. Returns
+ * how many it removed. */
 size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
 /* Whether the cluster of the snapshot at `path` has or had this member. */
 bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
@@ -70,8 +70,8 @@ void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uin
 /* The size of the .part files. */
 uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory);
 
-/* Where a database comes from. It does not contain the id of its cluster, but those of all members that the
- * cluster has ever had. */
+/* Identifies a database's cluster and position. A database does not store its cluster id, so the ids of all
+ * past and present members are used instead. */
 struct backup_origin {
     struct buf members; /* their ids, each between two line feeds */
     int64_t revision;
@@ -83,8 +83,8 @@ struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin 
     __attribute__((warn_unused_result));
 void backup_origin_deinit(struct backup_origin *origin);
 
-/* Creates the directory if it is missing. Sets *newest to the time of the newest backup from the past of
- * `origin`, in seconds since 1970; 0: none. */
+/* Creates the directory if it is missing. Sets *newest to the time of the newest backup that `origin`
+ * supersedes, in seconds since 1970; 0: none. */
 struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
                           int64_t *newest) __attribute__((warn_unused_result));
 

@@ -10,7 +10,7 @@
 /* How far before the snapshot, in entries, to search the log for earlier snapshots. More would take too
  * long. */
 enum { LOOKED_BACK = 200000 };
-/* Damage may have changed some of the newest rows, but not so many. */
+/* How many of the newest revisions are compared with the log. Damage may alter some of them, but not all. */
 enum { REVISIONS_COMPARED = 16 };
 
 /* ---- comparing ---- */
@@ -104,7 +104,8 @@ static struct error *store(struct backend *backend, const struct cluster *rows, 
     return cluster_store(logged, backend);
 }
 
-/* Returns false if the snapshot does not contain the members, so that those in the database are used. */
+/* Reads the snapshot's members into `logged`. Returns false if it has none; the database's members are then
+ * used. */
 static bool begin(const struct membership_sources *sources, struct cluster *logged)
 {
     bool found = false;
@@ -159,7 +160,8 @@ static bool note_row(void *context, struct bytes key, struct bytes value)
     return false;
 }
 
-/* A cluster's first entries only add its members. So keys at such an index are those of a restore. */
+/* Whether the database is fresh from a restore. A cluster's first entries only add its members, so keys at
+ * such a low index must have been restored. */
 static bool is_just_restored(struct backend *backend, const struct cluster *rows)
 {
     uint64_t index = backend_consistent_index(backend);
@@ -188,8 +190,8 @@ static bool has_published(const struct cluster *cluster)
     return false;
 }
 
-/* etcdctl 3.4 restores the members of the former cluster, and stores no term. The new members get their rows when
- * they publish their client addresses. */
+/* Whether the database may still list the members from before a restore. etcdctl 3.4 keeps them, and stores
+ * no term. The new members get their rows only when they publish their client URLs. */
 static bool may_have_former_members(struct backend *backend, const struct membership_sources *sources,
                                     const struct cluster *rows)
 {
@@ -239,7 +241,8 @@ static bool has_other_history(struct backend *backend, const struct membership_s
     size_t strange = 0;
     if (sources->origin == 0 || index < snapshot->index || index - snapshot->index > entries->count)
         return false;
-    /* The origin is noted at the first start, so until then the file may be that of an earlier member. */
+    /* member/origin is written at the first start. Until then, the file may be left from an earlier
+     * member. */
     if (entries->count == 0 || (snapshot->index > 0 && sources->origin == 1)) return false;
 
     struct error *error = member_newest_revision(backend, &newest);
@@ -283,7 +286,7 @@ struct error *membership_check_pair(struct backend *backend, uint64_t id,
     struct error *error = cluster_load(rows, backend);
     if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, logged);
     bool fits = error != NULL || !has_members || is_pair(backend, id, &quiet, rows, logged);
-    error_free(error); /* damage is reported by those who use the rows */
+    error_free(error); /* damage is reported later, when the rows are used */
     cluster_free(rows);
     cluster_free(logged);
     if (fits) return NULL;

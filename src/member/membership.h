@@ -27,9 +27,9 @@ struct membership_sources {
     const struct wal_options *wal;        /* used to find earlier snapshots; NULL: none */
     const char *wal_directory;
     const struct logger *logger;
-    int64_t origin; /* past.h; 0: unknown */
-    /* Also compare rows with entries, which must then have their data. A starting member does not: it gets an alarm if
-     * its rows were changed. */
+    int64_t origin; /* the cluster's first revision (past.h); 0: unknown */
+    /* Also compare the database's rows with the entries, which must then include their data. A starting
+     * member skips this, because changed rows will raise an alarm anyway. */
     bool compares_rows;
 };
 
@@ -38,8 +38,8 @@ struct membership_sources {
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
     __attribute__((warn_unused_result));
 
-/* Returns ERROR_INVALID if the database cannot be the one that the log of member `id` has written: it is from
- * another cluster, or from a restore that the log does not know. `sources` must name the log. Changes nothing. */
+/* Returns ERROR_INVALID if the database does not belong to the log of member `id`: it is from another
+ * cluster, or from a restore that the log does not show. `sources` must name the log. Changes nothing. */
 struct error *membership_check_pair(struct backend *backend, uint64_t id,
                                     const struct membership_sources *sources)
     __attribute__((warn_unused_result));

@@ -4,7 +4,8 @@
 
 #include "node/node.h"
 
-/* Accepts the entries of every cluster. A caller that applies changes of passwords adds hash_password. */
+/* Returns settings under which any cluster's entries can be applied. To apply password changes, also set
+ * hash_password. */
 struct node_config member_offline_config(void);
 
 #endif

@@ -13,7 +13,7 @@
 #define REPLACES       "\nreplaces"
 #define UNTIL_HEALED   "until healed\n"
 #define UNTIL_REPLACED "until replaced\n"
-/* How version 1 begins its reason for a member that is merely behind. */
+/* In a version 1 fence file, a reason with this prefix means that the member is merely behind. */
 #define BEHIND_IN_VERSION_1 "it has lost entries that it had acknowledged"
 
 enum { FILE_MAX = 8192, NO_ORIGIN_FILE = -1 };
@@ -32,7 +32,7 @@ static struct error *load(const struct member *member, const char *name, struct 
     return error_ignore(ERROR_NOT_FOUND, error);
 }
 
-/* Takes over `text`. */
+/* Atomically replaces a file in the folder "member" with `text`, and frees `text`. */
 static struct error *save(const struct member *member, const char *name, char *text)
 {
     struct fs *fs = member->wal_options.fs;
@@ -106,8 +106,8 @@ struct error *past_read_origin(const struct member *member, int64_t *origin)
     return error;
 }
 
-/* A log without an entry from a leader, and a term that another member has begun. A restored snapshot does not count,
- * because only the other members can tell whether it fits the cluster. */
+/* Whether the member has seen a term that another member began, but has no entry from a leader yet. False for
+ * a restored member, because only the others can tell whether its snapshot fits the cluster. */
 static bool has_only_heard_others(const struct member *member)
 {
     const struct raft_memory_storage *log = member->recovery.log;
@@ -124,7 +124,7 @@ struct error *past_load_origin(struct member *member)
 
     uint64_t last_term = raft_memory_storage_last_term(recovery->log);
     if (last_term == CLUSTER_FIRST_TERM) {
-        member->unsaved.has_origin = !recovery->may_be_published; /* the next start must find the same */
+        member->unsaved.has_origin = !recovery->may_be_published; /* the next start must decide alike */
         return member_newest_revision(member->backend, &recovery->origin);
     }
 

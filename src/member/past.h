@@ -1,4 +1,4 @@
-/* past: small files that keep a member from deciding with data that its cluster does not rely on (node/fence.c).
+/* past: small files that keep a member from voting with data that does not match its cluster's (node/fence.c).
  * etcd ignores them, and each may be missing. Their first line has the version of their format.
  *
  *     member/origin    origin 1                        the revision of the data with which its cluster began: 1, or
@@ -22,12 +22,13 @@
 
 #include "member/member.h"
 
-/* Saves member->recovery.origin, which is 0 if it is unknown. A member that joins is told the origin by
- * the others, and calls this before it has a log: the file may be that of an earlier member. */
+/* Saves member->recovery.origin; 0 means unknown. A joining member learns the origin from its peers. It calls
+ * this before creating its log, to overwrite any file left by an earlier member. */
 struct error *past_save_origin(const struct member *member) __attribute__((warn_unused_result));
-/* Sets member->recovery.origin, once log and backend are open. A founder whose log has no entry from a leader yet
- * takes it from the backend. Without the file, it is known only while the log begins with the first entry.
- * Also sets recovery.may_be_published: a new member without the file began under etcd or an early release. */
+/* Sets member->recovery.origin; the log and backend must be open. A founding member with no entry from a
+ * leader yet uses the backend's revision. Otherwise, without member/origin, the origin is known only if the
+ * log still has its first entry. Also sets recovery.may_be_published: a new member without the file began
+ * under etcd or an early release. */
 struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
 /* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
 struct error *past_read_origin(const struct member *member, int64_t *origin)
@@ -35,7 +36,8 @@ struct error *past_read_origin(const struct member *member, int64_t *origin)
 /* Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise sets
  * member->recovery.is_fenced. Its ids and recovery.snapshot_index must be known; `last_term` is that of its log. */
 struct error *past_load_fence(struct member *member, uint64_t last_term) __attribute__((warn_unused_result));
-/* The member starts: saves an origin that is not in the file, and removes a fence that does not apply. */
+/* Call this when the member starts. Saves the origin if it is unsaved, and removes a fence that does not
+ * apply. */
 struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
 
 enum { PAST_REPLACED_MAX = 64 };
