@@ -18,11 +18,12 @@
 /* The content of MEMBER_ARCHIVE_SERIES_FILE, up to the id of the series. */
 #define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
 
-/* The directory counts as hanging if the thread has not come back for this long. */
+/* The directory counts as hanging if the archiver's thread has not called enter() for this long. */
 #define HANGS_AFTER (30 * SECOND)
-/* How long the end of the process waits for the last changes. */
+/* How long shutdown waits for the last changes to be written. */
 #define STOP_WAIT (2 * SECOND)
-/* The default of --archive-max-bytes, in quotas; and the bytes to leave free on a disk that also has the member's data. */
+/* --archive-max-bytes defaults to QUOTAS_PER_ARCHIVE times the backend quota. OWN_DISK_RESERVE bytes stay
+ * free if the archive shares a disk with the member's data. */
 enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
 
 enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
@@ -61,7 +62,7 @@ static void free_archiver(struct archiver *archiver)
     free(archiver);
 }
 
-/* Requires the mutex. Returns false at `until`, a monotonic time. */
+/* Waits for has_changed. Returns false on timeout at the monotonic time `until`. Requires the mutex. */
 static bool wait_until(struct archiver *archiver, int64_t until)
 {
     const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
@@ -117,7 +118,8 @@ static void begins_at(void *context, const struct changes_mark *mark)
 
 /* ---- the archiver's thread ---- */
 
-/* Takes the mutex, which keeps the member alive until leave(). Returns false, without it, if the member has stopped. */
+/* Locks the mutex, which keeps the member alive until leave(). If the member has stopped, unlocks it and
+ * returns false. */
 static bool enter(struct archiver *archiver)
 {
     pthread_mutex_lock(&archiver->mutex);
@@ -148,7 +150,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,
         .is_stopping = archiver->is_stopping,
         .database = size,
-        /* There must be room for the next full backup, and for the member itself. */
+        /* Leave disk space for the next full backup and, on a shared disk, for the member's own files. */
         .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
     };
     for (int64_t i = 0; i < alarms && i < NODE_ALARMS_SHOWN; i++) {
@@ -301,8 +303,8 @@ static void tell_shipping(void *context, const char *trouble)
 
 /* ---- the loop's thread ---- */
 
-/* Ends the read transaction of a thread that hangs in the directory, because it keeps the database from reusing pages. A
- * thread that holds the mutex is not doing such I/O. */
+/* If the archiver's thread hangs in directory I/O, ends its read transaction, which keeps the database from
+ * reusing pages. A busy mutex means that the thread is not in such I/O. */
 static void watch_thread(struct loop *loop, struct loop_timer *timer)
 {
     struct archiver *archiver = CONTAINER(timer, struct archiver, timer);

@@ -35,8 +35,8 @@ struct error *archiver_prepare(const struct options *options) __attribute__((war
 /* Call this before engine_start. *archiver is NULL without a --backup-dir. */
 struct error *archiver_new(const struct archiver_config *config, struct archiver **archiver)
     __attribute__((warn_unused_result));
-/* On the loop's thread, after engine_stop, when nobody reads the metrics any more. Writes and ships the last changes, unless
- * the directory hangs. Accepts NULL. */
+/* Writes and ships the last changes, unless the directory hangs, and frees the archiver. Call it on the
+ * loop's thread after engine_stop, once nobody reads the metrics. Accepts NULL. */
 void archiver_free(struct archiver *archiver);
 
 /* Any thread. Accepts NULL. */

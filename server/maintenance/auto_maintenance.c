@@ -19,7 +19,7 @@
  * round nor has its backup canceled. */
 #define STEP_ELECTIONS 5
 
-/* How long the start and the end of the process wait for the directory of backups. */
+/* How long startup and shutdown wait for --backup-dir to respond. */
 #define DIRECTORY_WAIT (2 * SECOND)
 
 enum { ROOM_PERCENT = 90 /* percentage of the quota below which the alarm is disarmed */ };
@@ -70,7 +70,8 @@ static void close_when_idle(struct auto_maintenance *maintenance)
 
 /* ---- the state of the member ---- */
 
-/* The id of a NOSPACE alarm that is this member's to disarm; 0: none. One without an id was raised by hand. */
+/* Returns the member id of a NOSPACE alarm that this member may disarm: its own or a former member's; 0:
+ * none. An alarm without an id was raised by hand, and is left alone. */
 static uint64_t find_nospace(struct auto_maintenance *maintenance)
 {
     int64_t count = metric_gauge_read(&maintenance->node->alarm_nospace);
@@ -208,7 +209,7 @@ static void report_backup(struct auto_maintenance *maintenance, const struct bac
              LOG_SIZE("size", made->size));
 }
 
-/* Takes over the error. */
+/* Records the result of a backup, and frees the error. */
 static void end_backup(struct auto_maintenance *maintenance, struct error *error, int64_t at)
 {
     if (error != NULL) report_failure(maintenance, error->text);
@@ -228,7 +229,8 @@ static void end_look(struct auto_maintenance *maintenance, struct error *error, 
     error_free(error);
 }
 
-/* Returns true if the backup is given up. */
+/* Cancels the backup if the maintainer reports an obstacle. Returns whether it has been given up, now or
+ * earlier. */
 static bool give_up_if_hindered(struct auto_maintenance *maintenance, const struct maintainer_view *view)
 {
     const char *obstacle = maintainer_backup_obstacle(&maintenance->maintainer, view);
@@ -304,7 +306,8 @@ static void take_result(struct loop *loop, struct loop_task *task)
 static struct backup_thread_config thread_config(struct auto_maintenance *maintenance)
 {
     const struct options *options = maintenance->options;
-    /* An alarm says that members differ, and not always rightly which of them is wrong. */
+    /* Keep all backups during any CORRUPT alarm. The alarm shows that members differ, but may blame the wrong
+     * one. */
     bool is_in_doubt = metric_gauge_read(&maintenance->node->alarm_corrupt) != 0;
     const struct backup_place place = {
         .fs = fs_real(),
@@ -361,8 +364,8 @@ static void back_up(struct auto_maintenance *maintenance)
     rpc_start(&maintenance->catch_up, maintenance->config.engine);
 }
 
-/* A directory that cannot be used is an error, but one that does not answer only keeps this member from
- * making backups until it does. */
+/* Finds the time of the newest backup at startup. An unusable directory is an error. A hanging one is not,
+ * but this member makes no backups until it responds. */
 static struct error *look_at_backups(struct auto_maintenance *maintenance, int64_t *newest)
 {
     struct backup_thread_config config = thread_config(maintenance);
@@ -379,7 +382,7 @@ static struct error *look_at_backups(struct auto_maintenance *maintenance, int64
     return error;
 }
 
-/* The thread gets a moment to remove its unfinished file. */
+/* Cancels the backup thread and abandons it, after a short wait that lets it remove its unfinished file. */
 static void leave_thread(struct auto_maintenance *maintenance)
 {
     backup_thread_cancel(maintenance->thread);

@@ -3,7 +3,7 @@
  * (--auto-disarm-nospace).
  *
  * Only one member at a time defragments or makes a backup. The leader decides which one, in a round at every
- * `step` (cluster/schedule.h). Each member disarms its own alarm without asking, and any disarms that of a
+ * `step` (cluster/schedule.h). Each member disarms its own alarm without asking, and also the alarm of any
  * former member, which a restore or a removal has left.
  *
  * If all of this is off, it only answers other members and sets no timer. Everything runs on the

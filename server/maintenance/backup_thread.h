@@ -15,8 +15,8 @@
 struct backup_thread;
 
 struct backup_thread_config {
-    /* The directory is copied. The reserve applies only on the disk of the data or the log. The thread fills in the
-     * series and the position. */
+    /* The directory's path is copied. The reserve applies only if the directory shares a disk with the data
+     * or the log. The thread fills in the series and the position. */
     struct full_backup backup;
     const char *data_directory, *wal_directory, *member_directory; /* copied */
     struct backend *backend;
@@ -41,7 +41,8 @@ bool backup_thread_wait(struct backup_thread *thread, int64_t timeout);
 /* After `ended`: frees the thread and returns the result of its work. `loss` may be NULL. */
 struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
                                    struct retention_loss *loss) __attribute__((warn_unused_result));
-/* Cancels the work and leaves the thread to itself. It uses neither callbacks nor backend any more. */
+/* Cancels the work without waiting for the thread to exit. Afterwards the thread uses neither the callbacks
+ * nor the backend. */
 void backup_thread_abandon(struct backup_thread *thread);
 
 #endif

@@ -23,7 +23,8 @@
 
 enum { NOTE_SIZE_MAX = 128 };
 
-/* The directory may hang, so a thread searches it, with its own copy of all that it needs. */
+/* A search of --backup-dir. The directory may hang, so the search has its own thread and its own copy of the
+ * inputs. */
 struct search {
     char *directory, *name;
     struct cluster_urls peer_urls;
@@ -84,7 +85,8 @@ static void take_removed(void *context, struct bytes key, struct bytes value)
     ((struct member_scan *)context)->has_removed = true;
 }
 
-/* A member that is not listed yet is joining. A removal shows that the operator has reshaped the cluster on purpose. */
+/* Lists the members of --initial-cluster that the database lacks. Lists none if this member is missing too,
+ * since it is still joining, or if the operator has ever removed a member. */
 static struct error *list_missing(const struct start_check *check, const struct backend_reader *reader,
                                   struct buf *names)
 {
@@ -164,7 +166,8 @@ static void begin_search(struct start_check *check)
 
     for (int64_t until = clock_monotonic() + SEARCH_WAIT; !has_ended(search) && clock_monotonic() < until;)
         nanosleep(&(const struct timespec){.tv_nsec = MILLISECOND}, NULL);
-    /* A search that ends later may find what this run has written. */
+    /* Rely on the search alone only if it has ended by now. Later, it may find backups that this run has
+     * written. */
     check->is_alone = has_ended(search) && config->member->is_new && check->initial.count == 1;
 }
 
@@ -193,7 +196,8 @@ static void read_note(struct start_check *check)
     buf_deinit(&text);
 }
 
-/* The other members may still have the data, and bring it back. That is known once this one has caught up with them. */
+/* Decides whether the data found in the backups is lost. Waits until this member has caught up, because the
+ * other members may still have that data. */
 static struct error *compare_with_cluster(struct start_check *check, const struct backend_reader *reader)
 {
     bool was_current = check->was_current;
@@ -254,7 +258,7 @@ static struct error *check_database(struct start_check *check)
     return error;
 }
 
-/* What fails is tried again at the next step. */
+/* Runs both checks from a timer. Failures are retried at the next step. */
 static void step(struct loop *loop, struct loop_timer *timer)
 {
     struct start_check *check = CONTAINER(timer, struct start_check, timer);

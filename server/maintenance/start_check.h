@@ -1,4 +1,4 @@
-/* start_check: warns of two mistakes that a member can notice at startup. It runs all the same, as etcd would.
+/* start_check: warns of two mistakes that a member can notice at startup. The member still runs, as in etcd.
  *
  *     restored apart    the cluster was restored, has never removed a member, and lacks one of --initial-cluster
  *     started empty     the member has founded a cluster that lacks the data in its own backups
@@ -29,8 +29,8 @@ struct start_check_config {
     const struct options *options;
     const struct logger *logger;
     const struct logger *reminder; /* keeps a condition alive without another line in the log */
-    /* Output: the time up to which backups must be kept, because they have lost data. While it is not 0, the archive
-     * keeps its earlier series, too. */
+    /* Output: backups up to this time must be kept, because they hold data that the cluster has lost. While
+     * it is not 0, the archive keeps its earlier series, too. */
     metric_gauge *former_until;
 };
 
