@@ -22,12 +22,13 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* A member writes a change within a second or two. */
+/* The longest that a live archive should lag. A member archives a change within a second or two. */
 #define CATCH_UP_MAX (5 * SECOND)
 
 enum { EXIT_TOO_OLD = 2 };
 
-/* Scripts rely on the snapshot commands whenever they give the exact keys that the cluster was meant to have. */
+/* The doubts that do not fail a snapshot command. The keys are still exactly the intended ones, so scripts
+ * expect success. */
 enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_REST | ARCHIVE_DOUBT_GIVEN_UP };
 
 static bool is_directory(const char *path)
@@ -76,7 +77,8 @@ struct steps {
     bool has_begun;
 };
 
-/* No script can expect etcd's output from these commands, so they show their progress unless told not to. */
+/* Turns progress on unless --progress was given. etcd lacks these commands, so no script expects its output
+ * from them. */
 static struct steps steps_of(struct shell *shell, const struct invocation *line)
 {
     struct flag_value *flag = flag_find(&line->flags, "progress");
@@ -211,7 +213,7 @@ struct error *etcdutl_make_database(struct shell *shell, const struct invocation
     return error;
 }
 
-/* Call remove_scratch afterwards, also after an error. */
+/* Restores into a new temporary folder. Call remove_scratch afterwards, even after an error. */
 static struct error *restore_into_scratch(struct restoring *restoring, enum archive_purpose purpose)
 {
     struct arena *arena = restoring->steps.shell->arena;
@@ -255,7 +257,8 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
     return SHELL_OK;
 }
 
-/* The default is a cluster of one, which each host of a larger cluster would run on its own. */
+/* Requires --initial-cluster if the backup has several members. With the default, each host would start its
+ * own single-member cluster. */
 static struct error *check_members_are_named(const struct restoring *restoring)
 {
     struct stored_members members;
@@ -270,7 +273,8 @@ static struct error *check_members_are_named(const struct restoring *restoring)
         members.count, members.all);
 }
 
-/* A member that is restored after the others have started finds their revisions in the archive. */
+/* Refuses a --bump-revision that would reuse revisions in the archive. The exception is a member that is
+ * restored after the others have started, since the higher revisions are theirs. */
 static struct error *check_bump_is_enough(const struct restoring *restoring)
 {
     const struct flag_set *flags = &restoring->steps.line->flags;
@@ -312,7 +316,7 @@ int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
     options->context = NULL;
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     tell_restored(shell, "Restored", &restoring.restored);
-    /* "10m" and "the last state" mean something else a moment later. */
+    /* Print the exact point, because "10m" or "the last state" would select another state a moment later. */
     shell_print(shell, "%s --point %s\n",
                 strchr(options->initial_cluster, ',') != NULL
                     ? "All members must get the same state: restore the others from the same files, with"

@@ -20,10 +20,10 @@
 
 extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
 
-/* Whether the command names directories: with --from, or as its words. */
+/* Whether the command names archive directories, with --from or as arguments. */
 bool etcdutl_names_archive(const struct invocation *line);
 
-/* The directories of --from, and the words from `first_word` on. */
+/* Returns the directories given with --from, and as arguments from `first_word` on. */
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word);
 /* Reads --at, --rev and --point. Returns SHELL_OK, or the exit code after the error was printed. */
 int etcdutl_read_target(struct shell *shell, const struct invocation *line, struct archive_target *target);
@@ -32,9 +32,12 @@ struct error *etcdutl_make_database(struct shell *shell, const struct invocation
                                     struct archive_target target, const char *path,
                                     struct archive_restored *restored) __attribute__((warn_unused_result));
 
-/* These print their result or error, and return the exit code. The first sets the source in `options`. */
+/* Restores from an archive, which it sets as the source in `options`. Prints the result or error, and returns
+ * the exit code. */
 int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
                             struct restore_options *options);
+
+/* Verifies an archive. Prints the result or error, and returns the exit code. */
 int etcdutl_verify_archive(struct shell *shell, const struct invocation *line);
 
 #endif

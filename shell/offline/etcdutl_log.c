@@ -84,7 +84,7 @@ static void decode_member_change(struct bytes data, struct decoded *decoded)
     cluster_change_deinit(&change);
 }
 
-/* The values of the v2 API may be passwords. */
+/* Decodes a v2 request. Shows values only for cluster metadata (/0/), because the others may be passwords. */
 static void decode_v2_request(struct bytes data, struct arena *arena, struct decoded *decoded)
 {
     Etcdserverpb__Request *request =

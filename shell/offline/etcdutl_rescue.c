@@ -183,7 +183,8 @@ static bool can_start(const struct finding *finding)
            (finding->verdict == RESCUE_USABLE || finding->verdict == RESCUE_REPAIRABLE);
 }
 
-/* A directory without a log has no id. */
+/* Whether two directories belong to one member. A directory without a log has no member id, so its peer URLs
+ * are compared. */
 static bool are_same_member(const struct rescue_source *a, const struct rescue_source *b)
 {
     if (!a->is_directory || !b->is_directory || a->is_removed || b->is_removed) return false;
@@ -191,7 +192,8 @@ static bool are_same_member(const struct rescue_source *a, const struct rescue_s
     return a->peer_urls != NULL && b->peer_urls != NULL && strcmp(a->peer_urls, b->peer_urls) == 0;
 }
 
-/* The later copy counts even if it is damaged: on the earlier one, the member would forget what it has acknowledged. */
+/* Whether directory `a` is a better copy of the same member than `b`. The newer copy wins even if it is
+ * damaged: on the older one, the member would forget entries that it has acknowledged. */
 static bool is_better_copy(const struct examination *examination, size_t a, size_t b)
 {
     struct rescue_source *const *sources = examination->sources.items;
@@ -265,7 +267,8 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
                                 "It has lost part of its log, and will not vote until it has caught up.");
 }
 
-/* A name that is free: beside the directory if that can be written, else in the working directory. */
+/* Suggests an unused path for --output: next to the data directory if its parent is writable, otherwise in
+ * the working directory. */
 static const char *suggest_output(const struct rescue_source *first, struct arena *arena)
 {
     char *root = first->is_directory ? realpath(first->root, NULL) : NULL;
@@ -357,7 +360,8 @@ static void advise_on_original(struct buf *out, const struct examination *examin
     say_rescue_command(out, sources);
 }
 
-/* The name of a removed member may be that of its successor. */
+/* Whether to advise replacing this member. Never for a removed member, whose name may now belong to its
+ * successor. */
 static bool needs_replacing(const struct examination *examination, size_t position)
 {
     const struct rescue_source *source = examination->sources.items[position];
@@ -383,7 +387,7 @@ static bool warn_of_other_histories(struct buf *out, const struct examination *e
     return found;
 }
 
-/* Returns whether the members that can start are a quorum, so that nothing else is needed. */
+/* Advises which members to start or replace. Returns whether those that can start form a quorum. */
 static bool advise_on_members(struct buf *out, const struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
@@ -600,7 +604,8 @@ static struct error *refuse_doubts(const struct rescue_outcome *outcome, struct 
                      outcome->revision, outcome->key_count, notes);
 }
 
-/* By how much a source, which may have been left out, is ahead of the result. */
+/* Returns how many revisions the furthest intact file is ahead of the result, including files that were left
+ * out. */
 static uint64_t lead_of_sources(const struct rescuing *rescuing)
 {
     int64_t highest = rescuing->outcome.revision;
@@ -634,7 +639,8 @@ static const char *or_else(const char *chosen, const char *former, const char *u
     return chosen[0] != 0 ? chosen : former != NULL ? former : usual;
 }
 
-/* The token is a new one, so that no former member takes the new cluster for its own. */
+/* Fills in the restore options for the new member. It gets a new cluster token, so that no former member
+ * mistakes the new cluster for its own. */
 static void plan_member(struct rescuing *rescuing, struct arena *arena)
 {
     const struct flag_set *flags = &rescuing->sources.line->flags;
@@ -704,7 +710,8 @@ static void say_next_steps(struct buf *out, const struct rescuing *rescuing)
     buf_append_byte(out, '\n');
 }
 
-/* The new member will run as the same user as the old one. */
+/* Writes the report, and gives the new files to the old directory's owner, as whom the new member will
+ * run. */
 static struct error *finish_directory(const struct rescuing *rescuing, struct arena *arena)
 {
     const struct restore_options *restore = &rescuing->restore;

@@ -22,7 +22,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Clients may have seen revisions that no file knows, so at least so many are skipped. */
+/* A restore skips at least this many revisions, because clients may have seen revisions that are in no
+ * file. */
 #define REVISION_STEP INT64_C(1000000000)
 
 #define TEXT(...) arena_printf(job->shell->arena, __VA_ARGS__)
@@ -31,7 +32,7 @@
 
 /* Written as [newest.]POINT.REVISION.CHECK. */
 struct plan {
-    bool is_newest; /* the operator has named no state, so no host may know a later one */
+    bool is_newest; /* the newest state was requested, so no host may have a later one */
     struct archive_point point;
     int64_t revision; /* the revision at which the restored cluster starts */
     uint32_t check;   /* a hash of that revision and the members' URLs */
@@ -87,7 +88,7 @@ static bool parse_plan(struct job *job, const char *text)
     return job->plan.point.has_check && strcmp(plan_text(job), text) == 0;
 }
 
-/* Names and the order of the members do not matter. */
+/* Hashes the plan's revision and the members' peer URLs. Their names and order do not affect the hash. */
 static uint32_t check_of(const struct job *job)
 {
     uint32_t sum = 0;
@@ -105,7 +106,8 @@ static int64_t highest_in(const char *directory)
                : archive_measure(&(const struct archive_place){fs_real(), &directory, 1}).revision;
 }
 
-/* A snapshot file may be one of a directory of backups. */
+/* Returns the highest revision in the source archive. For a snapshot file, it searches the file's directory,
+ * which may hold newer backups. */
 static int64_t highest_beside_source(const struct job *job)
 {
     if (etcdutl_names_archive(job->line)) return job->state.extent.revision;
@@ -115,7 +117,8 @@ static int64_t highest_beside_source(const struct job *job)
     return revision;
 }
 
-/* The revision is rounded, so that hosts which are each given the first command mostly come to the same plan. */
+/* Makes the plan on the first host. The new revision is rounded, so that hosts usually reach the same plan
+ * even if each is run without --plan. */
 static struct error *make_plan(struct job *job)
 {
     const int64_t known[] = {job->state.revision, highest_beside_source(job), job->site.revision,
@@ -131,7 +134,8 @@ static struct error *make_plan(struct job *job)
     return NULL;
 }
 
-/* The sources do not count here: hosts that have already started write higher revisions into them. */
+/* Checks --plan against the members and this host's data directory. Revisions in the backups are ignored,
+ * because hosts that have already started write higher ones there. */
 static struct error *check_plan(const struct job *job)
 {
     const struct restore_site *site = &job->site;
@@ -161,7 +165,8 @@ static bool is_later(const struct job *job, int64_t revision)
            (job->is_first || revision - job->state.revision < REVISION_STEP);
 }
 
-/* A member that stopped early, or a copy that lacks the last files, does not have the newest state. */
+/* Fails if the newest state was requested, but this host has a later one. The source may be from a member
+ * that stopped early, or a copy that lacks the last files. */
 static struct error *check_is_newest(const struct job *job)
 {
     const struct restore_site *site = &job->site;
@@ -204,7 +209,8 @@ static struct error *choose_members(struct job *job)
     struct error *error = cluster_initial_parse(job->list, &job->members);
     if (error != NULL) return error_wrap(error, "--members takes NAME=PEER-URL,NAME=PEER-URL");
 
-    /* Only the first host probes for running members. For later hosts, those may be restored already. */
+    /* Only the first host probes for running members. Later hosts would find members that are already
+     * restored. */
     const char *everybody = job->list, *others[] = {job->backup.all, job->site.members.all};
     for (size_t i = 0; i < 2; i++)
         if (others[i][0] != '\0') everybody = TEXT("%s,%s", everybody, others[i]);
@@ -229,7 +235,8 @@ static struct error *find_own_member(struct job *job)
             "changed, %s",
             site->name, site->origin[0] != '\0' ? TEXT(" (from %s)", site->origin) : "", job->list, remedy);
 
-    /* The option may be out of date, since it counts only at the first start. So the operator's list wins. */
+    /* Refuse a mismatch with the configured peer URLs, unless --members is given. The configuration may be
+     * out of date, since it matters only at the first start. */
     if (site->peer_urls[0] != '\0' && !restore_member_is_at(own, site->peer_urls) &&
         option(job, "members")[0] == '\0')
         return error_new(ERROR_INVALID,
@@ -269,7 +276,8 @@ static void show_plan(const struct job *job)
                     job->site.origin[0] != '\0' ? TEXT(", from %s", job->site.origin) : "");
 }
 
-/* Hosts are usually set up alike, except for the member's name at the end of a path or in a unit's instance. */
+/* Adapts a path or unit name for another host, by replacing the last occurrence of this member's name with
+ * `name`. Hosts are usually set up alike otherwise. */
 static const char *for_member(const struct job *job, const char *text, const char *name)
 {
     const char *own = job->site.name[0] != '\0' ? job->site.name : job->own->name, *last = NULL;

@@ -34,7 +34,8 @@ struct shipped {
 
 /* ---- fetching ---- */
 
-/* The command keeps the terminal, so that it can ask for a password. Standard output is for the report alone. */
+/* Runs the fetch command with its stdout redirected to stderr, since stdout is for the report. The command
+ * keeps the terminal, so that it can ask for a password. */
 static struct error *run_command(char *const *words)
 {
     posix_spawn_file_actions_t actions;
@@ -61,7 +62,8 @@ static bool has_series(const char *path, struct arena *arena)
     return count > 0;
 }
 
-/* restic and tar restore a directory under its whole path. Links are not followed: they may lead to the original. */
+/* Searches recursively for backup directories, because restic and tar restore a directory under its full
+ * path. Skips symbolic links, which may lead to the original. */
 static void find_directories(struct copy *copy, const char *path, unsigned depth)
 {
     struct stat status;
@@ -175,7 +177,8 @@ int remote_copy_verify(struct shell *shell, const struct invocation *line,
                             error_system(errno, "set TMPDIR to a directory with room for the copy: create %s",
                                          folder));
 
-    /* The command may change the permissions of its target, so that lies within a private folder. */
+    /* Fetch into a subfolder of the private folder, because the command may change its target's
+     * permissions. */
     const char *target = arena_printf(shell->arena, "%s/copy", folder);
     struct error *error =
         ship_command_words(flag_string(&line->flags, "fetch-command"), target, shell->arena, &words);

@@ -9,11 +9,11 @@
 typedef int remote_copy_check(struct shell *shell, const struct invocation *line,
                               const struct archive_place *copy);
 
-/* Fetches into a temporary folder, requires what `originals` have shipped, and calls `check`. The result is noted in
- * the originals (archive/ship/shipping.h), of which there may be none. Returns the exit code. */
+/* Fetches the copy into a temporary folder, checks that it has every file shipped from `originals`, and calls `check`.
+ * Records the result in each original, if there are any (archive/ship/shipping.h). Returns the exit code. */
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
                        const struct archive_place *originals, remote_copy_check *check);
-/* Says of each directory that is shipped whether its copy has passed a test. */
+/* Prints, for each shipped directory, whether its remote copy has passed a test. */
 void remote_copy_tell(struct shell *shell, const struct archive_place *originals);
 
 #endif

@@ -66,7 +66,7 @@ static void report_identity(struct buf *out, const struct rescue_source *source)
     buf_append_byte(out, '\n');
 }
 
-/* The revision of the log shows only when it is applied. */
+/* Returns the part's revision. A log's revision is known only from an exact replay up to its end. */
 static int64_t revision_of(const struct rescue_part *part, const struct rescue_outcome *outcome)
 {
     bool is_applied = outcome != NULL && outcome->is_exact && outcome->index == part->index;

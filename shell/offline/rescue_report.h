@@ -10,7 +10,7 @@
 /* Appends the source's identity, and a line for each of its files. `outcome` is from this source alone, or NULL. */
 void rescue_report_source(struct buf *out, const struct rescue_source *source,
                           const struct rescue_outcome *outcome);
-/* What is lost or doubtful, with at most `most` losses, and as many keys of each kind. */
+/* Appends what is lost or uncertain. `most` limits the number of losses, and of keys of each kind. */
 void rescue_report_losses(struct buf *out, const struct rescue_outcome *outcome, size_t most);
 /* Appends a wrapped paragraph. Each line begins with `indent`, which must consist of blanks. */
 void rescue_report_paragraph(struct buf *out, const char *indent, const char *format, ...)
@@ -19,7 +19,7 @@ void rescue_report_paragraph(struct buf *out, const char *indent, const char *fo
 /* These return new references. */
 json_t *rescue_report_source_json(const struct rescue_source *source);
 json_t *rescue_report_outcome_json(const struct rescue_outcome *outcome);
-/* A string with U+FFFD for what is not UTF-8; null for NULL. */
+/* Returns a JSON string, with invalid UTF-8 replaced by U+FFFD. Returns JSON null for NULL. */
 json_t *rescue_report_string(const char *text);
 
 #endif

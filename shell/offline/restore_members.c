@@ -9,7 +9,8 @@
 
 /* ---- reading ---- */
 
-/* A member publishes its real name when it starts, so its id can stand in for one that does not fit into a list. */
+/* Returns the member's name, or its id if the name is empty, is a duplicate or would break the list's syntax.
+ * That is harmless, because a member publishes its real name when it starts. */
 static const char *name_for_list(const struct cluster *cluster, const struct cluster_member *member,
                                  struct arena *arena)
 {
@@ -113,7 +114,8 @@ static void offer(struct buf *text, const char *what, const char *list)
 struct error *restore_members_check(const struct stored_members *backup, const char *former,
                                     const char *configured, bool is_foreign)
 {
-    /* --initial-cluster is as old as this member, so it counts only if the data directory cannot tell. */
+    /* --initial-cluster dates from this member's first start, so use it only if the data directory is
+     * inconclusive. */
     bool has_changed = former[0] != '\0' && !are_same(former, backup->all);
     bool expects_others =
         (former[0] == '\0' || has_changed || backup->count == 1) && !includes(backup->all, configured);

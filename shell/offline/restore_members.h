@@ -12,7 +12,8 @@
 /* The members in a database. */
 struct stored_members {
     const char *all;
-    /* Without learners and members that have never started. The database of etcd 3.5 may show a voter as either. */
+    /* Like `all`, without learners and members that never started. etcd 3.5's database may wrongly show a
+     * voter as either. */
     const char *voters;
     const uint64_t *ids;
     size_t count;
@@ -31,11 +32,11 @@ struct error *restore_members_check(const struct stored_members *backup, const c
                                     const char *configured, bool is_foreign)
     __attribute__((warn_unused_result));
 
-/* The member with these peer URLs or else this name. If both are "", it is the only member, or the only one at an
- * address of this host. NULL: there is none. */
+/* Finds a member by its peer URLs, or failing that by name. If both are "", returns the only member, or the
+ * only one with an address on this host. Returns NULL if none matches. */
 const struct cluster_initial_member *restore_members_find(const struct cluster_initial *members,
                                                           const char *name, const char *peer_urls);
-/* Whether the member has one of these URLs, which commas separate. */
+/* Whether the member has one of these comma-separated URLs. */
 bool restore_member_is_at(const struct cluster_initial_member *member, const char *peer_urls);
 
 /* A line such as "m2 still answers at https://10.0.0.2:2380" for each member whose peer port accepts a connection.

@@ -99,7 +99,8 @@ static struct error *take_user(struct restore_site *site, const char *user)
     return NULL;
 }
 
-/* Files that belong to a user show who runs the member. Those of root, as on a new volume, do not. */
+/* Finds the user who runs the member: the owner of its files, or else the configured user. Files owned by
+ * root prove nothing, since root owns any new volume. */
 static struct error *find_owner(struct restore_site *site, const char *configured_user)
 {
     struct stat status;
@@ -143,7 +144,8 @@ static struct error *take_member(struct restore_site *site, const struct host *h
 
 /* ---- the member's files ---- */
 
-/* Damage is the usual reason for a restore, so it is no error. */
+/* Reads a data directory's position and its record of the last restore. Ignores errors, since damage is the
+ * usual reason for a restore. */
 static struct changes_position read_position(const char *data, struct past_restore *past)
 {
     struct member member = {.wal_options.fs = fs_real()};
@@ -158,7 +160,8 @@ static struct changes_position read_position(const char *data, struct past_resto
     return origin > mark.position.revision ? (struct changes_position){origin, UINT64_MAX} : mark.position;
 }
 
-/* The lock also shows a member whose process cannot be seen from here, as from another container. */
+/* Whether a running member has locked the database. This also detects a process that is not visible from
+ * here, as in another container. */
 static bool is_locked(const char *database)
 {
     struct fs_file *file = NULL;
@@ -349,7 +352,8 @@ static struct error *give_away(const struct restore_site *site, const char *fold
     return etcdutl_give_to_owner(new_files, new_files);
 }
 
-/* Durably moves what matches the pattern from one folder to another, which is made if there is anything to move. */
+/* Durably moves the files that match `pattern`. Creates the folder `to` only if there is something to
+ * move. */
 static struct error *move_files(const struct restore_site *site, const char *pattern, const char *from,
                                 const char *to)
 {
@@ -415,7 +419,7 @@ void restore_site_clean(struct restore_site *site)
     if (site->new_wal[0] != '\0') error_free(fs_remove_tree(fs_real(), parent_of(site, site->new_wal)));
     if (site->scratch[0] != '\0') error_free(fs_remove_tree(fs_real(), site->scratch));
 
-    /* After a refusal, the folders that were created are empty. */
+    /* Remove the folders that were created if they are still empty, as after a refused restore. */
     const char *const folders[] = {site->data, site->wal};
     for (size_t i = 2; i-- > 0;)
         for (const char *path = folders[i]; site->created[i] != NULL; path = parent_of(site, path))

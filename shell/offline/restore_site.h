@@ -44,15 +44,16 @@ struct restore_site {
     int lock;                       /* private */
 };
 
-/* The options --name, --data-dir and --wal-dir, each of which may be "", choose among the members of this host and
- * override what is found. Reads only. After an error, the site is valid, but may have no directory. */
+/* Finds this host's member, without changing anything. `name`, `data` and `wal` are the command's options, or "". They
+ * select a member and override its settings. After an error, the site is valid, but may have no directory. */
 struct error *restore_site_find(struct restore_site *site, const char *name, const char *data,
                                 const char *wal, struct arena *arena) __attribute__((warn_unused_result));
 
-/* Whether the files are known to be of another cluster than the backup's, and not of one that has replaced it. */
+/* Whether this host's files are known to belong neither to the backup's cluster nor to a cluster that
+ * replaced it. */
 bool restore_site_is_foreign(const struct restore_site *site, const struct stored_members *backup);
 
-/* Fails, with the command that stops the member, while it runs. */
+/* Fails if the member is running. The error includes the command that stops it. */
 struct error *restore_site_check_stopped(const struct restore_site *site) __attribute__((warn_unused_result));
 /* Makes the folders for the new files, and keeps other restores out. */
 struct error *restore_site_prepare(struct restore_site *site) __attribute__((warn_unused_result));

@@ -47,7 +47,7 @@ struct error *snapshot_input_open(struct snapshot_input *input, struct shell *sh
     *input =
         (struct snapshot_input){.shell = shell, .name = is_standard ? "standard input" : word, .spool = -1};
 
-    /* Without O_NONBLOCK, opening a named pipe would wait for its writer without a word. */
+    /* Without O_NONBLOCK, opening a named pipe would block silently until it has a writer. */
     input->descriptor = is_standard ? fcntl(shell->streams.in.descriptor, F_DUPFD_CLOEXEC, 0)
                                     : open(word, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     struct stat status;
@@ -120,7 +120,7 @@ struct error *snapshot_input_unpack(struct snapshot_input *input, const char *to
     input->descriptor = -1;
     struct error *error = fs_open(fs_real(), to, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file);
     if (error == NULL) error = copy_unpacked(input, from, file);
-    /* The caller reads the file back, and so finds errors. */
+    /* Ignore an error from close: the caller reads the file back, and would notice damage. */
     if (file != NULL) error_free(fs_file_close(file));
     (void)gzclose(from);
     return error;

@@ -10,7 +10,8 @@
 struct snapshot_input {
     struct shell *shell;
     const char *name; /* for messages */
-    /* A plain file with the snapshot; NULL until snapshot_input_spool if it has to be unpacked. */
+    /* The path of the uncompressed snapshot. For a pipe or a gzipped file, it is NULL until
+     * snapshot_input_spool. */
     const char *path;
     int descriptor, spool; /* private */
 };
@@ -19,7 +20,8 @@ struct snapshot_input {
  * too. */
 struct error *snapshot_input_open(struct snapshot_input *input, struct shell *shell, const char *word)
     __attribute__((warn_unused_result));
-/* Writes the plain snapshot to a new file, which is not synced. Only once, and only while `path` is NULL. */
+/* Writes the uncompressed snapshot to a new file, without syncing. Call it at most once, and only while
+ * `path` is NULL. */
 struct error *snapshot_input_unpack(struct snapshot_input *input, const char *to)
     __attribute__((warn_unused_result));
 /* Copies the snapshot to a new database, as snapshot_file_copy does. Call it at most once. */
