@@ -5,7 +5,7 @@
 #include "base/parallel.h"
 #include "config.h"
 #include "password/password.h"
-#include "rescue/repair.h"
+#include "rescue/startup_repair.h"
 #include "server/conditions/conditions.h"
 #include "server/confinement.h"
 #include "server/fatal_signals.h"

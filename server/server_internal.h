@@ -1,4 +1,4 @@
-/* Shared by the files of the server. server.c builds and runs the member, ports.c listens, events.c handles
+/* Shared by the files of the server. server.c builds and runs the member, ports.c listens, lifecycle.c handles
  * events, housekeeping.c removes old files, and server_stop.c shuts everything down. */
 #ifndef SERVER_SERVER_INTERNAL_H
 #define SERVER_SERVER_INTERNAL_H
@@ -161,7 +161,7 @@ void ports_serve_clients(struct server *server);
 /* Logs one line for each address of this kind. */
 void ports_log(const struct server *server, enum traffic traffic, const char *message);
 
-/* ---- events.c ---- */
+/* ---- lifecycle.c ---- */
 
 void events_init(struct server *server);
 /* Sets the engine's callbacks to those of the server. */

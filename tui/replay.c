@@ -101,7 +101,7 @@ static void edge_stop_command(void *context)
 static void edge_follow(void *context, struct feed *feed)
 {
     (void)context;
-    feed_end(feed, FEED_ENDED, not_here);
+    watch_feed_end(feed, FEED_ENDED, not_here);
 }
 
 static bool edge_save(void *context, struct stream *stream, const char *path)

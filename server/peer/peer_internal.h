@@ -9,10 +9,10 @@
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
- *   peer_roll_call.c  who answers and keeps up with the log, before a change of members
+ *   peer_quorum_check.c  who answers and keeps up with the log, before a change of members
  *   peer_hash.c       hashes of the other members' data
  *   peer_schedule.c      which member may defragment or back up now
- *   peer_view.c       what the other members know of this one's past
+ *   peer_data_loss_check.c       what the other members know of this one's past
  *   peer_snapshot_send.c, peer_snapshot_receive.c
  *                     POST /raft/snapshot
  *   peer_handlers.c   requests that the peer ports serve
@@ -368,7 +368,7 @@ void peer_round_begin(struct peers *peers, const struct peer_round_kind *kind, s
 /* Ends all pending rounds; members without a response count as silent. peers->closed must be set. */
 void peer_rounds_close(struct peers *peers);
 
-/* ---- peer_roll_call.c ---- */
+/* ---- peer_quorum_check.c ---- */
 
 /* For the request of a struct rpc. If that is canceled, it returns when the roll call has ended. */
 void peer_roll_call(struct peers *peers, struct node_request *request);
@@ -377,7 +377,7 @@ void peer_roll_call(struct peers *peers, struct node_request *request);
 
 void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 
-/* ---- peer_view.c ---- */
+/* ---- peer_data_loss_check.c ---- */
 
 /* Asks the member, unless that is under way, and passes the answer to node_learn_peer_view. */
 void peer_view_ask(struct peer *peer);

@@ -8,7 +8,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "shell/base/values.h"
+#include "shell/base/value_options.h"
 #include "tools/source/source.h"
 
 #include <assert.h>
@@ -314,7 +314,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     struct client_options *options = &shell->options;
     shell->style.hex = flag_bool(flags, "hex");
     shell->command_timeout = flag_int(flags, "command-timeout");
-    if (values_prepare(shell, flags) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    if (value_options_prepare(shell, flags) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
     int status = context_apply(shell, line);
     if (status != SHELL_OK) return status;
     const char *stored = stored_path(shell, flags);

@@ -151,7 +151,7 @@ struct shell {
     bool comparisons_failed;                /* the command was a transaction that took its second branch */
     struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
 
-    struct journal *journal; /* shell/transfer/journal.h, or NULL */
+    struct journal *journal; /* shell/transfer/undo_journal.h, or NULL */
     struct dry_run *dry_run; /* shell/transfer/dry_run.h, or NULL */
     shell_call_fn *call;     /* with which one of these makes the calls of commands; NULL: shell_send */
 
@@ -163,7 +163,7 @@ struct shell {
         session_options;        /* with the endpoints that were given, whatever shell_route has chosen */
     bool needs_contact;         /* shell_reconnect fails unless a member answers */
     struct shell_login *logins; /* memory in session_arena */
-    const struct shell_keyring *keyrings; /* too; see values.h */
+    const struct shell_keyring *keyrings; /* too; see value_options.h */
 
     struct blocking_client *volatile interruptible;
     volatile sig_atomic_t interrupted;

@@ -3,9 +3,9 @@
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "client/times.h"
-#include "shell/base/at.h"
 #include "shell/base/shell.h"
-#include "shell/base/values.h"
+#include "shell/base/time_flag.h"
+#include "shell/base/value_options.h"
 #include "shell/commands/commands.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
@@ -231,13 +231,13 @@ static int run_diff(struct shell *shell, const struct invocation *line)
 
     struct blocking_client *other = NULL;
     const char *const times[2] = {flag_string(&line->flags, "at"), flag_string(&line->flags, "to-at")};
-    int status = at_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);
+    int status = time_flag_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);
     if (status == SHELL_OK)
-        status = at_read(shell, line, "to-at", "to-rev", &(int64_t){0}, &origins[1].revision);
+        status = time_flag_read(shell, line, "to-at", "to-rev", &(int64_t){0}, &origins[1].revision);
     /* Two files can be compared without a cluster. */
     if (status == SHELL_OK && (origins[0].file == NULL || origins[1].file == NULL))
         status = shell_open(shell, line);
-    if (status == SHELL_OK) status = values_prepare(shell, &line->flags);
+    if (status == SHELL_OK) status = value_options_prepare(shell, &line->flags);
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
 

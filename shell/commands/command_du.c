@@ -2,8 +2,8 @@
 #include "api/message.h"
 #include "client/access_query.h"
 #include "client/usage_pages.h"
-#include "shell/base/at.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_usage.h"
 
@@ -60,7 +60,8 @@ static int read_since(struct shell *shell, const struct invocation *line, Cetcdp
 {
     char *end;
     request->since = strtoll(flag_string(&line->flags, "since"), &end, 0);
-    int status = *end == '\0' ? SHELL_OK : at_ask(shell, line, shell->client, "since", &request->since);
+    int status =
+        *end == '\0' ? SHELL_OK : time_flag_ask(shell, line, shell->client, "since", &request->since);
     if (status == SHELL_OK &&
         (request->since < 0 || (request->revision != 0 && request->since > request->revision)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
@@ -150,7 +151,8 @@ static int run_du(struct shell *shell, const struct invocation *line)
     Cetcdpb__UsageResponse *response = NULL;
     int status = read_request(shell, line, &request);
     if (status == SHELL_OK) status = shell_open(shell, line);
-    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
+    if (status == SHELL_OK)
+        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
     if (status == SHELL_OK) status = read_since(shell, line, &request);
     if (status != SHELL_OK) return status;
 

@@ -3,8 +3,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/thread.h"
-#include "shell/base/at.h"
 #include "shell/base/endpoints.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_cluster.h"
 
@@ -82,7 +82,8 @@ static int run_hash(struct shell *shell, const struct invocation *line)
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
     struct visits visits;
     int status = flag_changed(&line->flags, "at") ? shell_open(shell, line) : SHELL_OK;
-    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
+    if (status == SHELL_OK)
+        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
     if (status == SHELL_OK) status = visit_all(shell, line, CLIENT_HASH_KV, &request.base, "hash", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};

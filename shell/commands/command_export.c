@@ -1,7 +1,7 @@
 /* export: writes the keys below a prefix at one revision as text for people and programs. */
 #include "fs/replacement.h"
-#include "shell/base/at.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/keys.h"
 
@@ -138,7 +138,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
     int status = shell_open(shell, line);
     struct target target = {.shell = shell, .descriptor = -1};
     int64_t revision = 0;
-    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &revision);
+    if (status == SHELL_OK) status = time_flag_revision(shell, line, shell->client, "at", "rev", &revision);
     if (status != SHELL_OK) return status;
 
     static const struct bytes single_key = {NULL, 0};

@@ -4,10 +4,10 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "base/visible.h"
-#include "shell/base/at.h"
 #include "shell/base/completions.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_kv.h"
@@ -231,7 +231,7 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     if (flag_changed(&line->flags, "at"))
-        status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
+        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
     if (status != SHELL_OK) return status;
     bool is_cut = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
     if (is_cut) request.limit = KEYS_ON_TERMINAL;

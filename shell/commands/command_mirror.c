@@ -3,9 +3,9 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "client/key_pager.h"
-#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 
 enum { PAGE_SIZE = 1000 };
@@ -277,7 +277,7 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
     struct blocking_client *destination = NULL;
     int status = shell_open(shell, line);
     int64_t revision = 0;
-    if (status == SHELL_OK) status = at_start_revision(shell, line, shell->client, &revision);
+    if (status == SHELL_OK) status = time_flag_start_revision(shell, line, shell->client, &revision);
     if (status == SHELL_OK) status = open_destination(shell, line, &destination);
     if (status != SHELL_OK) return status;
     uint64_t limit = flag_uint(flags, "max-txn-ops");

@@ -4,7 +4,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "client/times.h"
-#include "shell/base/at.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/keys.h"

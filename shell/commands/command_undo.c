@@ -1,7 +1,7 @@
-/* undo: reverts the newest change in the session's journal (transfer/journal.h). */
+/* undo: reverts the newest change in the session's journal (transfer/undo_journal.h). */
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 static int run_undo(struct shell *shell, const struct invocation *line)
 {
@@ -10,7 +10,7 @@ static int run_undo(struct shell *shell, const struct invocation *line)
             shell, SHELL_FAILED,
             "only the shell and etcdtop remember their changes; revert restores earlier values");
     int status = shell_open(shell, line);
-    return status != SHELL_OK ? status : journal_undo(shell, flag_bool(&line->flags, "dry-run"));
+    return status != SHELL_OK ? status : undo_journal_undo(shell, flag_bool(&line->flags, "dry-run"));
 }
 
 static const struct flag undo_flags[] = {DRY_RUN_FLAG, {0}};

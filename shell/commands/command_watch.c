@@ -2,9 +2,9 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/text.h"
-#include "shell/base/at.h"
 #include "shell/base/environment.h"
 #include "shell/base/program.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/watch.h"
@@ -208,7 +208,8 @@ static int add_watch(struct shell *shell, struct blocking_inbox *inbox, struct b
             ? watch_request_read(&line, shell->environment, shell->arena, request, &refusable, &reason)
             : SHELL_BAD_ARGUMENTS;
     if (status == SHELL_OK) {
-        if (at_start_revision(shell, &line, shell->client, &request->options.start_revision) == SHELL_OK)
+        if (time_flag_start_revision(shell, &line, shell->client, &request->options.start_revision) ==
+            SHELL_OK)
             blocking_watch(inbox, &request->options, request);
     } else if (refusable) {
         skip_line(shell, text, buf_string(&reason));
@@ -305,7 +306,7 @@ static int run_watch(struct shell *shell, const struct invocation *line)
     buf_deinit(&reason);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK && !interactive)
-        status = at_start_revision(shell, line, shell->client, &request.options.start_revision);
+        status = time_flag_start_revision(shell, line, shell->client, &request.options.start_revision);
     if (status == SHELL_OK) status = interactive ? watch_lines(shell) : watch_one(shell, &request);
     watch_request_deinit(&request);
     return status;

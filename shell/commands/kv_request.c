@@ -4,8 +4,8 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "shell/base/at.h"
 #include "shell/base/shell.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 

@@ -10,8 +10,8 @@
 #include "base/temporary.h"
 #include "base/text.h"
 #include "net/loop.h"
-#include "shell/base/at.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
 #include "shell/offline/restore_members.h"
@@ -136,7 +136,7 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, stru
                           "a snapshot holds only one point in time: --at, --rev and --point need an archive, "
                           "as in --from DIRECTORY");
     }
-    int status = at_read(shell, line, "at", "rev", &target->time, &target->revision);
+    int status = time_flag_read(shell, line, "at", "rev", &target->time, &target->revision);
     if (status != SHELL_OK) return status;
     if (target->revision < 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--rev cannot be negative");
     if (!flag_changed(&line->flags, "point")) return SHELL_OK;

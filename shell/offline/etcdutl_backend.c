@@ -9,7 +9,7 @@
 #include "member/migrate.h"
 #include "mvcc/store.h"
 #include "net/loop.h"
-#include "shell/base/at.h"
+#include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 
 #include <inttypes.h>
@@ -208,7 +208,7 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
     int status = etcdutl_take_format(shell, line);
     int64_t time = 0, revision = 0;
-    if (status == SHELL_OK) status = at_read(shell, line, "at", "rev", &time, &revision);
+    if (status == SHELL_OK) status = time_flag_read(shell, line, "at", "rev", &time, &revision);
     if (status != SHELL_OK) return status;
     struct error *error =
         time == 0 ? NULL : find_revision(shell, word_string(&line->words, 0), time, &revision);

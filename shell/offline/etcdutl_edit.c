@@ -1,7 +1,7 @@
 /* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
 #include "password/password.h"
 #include "rescue/edit.h"
-#include "rescue/repair.h"
+#include "rescue/startup_repair.h"
 #include "shell/offline/etcdutl.h"
 
 #include <unistd.h>

@@ -2,7 +2,7 @@
 
 #include "archive/format/series.h"
 #include "archive/ship/ship_command.h"
-#include "archive/ship/shipping.h"
+#include "archive/ship/ship_queue.h"
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "base/moment.h"
@@ -147,8 +147,8 @@ static struct error *fetch(struct copy *copy, char *const *words, const char *fo
     struct shipped *shipped = arena_zalloc(copy->arena, (originals->count + 1) * sizeof(*shipped));
     for (size_t i = 0; i < originals->count; i++) {
         TRY(error_ignore(ERROR_NOT_FOUND,
-                         shipping_list_done(fs_real(), originals->directories[i], copy->arena,
-                                            &shipped[i].names, &shipped[i].count)));
+                         ship_queue_list_done(fs_real(), originals->directories[i], copy->arena,
+                                              &shipped[i].names, &shipped[i].count)));
     }
 
     TRY(run_command(words));
@@ -164,7 +164,7 @@ static struct error *note_result(const char *original, int64_t result, struct ar
 {
     const char *folder = arena_printf(arena, "%s/" SHIPPING_FOLDER, original);
     if (!has_file(original, SHIPPING_FOLDER, arena)) return NULL;
-    TRY(shipping_write_trial(fs_real(), original, result));
+    TRY(ship_queue_write_trial(fs_real(), original, result));
     return etcdutl_give_to_owner(folder, folder);
 }
 
@@ -212,7 +212,7 @@ void remote_copy_tell(struct shell *shell, const struct archive_place *originals
         const char *original = originals->directories[i];
         if (!has_file(original, SHIPPING_FOLDER, shell->arena)) continue;
 
-        int64_t result = shipping_read_trial(fs_real(), original);
+        int64_t result = ship_queue_read_trial(fs_real(), original);
         if (result > 0 && result < INT64_MAX / SECOND)
             shell_print_error(shell, "The remote copy of %s last passed a test restore at %s\n", original,
                               moment_text(result * SECOND).text);

@@ -10,7 +10,7 @@ typedef int remote_copy_check(struct shell *shell, const struct invocation *line
                               const struct archive_place *copy);
 
 /* Fetches the copy into a temporary folder, checks that it has every file shipped from `originals`, and calls `check`.
- * Records the result in each original, if there are any (archive/ship/shipping.h). Returns the exit code. */
+ * Records the result in each original, if there are any (archive/ship/ship_queue.h). Returns the exit code. */
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
                        const struct archive_place *originals, remote_copy_check *check);
 /* Prints, for each shipped directory, whether its remote copy has passed a test. */

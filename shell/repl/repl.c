@@ -2,7 +2,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "shell/repl/repl_input.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -92,7 +92,7 @@ static void converse(struct repl *repl)
 {
     struct arena *arena = arena_new();
     struct buf text = {0}, line = {0};
-    journal_begin(repl->shell);
+    undo_journal_begin(repl->shell);
     repl_greet(repl);
     while (!repl->quits && read_and_run(repl, arena, &text, &line)) buf_clear(&text);
     buf_deinit(&text);
@@ -115,7 +115,7 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
         converse(repl);
     else
         status = repl_source(repl, file);
-    journal_end(repl->shell);
+    undo_journal_end(repl->shell);
     repl_watch_stop_all(repl, NULL);
     repl_terminal_close(repl);
     repl->shell->streams = before;

@@ -11,7 +11,7 @@
  *     repl_output.c      the output: terminal, pager, file, program
  *     repl_prompt.c      the prompt: members, user, alarms
  *     repl_completion.c  completion with Tab; repl_names.c reads what it offers
- *     repl_meta.c        the shell's own commands; those about one key are in repl_history.c
+ *     repl_meta.c        the shell's own commands; those about one key are in repl_keys.c
  *     repl_txn.c         the editor of transactions on a terminal; repl_region.c draws it
  *     repl_watch.c       background watches */
 #ifndef SHELL_REPL_REPL_H

@@ -5,10 +5,10 @@
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/context.h"
-#include "shell/base/values.h"
+#include "shell/base/value_options.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 #include <string.h>
 #include <time.h>
@@ -149,7 +149,7 @@ static int tell_face(struct repl *repl, int status)
         return status;
 
     /* Two clusters may have the same ID, so the journal's own check is not enough. */
-    journal_forget(repl->shell->journal);
+    undo_journal_forget(repl->shell->journal);
     print_connection(repl, repl_say);
     repl->frontend->on_switch(repl->frontend->context);
     return status;
@@ -313,7 +313,7 @@ static int set_variable(struct repl *repl, const struct words *words)
     for (const struct variable *variable = repl->variables.first; variable != NULL;
          variable = variable->hh.next) {
         struct buf value = {0};
-        if (!values_of_session(repl->shell).shows_secrets &&
+        if (!value_options_of_session(repl->shell).shows_secrets &&
             value_holds_secret(BYTES_EMPTY, buf_bytes(&variable->value)))
             buf_append_string(&value, "(masked; \\secrets on shows it)");
         else

@@ -6,7 +6,7 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -428,8 +428,8 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
     int descriptor = repl->input;
     if (status == SHELL_OK) {
         if (repl->shell->journal != NULL)
-            journal_name(repl->shell->journal,
-                         title != NULL ? title : repl_without_secret(statement->text, arena));
+            undo_journal_name(repl->shell->journal,
+                              title != NULL ? title : repl_without_secret(statement->text, arena));
         status = run_with_output(repl, statement, command);
         run->comparisons_failed =
             command == &command_txn && status == SHELL_OK && repl->shell->comparisons_failed;
@@ -607,7 +607,7 @@ static int run_script(struct run *run, bool is_dry)
 
     /* The undo journal costs one more call per write, so a file gets one only if it uses undo. */
     if (repl->shell->journal == NULL && repl->shell->dry_run == NULL && needs_journal(script))
-        journal_begin(repl->shell);
+        undo_journal_begin(repl->shell);
     if (!is_dry || repl->shell->dry_run != NULL) return run_statements(run);
 
     struct variables real = repl->variables;

@@ -1,7 +1,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "base/memory.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -156,14 +156,14 @@ struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend,
         .shell = shell, .frontend = frontend, .arena = arena_new(), .has_terminal = true, .utf8 = utf8};
     shell->needs_contact = frontend->on_switch != NULL;
     repl_take_streams(repl);
-    journal_begin(shell);
+    undo_journal_begin(shell);
     return repl;
 }
 
 void repl_free(struct repl *repl)
 {
     if (repl == NULL) return;
-    journal_end(repl->shell);
+    undo_journal_end(repl->shell);
     repl_watch_stop_all(repl, NULL);
     repl_interrupts_close();
     repl_deinit(repl);
@@ -178,7 +178,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
     shell->hashes.count = 0;
     repl_take_streams(repl);
     if (line->columns == 0) shell->streams.confirm = NULL;
-    journal_name(shell->journal, "");
+    undo_journal_name(shell->journal, "");
 
     char *text = mem_printf("%s\n", line->text);
     int status = line->title != NULL ? repl_run_exact(repl, line) : repl_obey(repl, bytes_from_string(text));
@@ -187,7 +187,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
     repl->line = (struct repl_line){0};
     return (struct repl_outcome){.status = status,
                                  .comparisons_failed = shell->comparisons_failed,
-                                 .can_undo = journal_has_last_command(shell->journal),
+                                 .can_undo = undo_journal_has_last_command(shell->journal),
                                  .is_dry = repl->is_dry,
                                  .quits = repl->quits,
                                  .hashes = &shell->hashes};

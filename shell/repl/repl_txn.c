@@ -9,7 +9,7 @@
 #include "shell/commands/txn_text.h"
 #include "shell/repl/repl_input.h"
 #include "shell/repl/repl_region.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 #include "shell/txn/note.h"
 
 #include <poll.h>
@@ -493,8 +493,8 @@ static void remember(struct form *form, const struct invocation *line)
     repl_remember(form->repl, buf_string(&entry));
     form->repl->has_edited = true;
     if (form->repl->shell->journal != NULL)
-        journal_name(form->repl->shell->journal,
-                     repl_without_secret(buf_string(&entry), form->repl->shell->arena));
+        undo_journal_name(form->repl->shell->journal,
+                          repl_without_secret(buf_string(&entry), form->repl->shell->arena));
     buf_deinit(&options);
     buf_deinit(&entry);
 }

@@ -3,7 +3,7 @@
  * The events of all of them arrive in one inbox and are printed above the edited line. A watch with a command
  * has its own inbox and thread, which runs the command for one event after the other. The command's output
  * arrives through a pipe. */
-#include "shell/base/at.h"
+#include "shell/base/time_flag.h"
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
@@ -14,7 +14,7 @@
 #include "base/thread.h"
 #include "client/times.h"
 #include "net/loop.h"
-#include "shell/base/values.h"
+#include "shell/base/value_options.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_value.h"
 
@@ -225,8 +225,8 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
         good = false;
     if (!good) repl_fail(repl, "%s", buf_string(&reason));
     buf_deinit(&reason);
-    return good && at_start_revision(repl->shell, &line, repl->shell->session,
-                                     &watch->request.options.start_revision) == SHELL_OK;
+    return good && time_flag_start_revision(repl->shell, &line, repl->shell->session,
+                                            &watch->request.options.start_revision) == SHELL_OK;
 }
 
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text)
@@ -318,7 +318,7 @@ static void show_event(struct repl *repl, const struct repl_watch *watch, const 
     bool deleted = event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
     buf_printf(&line, "[watch %u] %s ", watch->number, deleted ? "DELETE" : "PUT");
     repl_format_value(repl, &line, message_bytes(event->kv->key), VALUE_WIDTH);
-    const struct value_options options = values_of_session(repl->shell);
+    const struct value_options options = value_options_of_session(repl->shell);
     if (!deleted) buf_append_byte(&line, ' ');
     if (!deleted &&
         !present_value_summary(&line, event->kv, event->prev_kv, &options, repl->utf8 ? "→" : "->")) {

@@ -24,7 +24,7 @@ bool script_refuse(struct script_parser *parser, int status, size_t at, const ch
 /* Takes the next line, without its line break. Returns false at the end. */
 bool script_next_line(struct script_parser *parser, struct bytes *line);
 
-/* ---- script_blocks.c ---- */
+/* ---- script_txn.c ---- */
 
 /* Adds the comparison or operation on this line of the script. */
 bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,

@@ -10,7 +10,7 @@
  *
  * Each transaction is guarded: it compares the revisions of its keys with those in the plan. Transactions
  * are as large as the server accepts. If an answer is lost, the keys are read again, so nothing is written
- * twice. What was applied goes into the shell's journal (journal.h). During a dry run (dry_run.h), a plan
+ * twice. What was applied goes into the shell's journal (undo_journal.h). During a dry run (dry_run.h), a plan
  * reads and writes the simulated keys instead of the cluster.
  *
  * The memory of a plan is in the shell's arena. */

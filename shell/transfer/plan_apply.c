@@ -7,7 +7,7 @@
 #include "shell/base/progress.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/journal.h"
+#include "shell/transfer/undo_journal.h"
 
 enum {
     BATCH_BYTES = 1024 * 1024, /* etcd refuses requests of more than 1.5 MiB */
@@ -345,7 +345,7 @@ struct error *plan_apply(struct plan *plan)
         .batch = arena_alloc(shell->arena, (plan->count + 1) * sizeof(*run.batch)),
     };
     struct error *error = apply_all(&run);
-    if (shell->journal != NULL && !plan->is_undo) journal_add_plan(shell->journal, plan, run.cluster);
+    if (shell->journal != NULL && !plan->is_undo) undo_journal_add_plan(shell->journal, plan, run.cluster);
     HASH_CLEAR(hh, run.leases);
     blocking_inbox_free(run.renewals);
     blocking_free(run.own_client);

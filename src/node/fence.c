@@ -6,7 +6,7 @@
  *   its disk, so without such an entry no peer should list it as started. A peer's messages wait until the peer has
  *   said whether it does, and with which revision its data began (the "origin"). etcd publishes a member earlier, so
  *   a member that began under etcd may be listed already.
- * - A leader that knows more of this member's log than is there (raft/history.c).
+ * - A leader that knows more of this member's log than is there (raft/log_loss.c).
  * - Any other leader, if this member is the only voter: it has bootstrapped its cluster a second time.
  *
  * If the member's data are an earlier state of the cluster's, it heals (healing.c). If they may belong to another

@@ -5,14 +5,14 @@
  *   request.c   requests come in, wait in queues, and leave with their replies
  *   ready.c     what raft has ready: its state and its messages
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
- *   gate.c      keeps entries out of the log that a member's release could not apply
+ *   version_gate.c      keeps entries out of the log that a member's release could not apply
  *   apply.c     committed entries: dispatch by kind, effects, answers
  *   stand_in.c  keeps raft going during long work
- *   brief.c     which work is known to be short
+ *   short_requests.c     which work is known to be short
  *   read.c      reads and local calls (status, leases): which wait for what, and serving them
  *   read_rounds.c    the ReadIndex rounds that make reads linearizable
  *   jobs.c      reads of the database: single keys at once; ranges, transactions and hashes in slices
- *   fetch.c     reads that wait for pages from the disk, while the node goes on
+ *   page_fetch.c     reads that wait for pages from the disk, while the node goes on
  *   persist.c   raft's storage messages, sealing the backend
  *   log_memory.c     how much of the log stays in memory
  *   compaction.c     removes compacted revisions
@@ -52,10 +52,10 @@
 #include "lease/lessor.h"
 #include "mvcc/kv.h"
 #include "mvcc/kv_check.h"
-#include "node/gate.h"
 #include "node/hook_points.h"
 #include "node/node.h"
 #include "node/observer.h"
+#include "node/version_gate.h"
 #include "raft/memory_storage.h"
 #include "watch/watch.h"
 
@@ -268,7 +268,7 @@ void node_drop_deferred_readies(struct node *node);
 /* For node_request.node.arrived. */
 int64_t node_arrival(const struct node *node);
 
-/* ---- brief.c ---- */
+/* ---- short_requests.c ---- */
 /* If these return false, the work is left to the next run. */
 bool node_may_apply(const struct node *node, const struct raft_entry *entry);
 bool node_may_serve(const struct node *node, const struct node_request *request);
@@ -395,7 +395,7 @@ struct error *node_jobs_run(struct node *node) __attribute__((warn_unused_result
 void node_jobs_restart(struct node *node);
 bool node_may_read_more(const struct node *node);
 
-/* ---- fetch.c ---- */
+/* ---- page_fetch.c ---- */
 /* Work of the node itself that reads many rows. */
 enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
 

@@ -5,7 +5,7 @@
  *     replication.c     messages that a leader sends
  *     step_leader.c, step_candidate.c, step_follower.c   messages received in each role
  *     validate.c        checks on messages from peers
- *     history.c         whether a leader's messages fit this member's past
+ *     log_loss.c         whether a leader's messages fit this member's past
  *     shortcuts.c       what a leader and one follower can decide between them
  *     rawnode.c         the application's calls: proposals, Ready, Advance
  *     status.c          inspection
@@ -57,7 +57,7 @@ struct raft {
     struct raft_log log;
     struct raft_history history;
     struct raft_position floor; /* raft_set_floor */
-    uint64_t anchor; /* with a floor: the entry that a leader has yet to send again (history.c); 0: none */
+    uint64_t anchor; /* with a floor: the entry that a leader has yet to send again (log_loss.c); 0: none */
 
     enum raft_role role;
     uint64_t lead;
@@ -149,7 +149,7 @@ enum raft_result raft_step_follower(struct raft *raft, const struct raft_message
 /* Handles RAFT_APP, RAFT_HEARTBEAT and RAFT_SNAP from the leader of the current term. */
 enum raft_result raft_handle_leader_message(struct raft *raft, const struct raft_message *message);
 
-/* ---- history.c ---- */
+/* ---- log_loss.c ---- */
 
 /* Call this once term and log are loaded. */
 void raft_history_init(struct raft *raft);

@@ -389,7 +389,7 @@ struct raft_config {
     /* Repeat an unanswered probe once per tick, and not for each heartbeat response as etcd does. Each read
      * sends a heartbeat, so a slow member would be sent the same entries hundreds of times. */
     bool pace_probes;
-    /* Compare what leaders say with what this member has acknowledged and committed (history.c). Without
+    /* Compare what leaders say with what this member has acknowledged and committed (log_loss.c). Without
      * this, as in etcd, a loss is noticed only if the log ends before the leader's commit index. */
     bool checks_history;
     /* Save round trips between members that both have this, and bind proposals to a term (shortcuts.c). A read

@@ -92,7 +92,7 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
 
 enum rescue_verdict {
     RESCUE_USABLE,     /* the member starts, or the snapshot can be restored */
-    RESCUE_REPAIRABLE, /* the member repairs its database when it starts (repair.h) */
+    RESCUE_REPAIRABLE, /* the member repairs its database when it starts (startup_repair.h) */
     RESCUE_NEEDED,
     RESCUE_FENCED, /* its files are usable, but it must not join its cluster again */
 };

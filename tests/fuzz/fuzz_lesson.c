@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "tests/fuzz/fuzz.h"
 #include "tui/lab/frame/condition.h"
-#include "tui/lab/frame/typed_state.h"
+#include "tui/lab/frame/state_parser.h"
 #include "tui/lab/lesson.h"
 
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static void read_state(const char *text)
 {
     static const struct lab_frame frame = {.members = 3};
     struct typed_state state;
-    struct error *error = typed_state_parse(&frame, text, &state);
+    struct error *error = state_parser_parse(&frame, text, &state);
     FUZZ_CHECK(error != NULL ||
                (state.member < 3 && state.vote < 3 && state.first + state.count <= LAB_ENTRIES_MAX + 1));
     error_free(error);

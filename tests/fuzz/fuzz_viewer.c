@@ -2,7 +2,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tui/data/filter.h"
 #include "tui/data/value_paint.h"
-#include "tui/views/names.h"
+#include "tui/views/short_names.h"
 #include "tui/views/text_box.h"
 
 enum { TYPED_MAX = 24, WIDTH = 20, HEIGHT = 5 };
@@ -57,10 +57,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     search_and_draw(&box, typed, &canvas);
 
     struct names names = {.count = 0};
-    names_add(&names, before);
-    names_add(&names, after);
-    names_draw(&names, 0, &canvas, 0, 0, (int)(size % WIDTH), STYLE_NORMAL);
-    names_deinit(&names);
+    short_names_add(&names, before);
+    short_names_add(&names, after);
+    short_names_draw(&names, 0, &canvas, 0, 0, (int)(size % WIDTH), STYLE_NORMAL);
+    short_names_deinit(&names);
     text_box_deinit(&box);
     canvas_deinit(&canvas);
     return 0;

@@ -18,7 +18,7 @@
  *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
  */
 #include "archive/retain/full_backup.h"
-#include "archive/ship/shipping.h"
+#include "archive/ship/ship_queue.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "member/datadir.h"
@@ -224,8 +224,8 @@ static void watch_files(struct run *run)
     if (happens(run, SHIPPING, 15)) run->fails_shipping = !run->fails_shipping;
     for (size_t i = 0; i < world->setup.writers; i++)
         if (rng_chance(&run->rng, 1, 4))
-            error_free(shipping_run(&(const struct shipping_round){world->fs, world->writers[i].directory,
-                                                                   ship, .context = run}));
+            error_free(ship_queue_run(&(const struct shipping_round){world->fs, world->writers[i].directory,
+                                                                     ship, .context = run}));
 }
 
 /* ---- restores ---- */

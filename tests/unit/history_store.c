@@ -185,7 +185,7 @@ static void respond(struct history_store *store, struct store_watch *watch)
     else
         add_events(store, watch, &response, arena);
     watch->is_created = true;
-    feed_take(watch->feed, &response, 1);
+    watch_feed_take(watch->feed, &response, 1);
     arena_free(arena);
 }
 
@@ -194,19 +194,19 @@ bool history_store_serve(struct history_store *store)
     bool is_busy = false;
     for (struct store_watch *watch = store->watches; watch < store->watches + STORE_WATCHES_MAX; watch++) {
         struct feed *feed = watch->feed;
-        if (feed == NULL || feed_has_failed(feed) ||
+        if (feed == NULL || watch_feed_has_failed(feed) ||
             (feed->state == FEED_LIVE && watch->next == store->count))
             continue;
         is_busy = true;
         uint64_t luck = store->is_faulty ? rng_below(&store->rng, 100) : 100;
         if (luck < 2) {
-            feed_end(feed, luck == 0 ? FEED_REFUSED : FEED_ENDED, "no");
+            watch_feed_end(feed, luck == 0 ? FEED_REFUSED : FEED_ENDED, "no");
         } else if (luck < 8) {
             watch->is_created = false;
-            feed_break(feed);
+            watch_feed_break(feed);
         } else if (watch->is_created && feed->next.revision < store->compacted) {
             watch->is_created = false;
-            feed_skip(feed, store->compacted);
+            watch_feed_skip(feed, store->compacted);
         } else if (luck > 25) {
             respond(store, watch);
         }

@@ -3,8 +3,8 @@
 #define TESTS_UNIT_HISTORY_STORE_H
 
 #include "base/rng.h"
-#include "tui/data/feed.h"
 #include "tui/data/key_request.h"
+#include "tui/data/watch_feed.h"
 
 enum { STORE_KEYS = 3000, STORE_CHANGES_MAX = 40000, STORE_WATCHES_MAX = 32 };
 

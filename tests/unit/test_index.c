@@ -16,7 +16,7 @@ static struct bytes key_of(const char *text)
     return bytes_from_string(text);
 }
 
-static struct mvcc_revision at_revision(int64_t main, int64_t sub)
+static struct mvcc_revision time_flag_revision(int64_t main, int64_t sub)
 {
     return (struct mvcc_revision){main, sub};
 }
@@ -24,7 +24,7 @@ static struct mvcc_revision at_revision(int64_t main, int64_t sub)
 static void put(struct mvcc_index *index, const char *key, int64_t main)
 {
     struct mvcc_entry entry;
-    mvcc_index_put(index, key_of(key), at_revision(main, 0), &entry);
+    mvcc_index_put(index, key_of(key), time_flag_revision(main, 0), &entry);
 }
 
 static void compact_key(struct mvcc_index *index, struct bytes key, int64_t at)
@@ -58,9 +58,9 @@ static void a_key_is_created_updated_deleted_and_created_again(void **state)
     struct mvcc_index *index = mvcc_index_new();
     put(index, "foo", 2);
     put(index, "foo", 4);
-    assert_true(mvcc_index_tombstone(index, key_of("foo"), at_revision(6, 0)));
-    assert_false(mvcc_index_tombstone(index, key_of("foo"), at_revision(7, 0)));
-    assert_false(mvcc_index_tombstone(index, key_of("bar"), at_revision(7, 0)));
+    assert_true(mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(6, 0)));
+    assert_false(mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(7, 0)));
+    assert_false(mvcc_index_tombstone(index, key_of("bar"), time_flag_revision(7, 0)));
     put(index, "foo", 8);
     assert_absent(index, "foo", 1);
     assert_entry(index, "foo", 2, 2, 2, 1);
@@ -79,8 +79,8 @@ static void compaction_keeps_what_is_seen_at_its_revision(void **state)
     struct mvcc_index *index = mvcc_index_new();
     for (int64_t i = 2; i <= 9; i++) put(index, "foo", i);
     compact_key(index, key_of("foo"), 7);
-    assert_false(mvcc_index_has(index, key_of("foo"), at_revision(6, 0)));
-    assert_true(mvcc_index_has(index, key_of("foo"), at_revision(7, 0)));
+    assert_false(mvcc_index_has(index, key_of("foo"), time_flag_revision(6, 0)));
+    assert_true(mvcc_index_has(index, key_of("foo"), time_flag_revision(7, 0)));
     assert_entry(index, "foo", 7, 7, 2, 6);
     assert_entry(index, "foo", 9, 9, 2, 8);
     compact_key(index, key_of("foo"), 9);
@@ -98,19 +98,19 @@ static void a_tombstone_at_the_compact_revision_stays_until_the_next(void **stat
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     put(index, "foo", 2);
-    mvcc_index_tombstone(index, key_of("foo"), at_revision(3, 0));
-    assert_true(mvcc_index_keeps(index, key_of("foo"), at_revision(3, 0), 3, true));
-    assert_false(mvcc_index_keeps(index, key_of("foo"), at_revision(3, 0), 3, false));
-    assert_false(mvcc_index_keeps(index, key_of("foo"), at_revision(3, 0), 4, true));
+    mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(3, 0));
+    assert_true(mvcc_index_keeps(index, key_of("foo"), time_flag_revision(3, 0), 3, true));
+    assert_false(mvcc_index_keeps(index, key_of("foo"), time_flag_revision(3, 0), 3, false));
+    assert_false(mvcc_index_keeps(index, key_of("foo"), time_flag_revision(3, 0), 4, true));
     compact_key(index, key_of("foo"), 3);
-    assert_true(mvcc_index_has(index, key_of("foo"), at_revision(3, 0)));
+    assert_true(mvcc_index_has(index, key_of("foo"), time_flag_revision(3, 0)));
     assert_int_equal(mvcc_index_keys(index), 1);
     assert_int_equal(mvcc_index_live_keys(index), 0);
     put(index, "foo", 5);
     assert_entry(index, "foo", 5, 5, 5, 1);
     compact_key(index, key_of("foo"), 4);
-    assert_false(mvcc_index_has(index, key_of("foo"), at_revision(3, 0)));
-    mvcc_index_tombstone(index, key_of("foo"), at_revision(6, 0));
+    assert_false(mvcc_index_has(index, key_of("foo"), time_flag_revision(3, 0)));
+    mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(6, 0));
     compact_key(index, key_of("foo"), 7);
     assert_int_equal(mvcc_index_keys(index), 0);
     mvcc_index_verify(index);
@@ -123,14 +123,14 @@ static void a_key_deleted_and_put_in_one_compacted_transaction_survives(void **s
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     put(index, "foo", 2);
-    mvcc_index_tombstone(index, key_of("foo"), at_revision(3, 0));
+    mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(3, 0));
     struct mvcc_entry entry;
-    mvcc_index_put(index, key_of("foo"), at_revision(3, 1), &entry);
+    mvcc_index_put(index, key_of("foo"), time_flag_revision(3, 1), &entry);
     compact_key(index, key_of("foo"), 3);
-    assert_true(mvcc_index_has(index, key_of("foo"), at_revision(3, 0)));
+    assert_true(mvcc_index_has(index, key_of("foo"), time_flag_revision(3, 0)));
     assert_entry(index, "foo", 3, 3, 3, 1);
     compact_key(index, key_of("foo"), 4);
-    assert_false(mvcc_index_has(index, key_of("foo"), at_revision(3, 0)));
+    assert_false(mvcc_index_has(index, key_of("foo"), time_flag_revision(3, 0)));
     assert_entry(index, "foo", 4, 3, 3, 1);
     mvcc_index_verify(index);
     mvcc_index_free(index);
@@ -142,12 +142,12 @@ static void a_lone_tombstone_is_restored(void **state)
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     struct index_rows rows = {0};
-    index_rows_add(&rows, key_of("foo"), at_revision(5, 0), true, 0, 0, 0);
-    index_rows_add(&rows, key_of("bar"), at_revision(6, 0), false, 3, 4, 0);
+    index_rows_add(&rows, key_of("foo"), time_flag_revision(5, 0), true, 0, 0, 0);
+    index_rows_add(&rows, key_of("bar"), time_flag_revision(6, 0), false, 3, 4, 0);
     index_rows_load(&rows, index, &(const struct mvcc_leases){0});
     assert_int_equal(mvcc_index_keys(index), 2);
     assert_absent(index, "foo", 5);
-    assert_true(mvcc_index_has(index, key_of("foo"), at_revision(5, 0)));
+    assert_true(mvcc_index_has(index, key_of("foo"), time_flag_revision(5, 0)));
     assert_entry(index, "bar", 6, 6, 3, 4);
     put(index, "foo", 7);
     assert_entry(index, "foo", 7, 7, 7, 1);
@@ -163,11 +163,11 @@ static void the_empty_key_can_be_restored(void **state)
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     struct index_rows rows = {0};
-    index_rows_add(&rows, BYTES_EMPTY, at_revision(1000, 0), false, 0, 0, 0);
+    index_rows_add(&rows, BYTES_EMPTY, time_flag_revision(1000, 0), false, 0, 0, 0);
     index_rows_load(&rows, index, &(const struct mvcc_leases){0});
     struct mvcc_span all = {.from = BYTES_LITERAL("\0"), .open = true};
     assert_int_equal(mvcc_index_count(index, &all, INT64_MAX), 0);
-    assert_true(mvcc_index_keeps(index, BYTES_EMPTY, at_revision(1000, 0), 1000, true));
+    assert_true(mvcc_index_keeps(index, BYTES_EMPTY, time_flag_revision(1000, 0), 1000, true));
     mvcc_index_verify(index);
     mvcc_index_free(index);
 }
@@ -349,9 +349,11 @@ static void compact_all(struct history *history, int64_t at)
                              !tombstone);
         }
         int64_t main = (int64_t)rng_below(&history->rng, (uint64_t)at + 1);
-        bool stays = mvcc_index_keeps(history->index, model_key_name(i), at_revision(main, 0), at, true);
+        bool stays =
+            mvcc_index_keeps(history->index, model_key_name(i), time_flag_revision(main, 0), at, true);
         model_compact(key, at);
-        assert_int_equal(mvcc_index_compact(history->index, model_key_name(i), at, at_revision(main, 0)),
+        assert_int_equal(mvcc_index_compact(history->index, model_key_name(i), at,
+                                            time_flag_revision(main, 0)),
                          stays);
     }
 }
@@ -387,8 +389,9 @@ static void assert_same(struct history *history)
         keys += history->model.keys[i].count > 0 ? 1 : 0;
         for (int64_t main = 1; main <= history->revision; main++)
             for (int64_t sub = 0; sub < 3; sub++)
-                assert_int_equal(mvcc_index_has(history->index, model_key_name(i), at_revision(main, sub)),
-                                 model_has(&history->model.keys[i], at_revision(main, sub)));
+                assert_int_equal(mvcc_index_has(history->index, model_key_name(i),
+                                                time_flag_revision(main, sub)),
+                                 model_has(&history->model.keys[i], time_flag_revision(main, sub)));
     }
     assert_int_equal(mvcc_index_keys(history->index), keys);
     int64_t from = history->compacted < 0 ? 0 : history->compacted;
@@ -490,7 +493,7 @@ static void large_trees_grow_shrink_and_count(void **state)
         int64_t revision = 1;
         for (uint32_t i = 0; i < MANY; i++) {
             uint32_t key = ordered != 0 ? i : order[i];
-            mvcc_index_put(index, numbered(text, key), at_revision(++revision, 0), &entry);
+            mvcc_index_put(index, numbered(text, key), time_flag_revision(++revision, 0), &entry);
             alive[key] = true;
             if (i % 4000 == 0) mvcc_index_verify(index);
         }
@@ -498,7 +501,7 @@ static void large_trees_grow_shrink_and_count(void **state)
         assert_counts(index, &rng, alive);
         for (uint32_t i = 0; i < MANY; i++) {
             bool deleted =
-                mvcc_index_tombstone(index, numbered(text, removal[i]), at_revision(++revision, 0));
+                mvcc_index_tombstone(index, numbered(text, removal[i]), time_flag_revision(++revision, 0));
             assert_true(deleted);
             alive[removal[i]] = false;
             compact_key(index, numbered(text, removal[i]), revision + 1);
@@ -535,7 +538,7 @@ static void keys_of_every_shape_are_found_in_order(void **state)
     for (int64_t revision = 2; revision < 2 + NAMES; revision++) {
         names[count] = random_name(&rng, memory[count]);
         bool known = mvcc_index_find(index, names[count], INT64_MAX, &entry);
-        mvcc_index_put(index, names[count], at_revision(revision, 0), &entry);
+        mvcc_index_put(index, names[count], time_flag_revision(revision, 0), &entry);
         assert_true(bytes_equal(entry.key, names[count]));
         if (known) {
             assert_true(entry.version > 1);
@@ -559,7 +562,7 @@ static void keys_of_every_shape_are_found_in_order(void **state)
     }
     assert_int_equal(mvcc_index_next(&cursor, INT64_MAX, &entry), -1);
     for (size_t i = 0; i < count; i++) {
-        mvcc_index_tombstone(index, names[i * 7 % count], at_revision(10000 + (int64_t)i, 0));
+        mvcc_index_tombstone(index, names[i * 7 % count], time_flag_revision(10000 + (int64_t)i, 0));
         compact_key(index, names[i * 7 % count], 20000);
         if (i % 100 == 0) mvcc_index_verify(index);
     }
@@ -590,9 +593,10 @@ static void loading_rows_gives_the_same_index_as_changing_keys(void **state)
     for (int64_t i = 0; i < ROWS; i++) {
         struct bytes key = random_name(&rng, memory);
         struct index_rows *part = &rows[i * PARTS / ROWS];
-        bool deleted = rng_below(&rng, 4) == 0 && mvcc_index_tombstone(changed, key, at_revision(2 + i, 0));
-        if (!deleted) mvcc_index_put(changed, key, at_revision(2 + i, 0), &entry);
-        index_rows_add(part, key, at_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i);
+        bool deleted =
+            rng_below(&rng, 4) == 0 && mvcc_index_tombstone(changed, key, time_flag_revision(2 + i, 0));
+        if (!deleted) mvcc_index_put(changed, key, time_flag_revision(2 + i, 0), &entry);
+        index_rows_add(part, key, time_flag_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i);
     }
     for (size_t i = 1; i < PARTS; i++) index_rows_join(&rows[0], &rows[i]);
     index_rows_load(&rows[0], loaded, &(const struct mvcc_leases){.context = changed, .attach = attach});
@@ -623,12 +627,12 @@ static void a_cursor_goes_on_while_it_deletes(void **state)
     char text[32];
     struct mvcc_entry entry;
     for (uint32_t i = 0; i < 1000; i++)
-        mvcc_index_put(index, numbered(text, i), at_revision(2 + i, 0), &entry);
+        mvcc_index_put(index, numbered(text, i), time_flag_revision(2 + i, 0), &entry);
     struct mvcc_index_cursor cursor = mvcc_index_seek(index, numbered(text, 99), true);
     for (uint32_t i = 100; i < 900; i++) {
         assert_int_equal(mvcc_index_next(&cursor, INT64_MAX, &entry), 1);
         assert_true(bytes_equal(entry.key, numbered(text, i)));
-        mvcc_index_cursor_tombstone(index, &cursor, at_revision(2000, i));
+        mvcc_index_cursor_tombstone(index, &cursor, time_flag_revision(2000, i));
     }
     mvcc_index_verify(index);
     assert_int_equal(mvcc_index_live_keys(index), 200);

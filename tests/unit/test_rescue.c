@@ -21,8 +21,8 @@
 #include "bolt/bolt.h"
 #include "bolt/page.h"
 #include "member/restore.h"
-#include "rescue/repair.h"
 #include "rescue/rescue.h"
+#include "rescue/startup_repair.h"
 #include "sim/sim_member.h"
 #include "wal/wal_record.h"
 

@@ -11,8 +11,8 @@
 #include "tui/data/raft_vars.h"
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
+#include "tui/screen/leader_timeline.h"
 #include "tui/screen/screen.h"
-#include "tui/screen/term_line.h"
 
 #include <fcntl.h>
 #include <math.h>
@@ -163,7 +163,7 @@ static struct stream *started(struct bytes key, struct bytes range_end)
     static const struct feed_source source = {.start = watch_nothing};
     struct stream *stream = stream_new(key, range_end, 0);
     stream_start(stream, &source);
-    feed_take(&stream->feed, &(Etcdserverpb__WatchResponse){.created = true}, 1);
+    watch_feed_take(&stream->feed, &(Etcdserverpb__WatchResponse){.created = true}, 1);
     return stream;
 }
 
@@ -186,7 +186,7 @@ static void happen(struct stream *stream, const struct happening *what, int64_t 
     }
     response.events = &events;
     response.n_events = 1;
-    feed_take(&stream->feed, &response, wall);
+    watch_feed_take(&stream->feed, &response, wall);
 }
 
 static void a_stream_shows_why_a_key_was_deleted(void **state)
@@ -575,14 +575,14 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
     struct term_line line = {.count = 0};
     struct canvas canvas = {.width = 0};
     struct buf row = {0};
-    term_line_note(&line, 0, 4, "m1");
-    term_line_note(&line, 10, 4, "m1");
-    term_line_note(&line, 20, 5, "");
-    term_line_note(&line, 30, 5, "m3");
-    term_line_note(&line, 40, 5, "m3");
+    leader_timeline_note(&line, 0, 4, "m1");
+    leader_timeline_note(&line, 10, 4, "m1");
+    leader_timeline_note(&line, 20, 5, "");
+    leader_timeline_note(&line, 30, 5, "m3");
+    leader_timeline_note(&line, 40, 5, "m3");
     assert_int_equal(line.count, 3);
     canvas_resize(&canvas, 44, 3, glyphs_get(true));
-    term_line_draw(&line, &canvas, 0, 0, 44);
+    leader_timeline_draw(&line, &canvas, 0, 0, 44);
     static const char *const rows[] = {"4                  5", "+------------------+---------+---------- now",
                                        "m1                 X         m3"};
     for (int y = 0; y < 3; y++) {
@@ -590,9 +590,9 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
         canvas_row_text(&canvas, y, &row);
         assert_string_equal(buf_string(&row), rows[y]);
     }
-    for (int64_t i = 0; i < 1000; i++) term_line_note(&line, 50 + i, (uint64_t)i + 6, "m2");
+    for (int64_t i = 0; i < 1000; i++) leader_timeline_note(&line, 50 + i, (uint64_t)i + 6, "m2");
     assert_int_equal(line.count, TERM_LINE_MAX);
-    for (int width = 0; width < 60; width++) term_line_draw(&line, &canvas, 0, 0, width);
+    for (int width = 0; width < 60; width++) leader_timeline_draw(&line, &canvas, 0, 0, width);
     buf_deinit(&row);
     canvas_deinit(&canvas);
 }

@@ -2,7 +2,7 @@
 #include "base/rng.h"
 #include "tui/data/filter.h"
 #include "tui/data/value_paint.h"
-#include "tui/views/names.h"
+#include "tui/views/short_names.h"
 
 #include <locale.h>
 #include <setjmp.h>
@@ -117,19 +117,19 @@ static void shortened_names_still_differ(void **state)
                 for (int bit = 0; bit < 3; bit++)
                     if (places[bit] == segment) buf_printf(&rows[row], "%d", row >> bit & 1);
             }
-            names_add(&names, buf_bytes(&rows[row]));
+            short_names_add(&names, buf_bytes(&rows[row]));
         }
 
         canvas_resize(&canvas, 14 + (int)rng_below(&rng, 50), ROWS, glyphs_get(false));
         for (int row = 0; row < ROWS; row++) {
-            names_draw(&names, (size_t)row, &canvas, 0, row, canvas.width, STYLE_NORMAL);
+            short_names_draw(&names, (size_t)row, &canvas, 0, row, canvas.width, STYLE_NORMAL);
             buf_clear(&rows[row]);
             canvas_row_text(&canvas, row, &rows[row]);
             for (int other = 0; other < row; other++)
                 assert_string_not_equal(buf_string(&rows[row]), buf_string(&rows[other]));
         }
         for (int row = 0; row < ROWS; row++) buf_deinit(&rows[row]);
-        names_deinit(&names);
+        short_names_deinit(&names);
     }
     canvas_deinit(&canvas);
 }

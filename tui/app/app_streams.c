@@ -38,7 +38,7 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
 {
     for (size_t i = 0; i < app->streams.count; i++) {
         struct stream *stream = app->streams.items[i];
-        if (feed_has_failed(&stream->feed) || !bytes_equal(buf_bytes(&stream->key), key) ||
+        if (watch_feed_has_failed(&stream->feed) || !bytes_equal(buf_bytes(&stream->key), key) ||
             !bytes_equal(buf_bytes(&stream->range_end), range_end))
             continue;
         show_stream(app, i);

@@ -105,7 +105,7 @@ static struct deleted_scan *scan_new(struct deleted_keys *keys, int64_t revision
                               .scan = scan,
                               .next = scan->parts};
         scan->parts = part;
-        feed_start(&part->feed, (struct position){scan->from, 0});
+        watch_feed_start(&part->feed, (struct position){scan->from, 0});
     }
     buf_deinit(&end);
     return scan;
@@ -115,7 +115,7 @@ static void scan_end(struct deleted_scan **place)
 {
     struct deleted_scan *scan = *place;
     if (scan == NULL) return;
-    for (struct part *part = scan->parts; part != NULL; part = part->next) feed_stop(&part->feed);
+    for (struct part *part = scan->parts; part != NULL; part = part->next) watch_feed_stop(&part->feed);
     struct deleted_key *key, *next;
     HASH_ITER (hh, scan->oldest, key, next) forget(scan, key);
     filter_free(scan->filter);
@@ -128,7 +128,7 @@ static struct completeness scan_completeness(const struct deleted_scan *scan)
 {
     struct completeness all = completeness_complete();
     for (const struct part *part = scan->parts; part != NULL; part = part->next)
-        all = completeness_worse(all, feed_completeness(&part->feed));
+        all = completeness_worse(all, watch_feed_completeness(&part->feed));
     return all;
 }
 

@@ -8,7 +8,7 @@
 
 #include "base/list.h"
 #include "client/access.h"
-#include "tui/data/feed.h"
+#include "tui/data/watch_feed.h"
 
 enum { DELETED_KEYS_MAX = 20000, DELETED_KEYS_BYTES_MAX = 8 * 1024 * 1024 };
 

@@ -94,15 +94,15 @@ static void take_end(struct subscription *subscription, const struct client_erro
     struct feed *feed = subscription->feed;
     if (subscription->compacted > feed->next.revision) {
         start_after(subscription, 0);
-        feed_skip(feed, subscription->compacted);
+        watch_feed_skip(feed, subscription->compacted);
     } else if (subscription->lags == LAGS_MAX) {
-        feed_end(feed, FEED_REWOUND, "the revision has gone back, as after a restore");
+        watch_feed_end(feed, FEED_REWOUND, "the revision has gone back, as after a restore");
     } else if (is_transient(subscription, error)) {
         start_after(subscription, RETRY_DELAY);
-        feed_break(feed);
+        watch_feed_break(feed);
     } else {
-        feed_end(feed, client_error_is_refusal(error) ? FEED_REFUSED : FEED_ENDED,
-                 error->known != API_OK ? api_error_text(error->known) : error->message);
+        watch_feed_end(feed, client_error_is_refusal(error) ? FEED_REFUSED : FEED_ENDED,
+                       error->known != API_OK ? api_error_text(error->known) : error->message);
     }
 }
 
@@ -130,7 +130,7 @@ static void on_event(void *context, struct client_event *event)
         int64_t began = clock_monotonic();
         subscription->lags = 0;
         loop_timer_set(feeds->loop, &subscription->silence, began + SILENCE);
-        feed_take(subscription->feed, response, clock_wall());
+        watch_feed_take(subscription->feed, response, clock_wall());
         charge_budget(subscription, began);
     }
     feeds->on_change(feeds->context);
@@ -163,7 +163,7 @@ static void on_start_revision(void *context, struct client_reply *reply)
     if (revision != 0 || subscription->feeds->is_reconnecting)
         start_after(subscription, 0);
     else
-        feed_end(feed, FEED_ENDED, "no revision is known for that time: use --rev");
+        watch_feed_end(feed, FEED_ENDED, "no revision is known for that time: use --rev");
     subscription->feeds->on_change(subscription->feeds->context);
 }
 
@@ -230,7 +230,7 @@ void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct 
         struct error *error = route->refusal != NULL ? error_new(ERROR_INVALID, "%s", route->refusal)
                                                      : open_client(feeds, route, &feeds->client);
         if (error != NULL) {
-            feed_end(feed, FEED_ENDED, error->text);
+            watch_feed_end(feed, FEED_ENDED, error->text);
             error_free(error);
             return;
         }

@@ -1,4 +1,4 @@
-/* feed_client: runs the cluster watches that fill feeds (feed.h), and reopens them at another member if one dies.
+/* feed_client: runs the cluster watches that fill feeds (watch_feed.h), and reopens them at another member if one dies.
  *
  * It has a client of its own, so that a flood of events does not delay the requests of other views. It handles events
  * only for a share of the time, so that the screen stays responsive. The rest waits at the server, and nothing is
@@ -8,8 +8,8 @@
 
 #include "client/client.h"
 #include "net/loop.h"
-#include "tui/data/feed.h"
 #include "tui/data/route.h"
+#include "tui/data/watch_feed.h"
 
 struct feed_client;
 

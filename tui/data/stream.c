@@ -19,7 +19,7 @@ struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t star
 
 static void stop(struct stream *stream)
 {
-    feed_stop(&stream->feed);
+    watch_feed_stop(&stream->feed);
     stream_window_deinit(&stream->window);
     event_queue_reset(&stream->recent, (struct position){0, 0});
 }
@@ -141,7 +141,7 @@ void stream_start(struct stream *stream, const struct feed_source *source)
                                  .source = source,
                                  .start_time = stream->start_time};
     stream_window_init(&stream->window, &stream->feed, &stream->recent, &stream->values);
-    feed_start(&stream->feed, (struct position){stream->start_revision, 0});
+    watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
 }
 
 void stream_retry(struct stream *stream)
@@ -151,7 +151,7 @@ void stream_retry(struct stream *stream)
         stream->start_revision = stream->start_time = 0;
         stream_start(stream, stream->feed.source);
     }
-    if (feed_has_failed(&stream->feed)) feed_start(&stream->feed, stream->feed.next);
+    if (watch_feed_has_failed(&stream->feed)) watch_feed_start(&stream->feed, stream->feed.next);
     stream_window_retry(&stream->window);
 }
 
@@ -172,7 +172,8 @@ struct completeness stream_completeness(const struct stream *stream)
 {
     if (is_in_future(stream))
         return completeness_within("waiting for revision %s", units_grouped(stream->start_revision).text);
-    return completeness_worse(feed_completeness(&stream->feed), stream_window_completeness(&stream->window));
+    return completeness_worse(watch_feed_completeness(&stream->feed),
+                              stream_window_completeness(&stream->window));
 }
 
 /* ---- Telling lease expiry from deletion ---- */

@@ -1,6 +1,6 @@
 /* stream: a watch that the user has opened in etcdtop.
  *
- * A feed (feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
+ * A feed (watch_feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
  * file. Its window (stream_window.h) holds the events on the screen, which may be older. There is no I/O here. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H

@@ -4,9 +4,9 @@
 #define TUI_DATA_STREAM_EVENT_H
 
 #include "tools/value/value.h"
-#include "tui/data/feed.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_version.h"
+#include "tui/data/watch_feed.h"
 
 enum {
     STREAM_EVENTS_MAX = 2000,           /* the most events in one queue */

@@ -54,7 +54,7 @@ static void keep_selection_visible(struct stream_window *window)
 
 static void stop_older(struct stream_window *window)
 {
-    feed_stop(&window->older);
+    watch_feed_stop(&window->older);
     event_queue_reset(&window->span, start_of(0));
     window->rows_wanted = window->rows_to_climb = 0;
     window->may_pass_origin = false;
@@ -63,7 +63,7 @@ static void stop_older(struct stream_window *window)
 static void start_over(struct stream_window *window, struct position at, bool is_pinned)
 {
     stop_older(window);
-    feed_stop(&window->newer);
+    watch_feed_stop(&window->newer);
     event_queue_reset(&window->events, at);
     window->selected = window->top = 0;
     window->is_pinned = is_pinned;
@@ -141,12 +141,12 @@ static bool take_newer_from_memory(struct stream_window *window)
 static void grow_down(struct stream_window *window)
 {
     if (is_at_limit(window) || take_newer_from_memory(window)) {
-        feed_stop(&window->newer);
+        watch_feed_stop(&window->newer);
     } else if (!window->is_pinned) {
         start_over(window, limit_of(window), false);
     } else if (window->newer.state == FEED_IDLE && rows_below(window) < window->height &&
                make_room_below(window)) {
-        feed_start(&window->newer, window->events.end);
+        watch_feed_start(&window->newer, window->events.end);
     }
 }
 
@@ -156,7 +156,7 @@ static void take_from_newer(struct stream_window *window, struct stream_event *e
     if (!position_is_before(event->at, limit_of(window)))
         window->events.end = limit_of(window);
     else if (!position_is_before(event->at, window->events.end) && !take_newer(window, event))
-        feed_stop(&window->newer);
+        watch_feed_stop(&window->newer);
     stream_event_release(event);
     stream_window_update(window);
 }
@@ -181,7 +181,7 @@ static void on_newer_gap(struct feed *feed, struct position from)
     /* End the gap where the recent events begin, because they may still hold revisions that the server has
      * compacted. Revisions that are missing after the recent events get another gap. */
     if (position_is_before(end, window->recent->begin)) to = earlier_of(to, window->recent->begin);
-    feed_stop(feed);
+    watch_feed_stop(feed);
     struct stream_event *gap = stream_event_new_gap(end, to);
     stream_window_apply_filter(window, gap, NULL);
     take_from_newer(window, gap);
@@ -203,7 +203,7 @@ static bool take_older(struct stream_window *window, struct stream_event *event)
     struct event_queue *events = &window->events;
     size_t kept_below = window->rows_to_climb > 0 ? 0 : window->height;
     while (event_queue_is_full(events) && rows_below(window) > kept_below) {
-        feed_stop(&window->newer);
+        watch_feed_stop(&window->newer);
         event_queue_drop_last(events);
     }
     if (event_queue_is_full(events) && (window->rows_to_climb == 0 || window->selected > 0)) return false;
@@ -252,7 +252,7 @@ static void grow_up(struct stream_window *window)
 
     int64_t from = begin.revision - window->span_revisions;
     event_queue_reset(&window->span, from < floor.revision ? floor : start_of(from));
-    feed_start(&window->older, window->span.begin);
+    watch_feed_start(&window->older, window->span.begin);
 }
 
 /* Adds the buffered older events to the window once their feed has reached the window's start. Adding them sooner
@@ -261,7 +261,7 @@ static void on_older_progress(struct feed *feed)
 {
     struct stream_window *window = CONTAINER(feed, struct stream_window, older);
     if (position_is_before(feed->next, window->events.begin)) return;
-    feed_stop(feed);
+    watch_feed_stop(feed);
     int64_t covered = window->events.begin.revision - window->span.begin.revision;
     window->span_revisions = window->span.count < window->height ? covered * SPAN_GROWTH : covered;
     if (window->span_revisions < 1) window->span_revisions = 1;
@@ -345,8 +345,8 @@ void stream_window_pause(struct stream_window *window, bool paused)
 
 void stream_window_retry(struct stream_window *window)
 {
-    if (feed_has_failed(&window->newer)) feed_stop(&window->newer);
-    if (feed_has_failed(&window->older)) feed_stop(&window->older);
+    if (watch_feed_has_failed(&window->newer)) watch_feed_stop(&window->newer);
+    if (watch_feed_has_failed(&window->older)) watch_feed_stop(&window->older);
     stream_window_update(window);
 }
 
@@ -393,8 +393,8 @@ static void write_coverage(const struct stream_window *window, struct buf *out)
 struct completeness stream_window_completeness(const struct stream_window *window)
 {
     const struct feed *feed = window->older.state != FEED_IDLE ? &window->older : &window->newer;
-    if (feed_has_failed(feed) || feed->state == FEED_BROKEN || feed->state == FEED_UNCONFIRMED)
-        return feed_completeness(feed);
+    if (watch_feed_has_failed(feed) || feed->state == FEED_BROKEN || feed->state == FEED_UNCONFIRMED)
+        return watch_feed_completeness(feed);
     if (feed->state != FEED_IDLE) {
         bool is_older = feed == &window->older;
         int64_t from = feed->state == FEED_OPENING ? feed->next.revision : feed->first;

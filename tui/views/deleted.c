@@ -4,8 +4,8 @@
 #include "tui/app/sheet.h"
 #include "tui/data/deleted_keys.h"
 #include "tui/data/fetched.h"
-#include "tui/views/names.h"
-#include "tui/views/viewer.h"
+#include "tui/views/short_names.h"
+#include "tui/views/value_viewer.h"
 
 #include <inttypes.h>
 
@@ -67,13 +67,13 @@ static void write_rows(const struct deleted *deleted, struct page *page)
         canvas_right(page->canvas, REVISION_X, y, REVISION_WIDTH, STYLE_DIM,
                      units_grouped(key->revision).text);
         if (key->had_lease) canvas_text(page->canvas, LEASE_X, y, STYLE_DIM, "yes");
-        names_add(&names, name_at(deleted, row));
+        short_names_add(&names, name_at(deleted, row));
         if (first < 0) first = y;
     }
 
     for (size_t i = 0; i < names.count; i++)
-        names_draw(&names, i, page->canvas, KEY_X, first + (int)i, page->width - KEY_X, STYLE_NORMAL);
-    names_deinit(&names);
+        short_names_draw(&names, i, page->canvas, KEY_X, first + (int)i, page->width - KEY_X, STYLE_NORMAL);
+    short_names_deinit(&names);
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
@@ -99,9 +99,9 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 static void choose(struct sheet *sheet, struct app *app)
 {
     const struct deleted *deleted = (const struct deleted *)sheet;
-    viewer_open(app, &(struct viewer_start){.key = buf_bytes(&deleted->key),
-                                            .revision = deleted->revision - 1,
-                                            .values = app_values(app)});
+    value_viewer_open(app, &(struct viewer_start){.key = buf_bytes(&deleted->key),
+                                                  .revision = deleted->revision - 1,
+                                                  .values = app_values(app)});
 }
 
 static void run_reload(struct view *view, struct app *app)

@@ -7,7 +7,7 @@
 #include "tui/views/field.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/sizes.h"
-#include "tui/views/viewer.h"
+#include "tui/views/value_viewer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -303,15 +303,16 @@ static void run_view(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     const struct key_version *shown = key_detail_version(&keys->detail, keys->version);
-    viewer_open(app, &(struct viewer_start){.key = buf_bytes(&keys->detail.key),
-                                            .revision = picks_version(keys) ? shown->mod_revision : 0,
-                                            .shown = shown,
-                                            .before = key_detail_version(&keys->detail, keys->version + 1),
-                                            .shows_diff = keys->with_history,
-                                            .search = keyspace_searches_values(keys->keyspace)
-                                                          ? keyspace_filter(keys->keyspace)
-                                                          : NULL,
-                                            .values = value_options_of(keys)});
+    value_viewer_open(app,
+                      &(struct viewer_start){.key = buf_bytes(&keys->detail.key),
+                                             .revision = picks_version(keys) ? shown->mod_revision : 0,
+                                             .shown = shown,
+                                             .before = key_detail_version(&keys->detail, keys->version + 1),
+                                             .shows_diff = keys->with_history,
+                                             .search = keyspace_searches_values(keys->keyspace)
+                                                           ? keyspace_filter(keys->keyspace)
+                                                           : NULL,
+                                             .values = value_options_of(keys)});
 }
 
 static void run_enter(struct view *view, struct app *app)
@@ -484,8 +485,8 @@ static void run_copy(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys);
     if (keys->detail.state == KEY_DETAIL_THERE) {
         const struct value_options options = value_options_of(keys);
-        viewer_copy(app, buf_bytes(&keys->detail.key), key_detail_version(&keys->detail, keys->version),
-                    &options);
+        value_viewer_copy(app, buf_bytes(&keys->detail.key), key_detail_version(&keys->detail, keys->version),
+                          &options);
     } else if (node != NULL) {
         app_copy(app, key_node_path(node), "the prefix");
     }

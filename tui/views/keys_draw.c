@@ -1,8 +1,8 @@
 /* Draws the keys view: the tree, the value pane beside it, and the panels of client activity below them. */
 #include "tools/triage/units.h"
 #include "tui/views/keys_internal.h"
-#include "tui/views/names.h"
 #include "tui/views/panels.h"
+#include "tui/views/short_names.h"
 #include "tui/views/sizes.h"
 
 #include <stdio.h>
@@ -53,10 +53,10 @@ static void draw_node(const struct keys_view *keys, const struct key_node *node,
     if (node->is_directory)
         canvas_text(canvas, x, y, STYLE_BORDER, node->is_open ? glyphs->opened : glyphs->closed);
     if (node->is_marked) canvas_text(canvas, x + 1, y, STYLE_WARNING, glyphs->mark);
-    names_draw(names, (size_t)(y - KEYS_HEADER), canvas, x + 2, y, room - x,
-               node->is_marked      ? STYLE_WARNING
-               : node->is_directory ? STYLE_ACCENT
-                                    : STYLE_NORMAL);
+    short_names_draw(names, (size_t)(y - KEYS_HEADER), canvas, x + 2, y, room - x,
+                     node->is_marked      ? STYLE_WARNING
+                     : node->is_directory ? STYLE_ACCENT
+                                          : STYLE_NORMAL);
 
     if (size != NULL)
         canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
@@ -94,7 +94,7 @@ static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
     struct names names = {.count = 0};
     for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
         struct bytes name = key_node_name(keyspace_row(keys->keyspace, keys->rows.top + i)->node);
-        names_add(&names, name.size > 0 ? name : BYTES_LITERAL("(the prefix itself)"));
+        short_names_add(&names, name.size > 0 ? name : BYTES_LITERAL("(the prefix itself)"));
     }
     for (size_t i = 0; i < names.count; i++) {
         int y = KEYS_HEADER + (int)i;
@@ -102,7 +102,7 @@ static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
         if (keys->rows.top + i == keys->rows.selected)
             view_draw_cursor(canvas, 0, y, keys->focus_value ? 1 : keys->tree_width);
     }
-    names_deinit(&names);
+    short_names_deinit(&names);
 }
 
 static void draw_empty(const struct keys_view *keys, const struct model *model, struct canvas *canvas)

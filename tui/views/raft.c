@@ -3,8 +3,8 @@
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/raft_vars.h"
-#include "tui/screen/log_cell.h"
-#include "tui/screen/term_line.h"
+#include "tui/screen/entry_box.h"
+#include "tui/screen/leader_timeline.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
@@ -241,7 +241,7 @@ static void write_terms(struct page *page, const struct raft_view *raft)
     int rows[TERM_LINE_ROWS];
     for (int i = 0; i < TERM_LINE_ROWS; i++) rows[i] = page_line(page);
     if (rows[0] >= 0 && rows[TERM_LINE_ROWS - 1] >= 0)
-        term_line_draw(&raft->terms, page->canvas, 2, rows[0], page->canvas->width - 4);
+        leader_timeline_draw(&raft->terms, page->canvas, 2, rows[0], page->canvas->width - 4);
 }
 
 static void write_log_end(struct page *page, const struct raft_view *raft, const struct model *model)
@@ -265,8 +265,8 @@ static void write_log_end(struct page *page, const struct raft_view *raft, const
         int x = 2 + (int)(i - first) * ENTRY_WIDTH;
         canvas_left(page->canvas, x, indexes, ENTRY_WIDTH - 1, STYLE_DIM,
                     units_grouped((int64_t)vars->entries[i].index).text);
-        log_cell_draw(page->canvas, x, cells, ENTRY_WIDTH, vars->entries[i].term, vars->entries[i].kind,
-                      vars->entries[i].index <= vars->commit ? LOG_CELL_COMMITTED : LOG_CELL_STORED);
+        entry_box_draw(page->canvas, x, cells, ENTRY_WIDTH, vars->entries[i].term, vars->entries[i].kind,
+                       vars->entries[i].index <= vars->commit ? LOG_CELL_COMMITTED : LOG_CELL_STORED);
     }
 }
 
@@ -350,8 +350,8 @@ static void note(struct view *view, const struct model *model)
     bool has_none = model->leader == 0 && (model->members_up > 0 || model->leaderless_since != 0);
     bool is_known = leader != NULL || has_none; /* at the start, the leader may not be listed yet */
     if (model->term > 0 && is_known)
-        term_line_note(&raft->terms, model->wall, model->term,
-                       leader == NULL ? "" : model_member_label(leader).text);
+        leader_timeline_note(&raft->terms, model->wall, model->term,
+                             leader == NULL ? "" : model_member_label(leader).text);
     uint64_t serial = leader == NULL ? 0 : leader->serial;
     if (serial != raft->vars_of) raft->vars = (struct raft_vars){.is_known = false};
     raft->vars_of = serial;

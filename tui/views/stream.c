@@ -11,9 +11,9 @@
 #include "tui/data/poll.h"
 #include "tui/data/value_paint.h"
 #include "tui/screen/table.h"
-#include "tui/views/names.h"
+#include "tui/views/short_names.h"
 #include "tui/views/text_box.h"
-#include "tui/views/viewer.h"
+#include "tui/views/value_viewer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -290,7 +290,7 @@ static void draw_event(const struct stream_view *own, const struct pane *pane, s
             canvas_left(canvas, x, y, width, style_of(event->kind), stream_kind_name(event->kind));
             break;
         case COLUMN_KEY:
-            names_draw(names, row, canvas, x, y, width, STYLE_NORMAL);
+            short_names_draw(names, row, canvas, x, y, width, STYLE_NORMAL);
             break;
         case COLUMN_AUTHOR:
             draw_author(own, canvas, x, y, width, "", event);
@@ -308,7 +308,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
     const struct stream *stream = pane->stream;
     struct buf name = {0}, state = {0};
     stream_name(stream, &name);
-    if (feed_has_failed(&stream->feed))
+    if (watch_feed_has_failed(&stream->feed))
         buf_append_string(&state, "ended");
     else if (stream->feed.state == FEED_OPENING)
         buf_append_string(&state, "opening");
@@ -325,7 +325,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
     if (has_focus && own->pane_count > 1)
         x += canvas_text(canvas, x, HEADER, STYLE_KEY, canvas->glyphs->cursor);
     x += canvas_put(canvas, x, HEADER, pane->width / 2, STYLE_ACCENT, buf_bytes(&name));
-    bool is_wrong = feed_has_failed(&stream->feed);
+    bool is_wrong = watch_feed_has_failed(&stream->feed);
     canvas_put(canvas, x + 2, HEADER, pane->x + pane->width - x - 2,
                is_wrong                   ? STYLE_BAD
                : stream->window.is_paused ? STYLE_WARNING
@@ -396,9 +396,9 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, co
 
     struct names names = {.count = 0};
     while (visible_event(pane, names.count) != NULL)
-        names_add(&names, buf_bytes(&visible_event(pane, names.count)->key));
+        short_names_add(&names, buf_bytes(&visible_event(pane, names.count)->key));
     for (size_t row = 0; row < names.count; row++) draw_event(own, pane, canvas, &table, &names, row);
-    names_deinit(&names);
+    short_names_deinit(&names);
     if (window->events.count > 0)
         view_draw_cursor(canvas, pane->x, y + (int)(window->selected - window->top),
                          has_focus ? pane->width - 1 : 1);
@@ -478,13 +478,14 @@ static void run_view(struct view *view, struct app *app)
     const struct stream_event *event = selected_event(pane);
     if (event == NULL || event->kind == STREAM_GAP) return;
     bool is_whole = !stream_event_is_cut(event);
-    viewer_open(app, &(struct viewer_start){.key = buf_bytes(&event->key),
-                                            .revision = event->at.revision,
-                                            .shown = is_whole ? &event->after : NULL,
-                                            .before =
-                                                is_whole && event->before.version > 0 ? &event->before : NULL,
-                                            .shows_diff = true,
-                                            .values = value_options_of(view_of(view), pane)});
+    value_viewer_open(app,
+                      &(struct viewer_start){.key = buf_bytes(&event->key),
+                                             .revision = event->at.revision,
+                                             .shown = is_whole ? &event->after : NULL,
+                                             .before = is_whole && event->before.version > 0 ? &event->before
+                                                                                             : NULL,
+                                             .shows_diff = true,
+                                             .values = value_options_of(view_of(view), pane)});
 }
 
 static void run_key(struct view *view, struct app *app)
@@ -506,7 +507,7 @@ static void run_copy(struct view *view, struct app *app)
         app_message(app, MODEL_WARNING,
                     "not copied: the stream has only the start of this value; press Right, then y");
     else
-        viewer_copy(app, buf_bytes(&event->key), version, &options);
+        value_viewer_copy(app, buf_bytes(&event->key), version, &options);
 }
 
 static void run_reveal(struct view *view, struct app *app)

@@ -67,11 +67,12 @@ static void stream_cell(const struct stream *stream, enum stream_column column, 
         if (last != NULL) buf_append_string(text, last->wall == 0 ? "earlier" : units_clock(last->wall).text);
         break;
     case STREAM_LAST:
-        if (feed_has_failed(&stream->feed))
+        if (watch_feed_has_failed(&stream->feed))
             buf_printf(text, "ended: %s", stream->feed.why);
         else if (last != NULL)
             buf_printf(text, "%s ", stream_kind_name(last->kind));
-        if (!feed_has_failed(&stream->feed) && last != NULL) buf_append_bytes(text, buf_bytes(&last->key));
+        if (!watch_feed_has_failed(&stream->feed) && last != NULL)
+            buf_append_bytes(text, buf_bytes(&last->key));
         break;
     default:
         break;
@@ -88,7 +89,7 @@ static void write_stream(struct page *page, const struct table_layout *layout, c
         struct buf text = {0};
         stream_cell(stream, column, &text);
         enum style style = column == STREAM_NAME ? STYLE_ACCENT : STYLE_NORMAL;
-        if (column == STREAM_LAST && feed_has_failed(&stream->feed)) style = STYLE_BAD;
+        if (column == STREAM_LAST && watch_feed_has_failed(&stream->feed)) style = STYLE_BAD;
         if (column == STREAM_TREND)
             sparkline_draw(page->canvas, x, y, width, 1, &stream->rates, 1);
         else

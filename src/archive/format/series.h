@@ -6,7 +6,7 @@
  *     DIR/                                          --backup-dir, or that of `etcdctl backup follow`
  *       etcd-20260102T030405Z.db                    full backups (member/backup.h)
  *       kept/                                       named points (named_point.h)
- *       .shipped/                                   which files have left the host (ship/shipping.h)
+ *       .shipped/                                   which files have left the host (ship/ship_queue.h)
  *       archive/
  *         20260102T030405Z-CLUSTER-ID/              a series; with "-api" at the end if a client writes it
  *           POSITION-TIME-STEADY.db                 a *base*: a snapshot file of that position

@@ -1,10 +1,10 @@
 #include "archive/retain/full_backup.h"
 
-#include "archive/ship/shipping.h"
+#include "archive/ship/ship_queue.h"
 
 static bool is_unshipped(const struct backup_place *place, const char *path)
 {
-    return !shipping_is_done(place->fs, place->directory, path);
+    return !ship_queue_is_done(place->fs, place->directory, path);
 }
 
 struct error *full_backup_make(const struct full_backup *backup, const struct snapshot_source *source,

@@ -2,7 +2,7 @@
 
 #include "archive/retain/redundant_backups.h"
 #include "archive/retain/replaced_cluster.h"
-#include "archive/ship/shipping.h"
+#include "archive/ship/ship_queue.h"
 #include "base/array.h"
 #include "base/error_combine.h"
 #include "base/moment.h"
@@ -201,7 +201,7 @@ static size_t count_unshipped(const struct survey *survey, const struct unit *un
     size_t count = 0;
     for (size_t i = 0; survey->policy->awaits_shipping && i < unit->count; i++)
         count += (unit->files[i].kind != SERIES_OPEN || !unit->is_own) &&
-                 !shipping_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
+                 !ship_queue_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
     return count;
 }
 

@@ -1,6 +1,6 @@
 #include "archive/ship/shipper.h"
 
-#include "archive/ship/shipping.h"
+#include "archive/ship/ship_queue.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -20,7 +20,7 @@ struct shipper {
     shipper_tell *tell;
     void *context;
     metric_gauge waiting, waits_since, has_failed;
-    metric_gauge trial; /* the last result of shipping_read_trial */
+    metric_gauge trial; /* the last result of ship_queue_read_trial */
     struct folder_watch watch;
     bool has_noted_command;
 
@@ -74,21 +74,21 @@ static void end_round(struct shipper *shipper, const struct error *error)
  * is missing. */
 static void read_trial(struct shipper *shipper)
 {
-    if (!shipper->has_noted_command || !shipping_knows_command(fs_real(), shipper->directory)) {
+    if (!shipper->has_noted_command || !ship_queue_knows_command(fs_real(), shipper->directory)) {
         shipper->has_noted_command = call_succeeds(
-            shipping_use_command(fs_real(), shipper->directory, ship_command_checksum(shipper->command)));
+            ship_queue_use_command(fs_real(), shipper->directory, ship_command_checksum(shipper->command)));
     }
     metric_set(&shipper->trial, shipper->has_noted_command
-                                    ? shipping_read_trial(fs_real(), shipper->directory)
+                                    ? ship_queue_read_trial(fs_real(), shipper->directory)
                                     : SHIPPING_UNTRIED);
 }
 
 static struct error *run_round(struct shipper *shipper, bool is_last)
 {
     read_trial(shipper);
-    return shipping_run(&(const struct shipping_round){fs_real(), shipper->directory, ship, shipper,
-                                                       is_last ? NULL : &shipper->watch,
-                                                       clock_read(CLOCK_MONOTONIC)});
+    return ship_queue_run(&(const struct shipping_round){fs_real(), shipper->directory, ship, shipper,
+                                                         is_last ? NULL : &shipper->watch,
+                                                         clock_read(CLOCK_MONOTONIC)});
 }
 
 static void *run(void *context)

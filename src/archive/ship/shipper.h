@@ -1,6 +1,6 @@
 /* shipper: the thread that copies finished backup files off the host, with the operator's command (ship_command.h).
  *
- * It looks for new files every second (shipping.h). After each failure the pause doubles, up to a minute. The directory
+ * It looks for new files every second (ship_queue.h). After each failure the pause doubles, up to a minute. The directory
  * may hang, so nobody waits long for the thread.
  */
 #ifndef ARCHIVE_SHIP_SHIPPER_H

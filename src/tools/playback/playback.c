@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "tools/playback/answers.h"
+#include "tools/playback/sample_to_model.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/judge/refresh.h"
 
@@ -98,7 +98,7 @@ static void look_up(struct player *player, int64_t tick)
     if (player->goes_on || age < LEAD_IN) player->sample = track_sample(player->track, last);
     if (player->presence < STALLED) return;
     const Cetcdpb__Report *report = player->sample == NULL ? NULL : player->sample->report;
-    if (report == NULL || answers_is_starting(report)) {
+    if (report == NULL || sample_to_model_is_starting(report)) {
         player->presence = ABSENT;
         player->sample = NULL;
     }
@@ -223,12 +223,13 @@ static void give_reports(struct playback *playback, struct model_member *member)
     const struct answers answers = {playback->model, member, player->point, player->sample};
     int64_t wall = player->point->record.wall;
     if (player->presence < HELD) {
-        answers_give_reports(&answers, playback->tick, playback->tick - wall);
+        sample_to_model_give_reports(&answers, playback->tick, playback->tick - wall);
         return;
     }
 
     /* Backdate a reused report, so that it does not override newer ones that the peers have received. */
-    answers_give_reports(&answers, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND, 0);
+    sample_to_model_give_reports(&answers, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND,
+                                 0);
     member->report = member->last_report;
 }
 
@@ -251,14 +252,14 @@ static void give_answers(struct playback *playback, struct model_member *member,
         model_fail_status(model, member->serial,
                           (struct model_failure){MODEL_HANGS, "it is busy with one long step"});
     else
-        answers_give_status(&answers, (is_held ? ahead : player->sample)->status,
-                            is_held ? playback->tick : player->point->record.wall);
+        sample_to_model_give_status(&answers, (is_held ? ahead : player->sample)->status,
+                                    is_held ? playback->tick : player->point->record.wall);
 
     /* Drop the earlier scrapes if the clock has jumped, since rates across the jump would be wrong. */
     if (player->given != NULL &&
         player->given->chunk->head->clock_steps != player->point->chunk->head->clock_steps)
         member->scrape_count = 0;
-    if (player->point != player->given || member->scrape_count == 0) answers_give_metrics(&answers);
+    if (player->point != player->given || member->scrape_count == 0) sample_to_model_give_metrics(&answers);
     member->metrics.answered = playback->tick;
     player->given = player->point;
 }
@@ -279,7 +280,7 @@ static bool advance(struct playback *playback, int64_t tick)
 
     for (size_t i = 0; i < model->member_count; i++) give_reports(playback, model->members[i]);
     for (size_t i = 0; i < model->member_count; i++) give_answers(playback, model->members[i], ahead);
-    answers_give_traffic(model);
+    sample_to_model_give_traffic(model);
     return ahead != NULL;
 }
 

@@ -1,7 +1,7 @@
 /* Draws the logs, one row for each member. Where room is short, older entries show only their term. */
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/picture/draw_internal.h"
-#include "tui/screen/log_cell.h"
+#include "tui/screen/entry_box.h"
 
 #include <sys/param.h>
 
@@ -93,10 +93,10 @@ static unsigned draw_cell(const struct lab_member *member, const struct lab_entr
     unsigned parts = 0;
     bool is_known = index <= member->commit;
     if (entry->term != 0) {
-        log_cell_draw(canvas, cell.x, cell.y, cell.width, entry->term, is_wide ? entry->text : "",
-                      is_known                  ? LOG_CELL_COMMITTED
-                      : index <= member->stored ? LOG_CELL_STORED
-                                                : LOG_CELL_SENT);
+        entry_box_draw(canvas, cell.x, cell.y, cell.width, entry->term, is_wide ? entry->text : "",
+                       is_known                  ? LOG_CELL_COMMITTED
+                       : index <= member->stored ? LOG_CELL_STORED
+                                                 : LOG_CELL_SENT);
         if (is_known) parts |= 1U << LAB_PART_KNOWN;
     } else if (index < member->first) {
         canvas_text(canvas, cell.x, cell.y, STYLE_DIM, canvas->glyphs->note);

@@ -5,7 +5,7 @@
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/narration.h"
-#include "tui/lab/frame/typed_state.h"
+#include "tui/lab/frame/state_parser.h"
 #include "tui/lab/picture/paragraph.h"
 #include "tui/lab/session/paper_commands.h"
 #include "tui/lab/session/player.h"
@@ -628,7 +628,7 @@ const struct lab_command *lab_command_at(size_t position)
 
 struct error *lab_command_find(const char *line, const struct lab_command **command)
 {
-    if (typed_state_begins(line)) line = "state";
+    if (state_parser_begins(line)) line = "state";
     while (*line == ' ') line++;
     size_t size = strcspn(line, " ");
     for (size_t i = 0; i < COMMANDS; i++) {

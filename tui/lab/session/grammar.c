@@ -133,7 +133,7 @@ static bool is_about_links(const struct lab_command *command)
 
 static struct error *check_words(const struct lab_command *command, struct lab_words *words)
 {
-    if (is_called(command, "state")) return NULL; /* it has its own parser (typed_state.h) */
+    if (is_called(command, "state")) return NULL; /* it has its own parser (state_parser.h) */
     if (is_called(command, "put")) {
         struct lab_request request;
         TRY(lab_parse_put(words, &request));

@@ -3,7 +3,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "tui/lab/frame/condition.h"
-#include "tui/lab/frame/typed_state.h"
+#include "tui/lab/frame/state_parser.h"
 #include "tui/lab/session/player.h"
 #include "tui/lab/words/words.h"
 
@@ -82,17 +82,17 @@ static struct error *read_alike(const struct lab_frame *frame, char lines[][JOUR
     struct typed_state state;
     uint64_t highest = 0;
     for (size_t i = 0; i < frame->members; i++) {
-        TRY(typed_state_parse(frame, lines[i] + start, &state));
+        TRY(state_parser_parse(frame, lines[i] + start, &state));
         for (size_t k = 0; k < state.count; k++)
             if (state.entries[k].term > highest) highest = state.entries[k].term;
     }
 
     for (size_t i = 0; i < frame->members; i++) {
-        TRY(typed_state_parse(frame, lines[i] + start, &state));
+        TRY(state_parser_parse(frame, lines[i] + start, &state));
         if (state.digits_at == 0 || state.count == 1 || state.count > strlen(LAB_NUMBER(highest))) continue;
 
         struct buf joined = {0};
-        typed_state_join_digits(lines[i] + start, &state, &joined);
+        state_parser_join_digits(lines[i] + start, &state, &joined);
         int size = snprintf(lines[i], JOURNAL_LINE_MAX, "state %s", buf_string(&joined));
         buf_deinit(&joined);
         if (size >= JOURNAL_LINE_MAX)
@@ -115,7 +115,7 @@ static struct error *begin_with(struct player *player, const char *text, bool on
         int size = (int)strcspn(at, separator);
         while (size > 0 && at[size - 1] == ' ') size--;
 
-        bool is_named = typed_state_begins(at) && tolower((unsigned char)*at) == 's';
+        bool is_named = state_parser_begins(at) && tolower((unsigned char)*at) == 's';
         if (snprintf(lines[frame.members], JOURNAL_LINE_MAX, "state %s%s%.*s%s",
                      is_named ? "" : lab_name((int)frame.members), is_named ? "" : " ", size, at,
                      size == 0 ? "empty" : "") >= JOURNAL_LINE_MAX)
@@ -167,7 +167,7 @@ struct error *paper_run_state(struct player *player, struct lab_words *words)
 {
     struct typed_state state;
     TRY(check_no_homework(player));
-    TRY(typed_state_parse(player_frame(player), words->rest, &state));
+    TRY(state_parser_parse(player_frame(player), words->rest, &state));
     return stage_set_state(player_stage(player), &state);
 }
 

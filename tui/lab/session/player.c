@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tui/lab/frame/condition.h"
-#include "tui/lab/frame/typed_state.h"
+#include "tui/lab/frame/state_parser.h"
 #include "tui/lab/session/checkpoints.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/session/grammar.h"
@@ -200,7 +200,7 @@ struct error *player_go_until(struct player *player, uint64_t event, const char 
 static struct error *change(struct player *player, const char *typed)
 {
     char line[LAB_LINE_MAX];
-    snprintf(line, sizeof(line), "%s%s", typed_state_begins(typed) ? "state " : "", typed);
+    snprintf(line, sizeof(line), "%s%s", state_parser_begins(typed) ? "state " : "", typed);
     replay_due_actions(player);
     TRY(check_room(player, line));
 

@@ -1,5 +1,5 @@
 /* paper_engine: runs the laboratory's members as models of the Raft paper (paper/server.h) on a simulated network. This
- * header is private to paper_engine.c (events), paper_clients.c (requests) and paper_state.c (the user's edits). */
+ * header is private to paper_engine.c (events), paper_clients.c (requests) and paper_edit.c (the user's edits). */
 #ifndef TUI_LAB_STAGE_PAPER_ENGINE_H
 #define TUI_LAB_STAGE_PAPER_ENGINE_H
 

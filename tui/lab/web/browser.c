@@ -6,7 +6,7 @@
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/narration.h"
-#include "tui/lab/frame/typed_state.h"
+#include "tui/lab/frame/state_parser.h"
 #include "tui/lab/grade.h"
 #include "tui/lab/installed.h"
 #include "tui/lab/web/menu.h"
@@ -344,7 +344,7 @@ static void answer_parse(const char *text, struct buf *out)
 {
     const struct lab_frame frame = {.members = LAB_MEMBERS_MAX};
     struct typed_state state;
-    struct error *error = typed_state_parse(&frame, text, &state);
+    struct error *error = state_parser_parse(&frame, text, &state);
     json_add_go_string(out, "error", error != NULL ? error->text : "");
     error_free(error);
 }

@@ -7,7 +7,7 @@
  *     own PATH             adds a teacher's lesson; answers like `language`, or with "error"
  *     menu S1              what can be done with a member, a message (its number), "behaviour" or the cluster (nothing)
  *     questions            the questions about the present state, with their answers
- *     parse STATE          "error": why that state of a member (typed_state.h) cannot be read; empty if it can
+ *     parse STATE          "error": why that state of a member (state_parser.h) cannot be read; empty if it can
  *     text                 the run up to this moment, as `save` writes it; `text all` also has its future
  *     grade HOMEWORK       the rows of the file "file"; without a name, for the homework that each run names
  *

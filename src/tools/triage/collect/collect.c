@@ -122,26 +122,27 @@ int64_t collect_dial_timeout(const struct model_intent *intent)
 
 static int64_t connect_timeout(const struct collector *collector)
 {
-    return collect_dial_timeout(&collector->model->intent) + delay_allowance(&collector->delays) * 3 / 4;
+    return collect_dial_timeout(&collector->model->intent) + own_stalls_allowance(&collector->delays) * 3 / 4;
 }
 
 int64_t collector_deadline(const struct collector *collector)
 {
     return clock_monotonic() + collect_call_timeout(&collector->model->intent) +
-           delay_allowance(&collector->delays);
+           own_stalls_allowance(&collector->delays);
 }
 
 int64_t collector_clock(struct collector *collector)
 {
     struct model *model = collector->model;
     struct question *question;
-    int64_t now = clock_monotonic(), lost = delay_sample(&collector->delays, now, delay_read_queued());
-    LIST_FOREACH (question, &collector->questions, all) delay_add(&question->delay, lost);
+    int64_t now = clock_monotonic(),
+            lost = own_stalls_sample(&collector->delays, now, own_stalls_read_queued());
+    LIST_FOREACH (question, &collector->questions, all) own_stalls_add(&question->delay, lost);
 
-    int64_t recent = delay_recent(&collector->delays).sum;
+    int64_t recent = own_stalls_recent(&collector->delays).sum;
     model->own_delay = recent >= DELAY_TOLD ? recent : 0;
     model->slack = MAX(0, collect_call_timeout(&model->intent) - USUAL_TIMEOUT) +
-                   MAX(recent, delay_allowance(&collector->delays));
+                   MAX(recent, own_stalls_allowance(&collector->delays));
 
     if (!collector->closed) loop_timer_set(collector->loop, &collector->delay_timer, now + DELAY_TICK);
     return now - collector->delays.total;
@@ -150,8 +151,8 @@ int64_t collector_clock(struct collector *collector)
 void collector_excuse(struct collector *collector, int64_t waited)
 {
     struct question *question;
-    int64_t excused = delay_exclude(&collector->delays, waited, delay_read_queued());
-    LIST_FOREACH (question, &collector->questions, all) delay_add(&question->delay, excused);
+    int64_t excused = own_stalls_exclude(&collector->delays, waited, own_stalls_read_queued());
+    LIST_FOREACH (question, &collector->questions, all) own_stalls_add(&question->delay, excused);
     collector_clock(collector);
 }
 
@@ -177,7 +178,7 @@ static bool is_own_timeout(struct collector *collector, const struct question *q
             granted = collect_dial_timeout(&collector->model->intent);
     return is_timeout && question->cancel_reason.size == 0 && !question->is_waiting &&
            (took >= granted || failure.trouble != MODEL_UNREACHABLE) &&
-           delay_explains_timeout(question->delay, took, granted);
+           own_stalls_explains_timeout(question->delay, took, granted);
 }
 
 /* ---- Questions ---- */

@@ -5,7 +5,7 @@
  * asked for the member list and (less often) the leases. A question still open from the previous round is not
  * asked again. No key is written.
  *
- * The time for which this program is kept from running (delay.h) is taken off all round trips. A timeout that it
+ * The time for which this program is kept from running (own_stalls.h) is taken off all round trips. A timeout that it
  * explains is dropped, and the question is asked again with more time.
  *
  * It keeps model.access current, and asks only for what that allows. What is refused all the same is not sent again

@@ -6,7 +6,7 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "tools/triage/collect/collect.h"
-#include "tools/triage/collect/delay.h"
+#include "tools/triage/collect/own_stalls.h"
 
 /* The interval between checks of the login, and of the user's permissions if no metrics show their changes. */
 #define ACCESS_PERIOD (30 * SECOND)

@@ -132,7 +132,7 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->range_rate =
         scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
     if (member->range_rate < 0) member->range_rate = 0;
-    series_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
+    metric_outliers_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
 
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
     member->txn_rate = scrape_rate(last->txns, now->txns, span);

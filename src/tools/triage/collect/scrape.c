@@ -268,12 +268,12 @@ void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
     for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
     struct series_reader reader;
-    series_begin(&reader, &scrape->all);
+    metric_outliers_begin(&reader, &scrape->all);
     for (struct bytes before = page; metrics_text_next(&page, &line); before = page) {
         take_line(scrape, &line);
         wait_sample_take(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
                          line.value);
-        series_take(&reader, bytes_of(before.data, (size_t)(line.name.data - before.data)), &line);
+        metric_outliers_take(&reader, bytes_of(before.data, (size_t)(line.name.data - before.data)), &line);
     }
 }
 

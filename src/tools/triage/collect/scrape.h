@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/grpc_code.h"
 #include "tools/triage/collect/histogram.h"
-#include "tools/triage/collect/series.h"
+#include "tools/triage/collect/metric_outliers.h"
 
 #include <stdbool.h>
 

@@ -141,7 +141,7 @@ static void gather_outlier(const struct gathering *on)
     size_t count = 0;
     EACH_MEMBER (each, on)
         if (each != on && each->now != NULL) usual[count++] = &each->member->levels.now;
-    if (series_outliers(&on->member->levels.now, usual, count > 0 ? count : 1, &outlier, 1) > 0)
+    if (metric_outliers_outliers(&on->member->levels.now, usual, count > 0 ? count : 1, &outlier, 1) > 0)
         ADD_FACT(on, OUTLIER,
                  .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
                               LABEL(on->member), outlier.usual, outlier.unit,

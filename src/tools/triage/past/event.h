@@ -1,6 +1,6 @@
 /* event: classifies a log line as a typed event, such as a start, an election or a slow sync. messages.def maps the
  * known messages of etcd 3.2 to 3.7, and of this server, to their kinds. No other part of the timeline reads the
- * text of a line, except to learn who wrote it (writers.h). */
+ * text of a line, except to learn who wrote it (attribution.h). */
 #ifndef TOOLS_TRIAGE_PAST_EVENT_H
 #define TOOLS_TRIAGE_PAST_EVENT_H
 

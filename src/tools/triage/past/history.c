@@ -83,16 +83,16 @@ void history_add_member(struct history *history, uint64_t id, const char *name, 
 {
     assert(!history->is_closed);
     if (ran.begin < 0 || ran.end > WALL_LATEST) return;
-    writers_add(&history->writers, (struct writer){.file = name,
-                                                   .origin = "",
-                                                   .id = id,
-                                                   .name = name,
-                                                   .first = ran.begin,
-                                                   .last = ran.end,
-                                                   .has_lines = ran.end != 0,
-                                                   .is_continuous = true,
-                                                   .is_etcd = true,
-                                                   .has_information = ran.end != 0});
+    attribution_add(&history->writers, (struct writer){.file = name,
+                                                       .origin = "",
+                                                       .id = id,
+                                                       .name = name,
+                                                       .first = ran.begin,
+                                                       .last = ran.end,
+                                                       .has_lines = ran.end != 0,
+                                                       .is_continuous = true,
+                                                       .is_etcd = true,
+                                                       .has_information = ran.end != 0});
 }
 
 void history_add_end(struct history *history, int64_t time)
@@ -181,7 +181,7 @@ void history_add_line(struct history *history, const struct log_line *line)
     if (event.kind == EVENT_NONE && !history->has_member_lines) read_loose(history, line, &event);
     if (event.kind == EVENT_NONE && line->author != LOG_AUTHOR_MEMBER) return;
 
-    struct writer *writer = writers_read(&history->writers, line, clue, &event);
+    struct writer *writer = attribution_read(&history->writers, line, clue, &event);
     if (writer == NULL) return;
     if (history->expected_name != NULL && writer->name[0] == 0) {
         writer->name = history->expected_name;
@@ -207,7 +207,7 @@ void history_add_line(struct history *history, const struct log_line *line)
     if (event.kind == EVENT_STARTS && writer->before_pause != 0)
         event.value = (double)(line->wall - writer->before_pause) / 1e9;
     if (event.kind == EVENT_REJECTS || event.kind == EVENT_REJECTS_PEER)
-        event.peer_id = writers_caller(&history->writers, line);
+        event.peer_id = attribution_caller(&history->writers, line);
     add_event(history, &event, line);
 }
 
@@ -294,7 +294,7 @@ static void close_kind(struct history *history, enum event_kind kind)
         events[i].end += shift;
         events[i].member =
             (uint8_t)(writer->is_mixed && !events[i].names_writer ? FACTS_CLUSTER : writer->member);
-        events[i].peer = (uint8_t)writers_member(&history->writers, may_be_gone ? 0 : events[i].peer_id);
+        events[i].peer = (uint8_t)attribution_member(&history->writers, may_be_gone ? 0 : events[i].peer_id);
         if (kind == EVENT_FAILS && events[i].peer_id != 0) events[i].member = events[i].peer;
     }
     if (count > 1) qsort(events, count, sizeof(*events), compare_events);
@@ -361,7 +361,7 @@ void history_close(struct history *history)
     if (history->is_closed) return;
     history->is_closed = true;
     align_zones(history);
-    writers_match(&history->writers);
+    attribution_match(&history->writers);
 
     history->seen = (struct span){INT64_MAX, 0};
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++) close_kind(history, kind);

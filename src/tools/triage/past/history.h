@@ -1,6 +1,6 @@
 /* history: what logs and flight recorders tell about a span of time. It is the input of a timeline (timeline.h).
  *
- *   1. event.c and writers.c turn lines into events, and find the member that wrote each.
+ *   1. event.c and attribution.c turn lines into events, and find the member that wrote each.
  *   2. downtime.c, leaders.c, links.c and warnings.c compare the events of all members, and conclude facts with a beginning
  *      and an end. recorded.c takes such facts from the models that a flight recorder plays back.
  *   3. timeline.c reads those facts by the catalogue, and joins each cause with what it explains.

@@ -7,9 +7,9 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "tools/triage/judge/catalogue.h"
+#include "tools/triage/past/attribution.h"
 #include "tools/triage/past/history.h"
 #include "tools/triage/past/timeline.h"
-#include "tools/triage/past/writers.h"
 
 enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
 

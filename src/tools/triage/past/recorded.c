@@ -24,7 +24,7 @@ struct step {
 static size_t subject_of(const struct step *step, size_t index)
 {
     return index < step->model->member_count
-               ? writers_member(&step->history->writers, step->model->members[index]->id)
+               ? attribution_member(&step->history->writers, step->model->members[index]->id)
                : FACTS_CLUSTER;
 }
 

@@ -64,7 +64,7 @@ static void conclude_membership(struct history *history, const struct event *eve
                                      : history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
                                                      event->end, event->end + MINUTE) != NULL;
     if (is_replayed || event->peer_id == 0) return;
-    size_t member = writers_member(&history->writers, event->peer_id);
+    size_t member = attribution_member(&history->writers, event->peer_id);
     history_conclude(history, kind, event, span_of(event))->fact.subject = member;
 }
 

@@ -1,0 +1,60 @@
+#include "shell/base/time_flag.h"
+
+#include "base/moment.h"
+#include "client/times.h"
+#include "net/loop.h"
+
+/* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
+ * command of a session. */
+#define BACKGROUND_TIMEOUT (5 * SECOND)
+
+static int fail(struct shell *shell, const char *flag, struct error *error)
+{
+    int code = error_is(error, ERROR_INVALID) ? SHELL_BAD_ARGUMENTS : SHELL_FAILED;
+    shell_fail(shell, code, "--%s: %s", flag, error->text);
+    error_free(error);
+    return code;
+}
+
+int time_flag_read(struct shell *shell, const struct invocation *line, const char *time_flag,
+                   const char *revision_flag, int64_t *time, int64_t *revision)
+{
+    struct moment moment;
+    *time = 0;
+    *revision = flag_int(&line->flags, revision_flag);
+    if (!flag_changed(&line->flags, time_flag)) return SHELL_OK;
+    if (flag_changed(&line->flags, revision_flag))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--%s and --%s cannot be set at the same time, choose one", time_flag,
+                          revision_flag);
+    struct error *error = moment_parse(flag_string(&line->flags, time_flag), clock_wall(), &moment);
+    if (error != NULL) return fail(shell, time_flag, error);
+    *time = moment.is_relative ? moment.time - moment.time % MILLISECOND : moment.time;
+    return SHELL_OK;
+}
+
+int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                  const char *time_flag, int64_t *revision)
+{
+    int64_t timeout = shell->command_timeout > 0 ? shell->command_timeout : BACKGROUND_TIMEOUT;
+    struct error *error = times_revision_at(client, flag_string(&line->flags, time_flag), timeout, revision);
+    if (error != NULL) return fail(shell, time_flag, error);
+    shell_note(shell, "revision %lld", (long long)*revision);
+    return SHELL_OK;
+}
+
+int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                       const char *time_flag, const char *revision_flag, int64_t *revision)
+{
+    int64_t time;
+    int status = time_flag_read(shell, line, time_flag, revision_flag, &time, revision);
+    return status != SHELL_OK || time == 0 ? status : time_flag_ask(shell, line, client, time_flag, revision);
+}
+
+int time_flag_start_revision(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, int64_t *revision)
+{
+    int status = time_flag_revision(shell, line, client, "at", "rev", revision);
+    if (status == SHELL_OK && flag_changed(&line->flags, "at")) ++*revision;
+    return status;
+}

@@ -1,0 +1,35 @@
+/* time_flag: turns --at TIME into a revision, for commands that also take --rev REVISION. base/moment.h parses the time,
+ * and the cluster says which revision it had then.
+ *
+ * The functions take the names of the two flags. They return SHELL_OK, or an exit code after printing the error. */
+#ifndef SHELL_BASE_TIME_FLAG_H
+#define SHELL_BASE_TIME_FLAG_H
+
+#include "shell/base/shell.h"
+
+#define AT_FLAG(name, help)                                                                                  \
+    {                                                                                                        \
+        name, 0, FLAG_STRING, "", help ": 10m, 14:32 or 2026-01-02T14:32:05Z", NULL                          \
+    }
+
+/* Reads the time flag and the revision flag. At most one may be given; a missing flag yields 0. *time is in
+ * nanoseconds since 1970, rounded down to the millisecond if it was given as an age. */
+int time_flag_read(struct shell *shell, const struct invocation *line, const char *time_flag,
+                   const char *revision_flag, int64_t *time, int64_t *revision)
+    __attribute__((warn_unused_result));
+
+/* Asks the cluster of `client` which revision it had at the time given in `time_flag`. */
+int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                  const char *time_flag, int64_t *revision) __attribute__((warn_unused_result));
+
+/* The revision that either flag names in the cluster of `client`; 0 if neither is given. */
+int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                       const char *time_flag, const char *revision_flag, int64_t *revision)
+    __attribute__((warn_unused_result));
+
+/* For watches: the revision of --rev, or the first one after --at. */
+int time_flag_start_revision(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, int64_t *revision)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,295 @@
+/* The interactive shell's \ls, which lists keys, and \history, which shows a key's earlier values. */
+#include "shell/repl/repl_internal.h"
+
+#include "accounting/summary.h"
+#include "api/message.h"
+#include "base/array.h"
+#include "base/duration.h"
+#include "base/moment.h"
+#include "base/text.h"
+#include "base/visible.h"
+#include "client/access_query.h"
+#include "client/times.h"
+#include "net/loop.h"
+#include "shell/base/survey.h"
+#include "shell/base/value_options.h"
+#include "shell/present/difference.h"
+#include "shell/present/present_value.h"
+
+#include <string.h>
+
+/* ---- \ls: lists keys one path segment deep, like Tab completion ---- */
+
+/* Prints the path segments below the prefix, one page at a time, and adds their number to *count. */
+static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
+{
+    struct arena *arena = arena_new();
+    struct buf from = {0};
+    struct completions completions = {.is_cut = true};
+    struct client_error *error = NULL;
+    buf_append_bytes(&from, prefix);
+    while (completions.is_cut && error == NULL && repl->output.failure == 0 && !repl_was_interrupted()) {
+        arena_reset(arena);
+        completions_init(&completions, arena, prefix);
+        completions.from = arena_copy(arena, buf_bytes(&from));
+        error = repl_add_keys(repl, &completions, 0);
+        for (size_t i = 0; i < completions.count; i++) {
+            struct buf line = {0};
+            (repl->shell->streams.style.on_terminal ? visible_line : buf_append_bytes)(&line,
+                                                                                       completions.words[i]);
+            buf_append_byte(&line, '\n');
+            repl_write_out(repl, buf_bytes(&line));
+            buf_deinit(&line);
+        }
+        *count += completions.count;
+        buf_clear(&from);
+        buf_append_bytes(&from, completions.from);
+    }
+
+    int status = error != NULL            ? repl_fail_call(repl, error)
+                 : repl_was_interrupted() ? repl_fail(repl, "context canceled")
+                                          : SHELL_OK;
+    buf_deinit(&from);
+    arena_free(arena);
+    return status;
+}
+
+int repl_list(struct repl *repl, const struct words *words)
+{
+    struct bytes typed = words->count > 1 ? words->items[1] : BYTES_LITERAL("");
+    const struct access *access = access_query_wait(repl->shell->session, 0);
+    enum access_share share = access_to_prefix(access, typed);
+    if (share == ACCESS_TO_NONE)
+        return repl_fail(repl, "permission denied: %s", access_text(access, repl->arena));
+
+    struct buf folder = {0};
+    size_t count = 0;
+    int status = SHELL_OK;
+    /* As in a file system, `ls /app` means /app/ if there is anything in it. */
+    buf_append_bytes(&folder, typed);
+    buf_append_byte(&folder, '/');
+    if (typed.size > 0 && typed.data[typed.size - 1] != '/')
+        status = list_below(repl, buf_bytes(&folder), &count);
+    if (count > 0) share = access_to_prefix(access, buf_bytes(&folder));
+    if (status == SHELL_OK && count == 0) status = list_below(repl, typed, &count);
+
+    if (status == SHELL_OK && share == ACCESS_TO_SOME)
+        repl_say(repl, "(%s%s)\n", count == 0 ? "no readable keys: " : "", access_text(access, repl->arena));
+    else if (status == SHELL_OK && count == 0)
+        repl_say(repl, "(no keys%s)\n",
+                 bytes_find_byte(typed, '*') != NULL ? "; wildcards are not supported: leave out the *" : "");
+    buf_deinit(&folder);
+    return status;
+}
+
+/* ---- \history: replays the key's events with a watch from the oldest revision ---- */
+
+enum { HISTORY_BYTES_MAX = 256 * 1024 * 1024 };
+
+struct history {
+    struct arena *arena;
+    Mvccpb__Event **events; /* oldest first */
+    size_t count;
+    int64_t compacted; /* revisions up to this one were compacted; 0: none */
+};
+
+static void add_event(struct history *history, const Mvccpb__Event *event)
+{
+    struct buf packed = {0};
+    message_pack(&packed, &event->base);
+    ProtobufCMessage *copy =
+        message_unpack(&mvccpb__event__descriptor, buf_bytes(&packed), history->arena, NULL);
+    buf_deinit(&packed);
+    if (copy != NULL) ARRAY_ADD_IN(history->arena, history->events, history->count, (Mvccpb__Event *)copy);
+}
+
+/* Watches the key from revision `from`, and collects its events. Stops at `last_change`, or when a progress
+ * notification shows that the watch has reached `now`, the newest revision at its start. The headers of
+ * events cannot show that: in etcd they contain the store's revision, not the watch's progress. */
+static struct client_error *collect_from(struct repl *repl, struct bytes key, int64_t from, int64_t now,
+                                         int64_t last_change, struct history *history)
+{
+    const int64_t looks_every = 50 * MILLISECOND;
+    struct blocking_inbox *inbox = blocking_inbox_new(repl->shell->session);
+    const struct client_watch_options options = {.key = key,
+                                                 .start_revision = from,
+                                                 .reports_catch_up = true};
+    blocking_watch(inbox, &options, NULL);
+
+    struct client_error *error = NULL;
+    int64_t reached = 0, compacted = 0;
+    bool ended = false;
+    while (!ended && reached < now && arena_footprint(history->arena) < HISTORY_BYTES_MAX) {
+        struct blocking_event event;
+        enum blocking_wait wait = blocking_next(inbox, client_now() + looks_every, &event);
+        if (wait == BLOCKING_INTERRUPTED || repl_was_interrupted()) ended = true;
+        if (wait != BLOCKING_EVENT) continue;
+        if (event.kind == CLIENT_EVENT_END) {
+            ended = true;
+            error = event.error;
+            event.error = NULL;
+        } else {
+            const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
+            if (response->compact_revision != 0) compacted = response->compact_revision;
+            for (size_t i = 0; i < response->n_events; i++) add_event(history, response->events[i]);
+            bool reports = response->n_events == 0 && !response->canceled && !response->created;
+            if (reports) reached = now;
+            if (response->n_events > 0 && last_change > 0 &&
+                response->events[response->n_events - 1]->kv->mod_revision >= last_change)
+                reached = now;
+        }
+        blocking_event_deinit(&event);
+    }
+
+    blocking_inbox_free(inbox);
+    if (compacted != 0) history->compacted = compacted;
+    return error;
+}
+
+static struct client_error *collect(struct repl *repl, struct bytes key, struct history *history)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *response = NULL;
+    request.key = message_binary(key);
+    struct client_error *error = repl_call(repl, CLIENT_RANGE, &request.base, 0, history->arena, &response);
+    if (error != NULL) return error;
+
+    int64_t now = response->header != NULL ? response->header->revision : 1;
+    int64_t last_change = response->n_kvs > 0 ? response->kvs[0]->mod_revision : 0;
+    error = collect_from(repl, key, 1, now, last_change, history);
+    if (!client_error_is(error, API_ERROR_COMPACTED) || history->compacted == 0) return error;
+    client_error_free(error);
+    error = collect_from(repl, key, history->compacted, now, last_change, history);
+
+    /* Read the key at the compaction revision, too: that value still exists, though its event may be gone. */
+    request.revision = history->compacted;
+    struct client_error *ignored = repl_call(repl, CLIENT_RANGE, &request.base, 0, history->arena, &response);
+    bool has_oldest =
+        ignored == NULL && response->n_kvs > 0 &&
+        (history->count == 0 || history->events[0]->kv->mod_revision != response->kvs[0]->mod_revision);
+    client_error_free(ignored);
+    if (!has_oldest) return error;
+
+    Mvccpb__Event oldest = MVCCPB__EVENT__INIT;
+    oldest.kv = response->kvs[0];
+    add_event(history, &oldest);
+    Mvccpb__Event *last = history->events[history->count - 1];
+    memmove(history->events + 1, history->events, (history->count - 1) * sizeof(last));
+    history->events[0] = last;
+    return error;
+}
+
+static bool fits_a_line(const Mvccpb__KeyValue *kv, const struct value_options *options)
+{
+    enum { WIDTH = 40 };
+    if (kv->value.len > WIDTH) return false;
+    struct value *value = value_decode(message_bytes(kv->key), message_bytes(kv->value), 0, options);
+    bool fits = value_is_as_stored(value) && value_form(value) != VALUE_BINARY &&
+                bytes_find_byte(bytes_of(kv->value.data, kv->value.len), '\n') == NULL;
+    value_free(value);
+    return fits;
+}
+
+/* Formats a version of a key as its change from `old`, or as its value if `old` is NULL. */
+static void format_version(struct repl *repl, struct buf *line, const Mvccpb__KeyValue *kv,
+                           const Mvccpb__KeyValue *old)
+{
+    enum { WIDTH = 60 };
+    const struct value_options options = value_options_of_session(repl->shell);
+    const char *arrow = repl->utf8 ? "→" : "->";
+    struct bytes value = message_bytes(kv->value);
+    if (old == NULL) {
+        if (!present_value_summary(line, kv, NULL, &options, arrow))
+            repl_format_value(repl, line, value, WIDTH);
+    } else if (fits_a_line(kv, &options) && fits_a_line(old, &options)) {
+        repl_format_value(repl, line, message_bytes(old->value), WIDTH);
+        buf_printf(line, " %s ", arrow);
+        repl_format_value(repl, line, value, WIDTH);
+    } else {
+        buf_append_byte(line, '\n');
+        difference_values(line, message_bytes(kv->key), message_bytes(old->value), value, &options, arrow);
+        return;
+    }
+    buf_append_byte(line, '\n');
+}
+
+/* Asks who made each change. Only cetcd members know that, and they tell only root; failures are ignored. */
+static struct survey ask_for_authors(struct repl *repl, const struct history *history)
+{
+    enum { NEWEST = 1000 };
+    Cetcdpb__AuthorsRequest request = CETCDPB__AUTHORS_REQUEST__INIT;
+    if (history->count == 0) return (struct survey){0};
+    request.revisions = arena_alloc(history->arena, NEWEST * sizeof(*request.revisions));
+    for (size_t i = history->count; i-- > 0 && request.n_revisions < NEWEST;)
+        request.revisions[request.n_revisions++] = history->events[i]->kv->mod_revision;
+    const struct survey_question question = {.rpc = CLIENT_AUTHORS,
+                                             .request = &request.base,
+                                             .timeout = SECOND};
+    return survey_members(repl->shell->session, &question, history->arena);
+}
+
+/* Prints an event's text, with its author at the end of the first line. */
+static void print_with_author(struct repl *repl, const char *text, const struct survey *authors,
+                              int64_t revision)
+{
+    struct buf author = {0}, visible = {0};
+    size_t first = strcspn(text, "\n");
+    if (summary_write_author(&author, (void *)authors->responses, authors->count, revision)) {
+        buf_append_string(&visible, text[first - 1] == ' ' ? "by " : "   by ");
+        print_visible(&visible, buf_bytes(&author));
+    }
+    repl_print(repl, "%.*s%s%s", (int)first, text, buf_string(&visible), text + first);
+    buf_deinit(&author);
+    buf_deinit(&visible);
+}
+
+static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
+                       int64_t time, const struct survey *authors)
+{
+    struct buf line = {0};
+    const Mvccpb__KeyValue *kv = event->kv;
+    bool follows = before != NULL && before->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
+    if (time != 0) buf_printf(&line, "%s  ", moment_brief(time, clock_wall()).text);
+    buf_append_string(&line, "rev ");
+    repl_format_number(&line, kv->mod_revision);
+    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
+        buf_append_string(&line, "  deleted\n");
+    } else {
+        buf_printf(&line, "  version %lld   ", (long long)kv->version);
+        format_version(repl, &line, kv, follows ? before->kv : NULL);
+    }
+    print_with_author(repl, buf_string(&line), authors, kv->mod_revision);
+    buf_deinit(&line);
+}
+
+/* Returns the time of each event, or 0 where it is unknown. */
+static const int64_t *ask_for_times(struct repl *repl, const struct history *history)
+{
+    int64_t *revisions = arena_alloc(history->arena, (history->count + 1) * sizeof(*revisions));
+    int64_t *times = arena_alloc(history->arena, (history->count + 1) * sizeof(*times));
+    for (size_t i = 0; i < history->count; i++) revisions[i] = history->events[i]->kv->mod_revision;
+    times_of_revisions(repl->shell->session, revisions, history->count, SECOND, times);
+    return times;
+}
+
+int repl_show_history(struct repl *repl, const struct words *words)
+{
+    struct history history = {.arena = arena_new()};
+    struct client_error *error = collect(repl, words->items[1], &history);
+    const struct survey authors = ask_for_authors(repl, &history);
+    const int64_t *times = ask_for_times(repl, &history);
+    for (size_t i = history.count; i-- > 0;)
+        show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, times[i], &authors);
+    if (error != NULL)
+        repl_fail_call(repl, error);
+    else if (history.count == 0)
+        repl_print(repl, "(no such key at any retained revision)\n");
+    if (history.compacted > 0) {
+        struct buf text = {0};
+        repl_format_number(&text, history.compacted);
+        repl_print(repl, "(history before rev %s has been compacted)\n", buf_string(&text));
+        buf_deinit(&text);
+    }
+    arena_free(history.arena);
+    return error == NULL ? SHELL_OK : SHELL_FAILED;
+}

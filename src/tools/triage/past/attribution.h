@@ -1,0 +1,73 @@
+/* attribution: finds out which member wrote which lines.
+ *
+ * A writer is a stretch of one file that comes from one member. Most lines do not name their member, and a file may
+ * have several, so writers are matched with members only after everything is read: by the IDs and names in their lines,
+ * then by the names of their hosts and folders, and then by their neighbours, such as the other files of a rotated log. */
+#ifndef TOOLS_TRIAGE_PAST_ATTRIBUTION_H
+#define TOOLS_TRIAGE_PAST_ATTRIBUTION_H
+
+#include "base/arena.h"
+#include "tools/triage/facts/facts.h"
+#include "tools/triage/past/event.h"
+
+enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
+
+/* A stretch of one file that comes from one member. No string is NULL. */
+struct writer {
+    const char *file, *origin;
+    uint64_t id;          /* 0: not known */
+    const char *name;     /* "": not known */
+    int64_t first, last;  /* the times of the member's own lines; 0 if all are from other programs */
+    int64_t before_pause; /* the time of the last line before a pause, or 0 */
+    int64_t shift;        /* added to the times to correct the time zone */
+    bool has_lines;       /* there are lines of the member itself, perhaps without times */
+    bool lacks_zone;
+    bool is_etcd;         /* some line proves that etcd wrote it; other programs use the same format */
+    bool is_left_out;     /* the writer is taken to be another program */
+    bool has_information; /* the log includes the info level, at which starts are logged */
+    bool is_mixed;        /* the file interleaves members, so only lines with an ID can be attributed */
+    bool is_continuous;   /* the member is known to have run from `first` to `last` */
+    bool is_starting;     /* a run has begun, but has not logged its ID yet */
+    size_t member;
+};
+
+struct past_member {
+    uint64_t id;         /* 0: not known */
+    const char *name;    /* if the name is unknown: the host, the file or the ID */
+    int64_t first, last; /* the times of the member's first and last line in any file */
+    bool has_lines;
+    bool is_complete; /* its starts and stops can be seen, so that a quiet log means that it ran */
+};
+
+/* All writers and their members. To begin, zero it and set `arena`. */
+struct writers {
+    struct arena *arena;
+    struct writer all[WRITERS_MAX];
+    size_t count, current;
+    bool is_full; /* writers or members beyond the limits were left out */
+    /* The members' peer URLs, which connect the IDs in the member list with the names in --initial-cluster. */
+    struct peer_url {
+        const char *url, *name;
+        uint64_t id;
+    } urls[WRITERS_URLS_MAX];
+    size_t url_count;
+    struct past_member members[MODEL_MEMBERS_MAX];
+    size_t member_count;
+    struct buf field;
+};
+
+/* Returns the line's writer; NULL beyond the limit. Sets the event's names_writer. */
+struct writer *attribution_read(struct writers *writers, const struct log_line *line, enum event_clue clue,
+                                struct event *event);
+/* Adds a writer whose member is known. */
+void attribution_add(struct writers *writers, struct writer writer);
+/* Returns the ID of the member from whose address the line's connection came; 0 unless exactly one matches. */
+uint64_t attribution_caller(struct writers *writers, const struct log_line *line);
+
+/* Gives each writer its member. Call it once, after the last line. */
+void attribution_match(struct writers *writers);
+/* After attribution_match, returns the member with this ID, and adds it if it is new. FACTS_CLUSTER for 0, and beyond
+ * the limit. */
+size_t attribution_member(struct writers *writers, uint64_t id);
+
+#endif

@@ -1,0 +1,30 @@
+/* leader_timeline: who led in which term, over time, as a line:
+ *
+ *     4      5  6        7
+ *     ┴──────┴──┴────────┴──────────────── now
+ *     m1     m3 m1       m2
+ */
+#ifndef TUI_SCREEN_LEADER_TIMELINE_H
+#define TUI_SCREEN_LEADER_TIMELINE_H
+
+#include "tui/screen/canvas.h"
+
+enum { TERM_LINE_MAX = 256, TERM_LINE_ROWS = 3 };
+
+/* Zero-initialised is empty. */
+struct term_line {
+    struct {
+        int64_t since; /* when the span began, in nanoseconds since 1970 */
+        uint64_t term;
+        char leader[32]; /* "": no leader */
+    } spans[TERM_LINE_MAX];
+    size_t count;
+    int64_t until;
+};
+
+/* Records the present state. A new span begins when term or leader have changed. If the line is full, the
+ * oldest span is dropped. */
+void leader_timeline_note(struct term_line *line, int64_t wall, uint64_t term, const char *leader);
+void leader_timeline_draw(const struct term_line *line, struct canvas *canvas, int x, int y, int width);
+
+#endif

@@ -1,0 +1,590 @@
+#include "tui/views/value_viewer.h"
+
+#include "base/array.h"
+#include "base/moment.h"
+#include "shell/present/value_text.h"
+#include "tui/app/sheet.h"
+#include "tui/data/value_paint.h"
+#include "tui/data/version_cursor.h"
+#include "tui/views/text_box.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { FACTS_ROW = 2, TEXT_ROW = 4, MARGIN = 1 };
+
+struct viewer {
+    struct view view;
+    struct version_cursor cursor;
+    bool follows_own_changes;
+    struct value_look look;
+    bool shows_diff, cuts_lines, is_revealed;
+
+    struct text_box box;
+    struct buf label;
+    bool is_masked;
+    struct {
+        uint64_t changes;
+        struct value_look look;
+        bool is_diff, cuts_lines;
+    } built_from;
+
+    /* The places that n and N jump to: the matches of the search or, without one, the changes in a diff. */
+    struct filter_match *stops;
+    size_t stop_count, stop;
+    bool is_search_new;
+};
+
+static struct viewer *viewer_of(struct view *view)
+{
+    return (struct viewer *)view;
+}
+
+void value_viewer_open(struct app *app, const struct viewer_start *start)
+{
+    struct viewer *viewer = viewer_of(app_view(app, &view_value));
+    version_cursor_open(&viewer->cursor, start->key, start->revision, start->shown, start->before);
+    view_set_filter(&viewer->view, start->search != NULL ? start->search : "");
+    viewer->follows_own_changes = start->revision == 0;
+    viewer->look.options = start->values;
+    viewer->is_revealed = start->values.shows_secrets && !app_values(app).shows_secrets;
+    viewer->shows_diff = start->shows_diff;
+    viewer->is_search_new = true;
+    viewer->box.top = 0;
+    viewer->box.left = 0;
+    app_open(app, &view_value);
+}
+
+void value_viewer_copy(struct app *app, struct bytes key, const struct key_version *version,
+                       const struct value_options *options)
+{
+    struct buf text = {0};
+    const char *name =
+        value_copied_text(key, buf_bytes(&version->value), version->mod_revision, options, &text);
+    app_copy(app, buf_bytes(&text), "%s, %zu bytes", name, text.size);
+    buf_deinit(&text);
+}
+
+/* ---- Searching ---- */
+
+static void mark(struct viewer *viewer, struct filter_match span, uint8_t marks)
+{
+    uint8_t *colours = viewer->box.text.colours.data;
+    for (size_t i = span.start; i < span.end; i++) colours[i] = (colours[i] & (TEXT_BOX_MATCH - 1)) | marks;
+}
+
+static void add_stop(struct viewer *viewer, struct filter_match stop)
+{
+    ARRAY_ADD(viewer->stops, viewer->stop_count, stop);
+    mark(viewer, stop, TEXT_BOX_MATCH);
+}
+
+/* Adds a jump target for n and N for each run of - and + lines in a diff, at the first difference in its first line. */
+static void find_changes(struct viewer *viewer)
+{
+    const struct coloured *text = &viewer->box.text;
+    bool was_change = false;
+    for (size_t at = 0, end = 0; at < text->text.size; at = ++end) {
+        while (end < text->text.size && text->text.data[end] != '\n') end++;
+        bool is_change = text->colours.data[at] == COLOUR_GOOD || text->colours.data[at] == COLOUR_BAD;
+        const uint8_t *differing =
+            bytes_find_byte(bytes_of(text->colours.data + at, end - at), COLOUR_DANGER);
+        size_t place = differing != NULL ? (size_t)(differing - text->colours.data) : at;
+        if (is_change && !was_change) add_stop(viewer, (struct filter_match){place, place});
+        was_change = is_change;
+    }
+}
+
+static void go_to_stop(struct viewer *viewer, size_t index, bool scrolls)
+{
+    mark(viewer, viewer->stops[viewer->stop], TEXT_BOX_MATCH);
+    viewer->stop = index;
+    mark(viewer, viewer->stops[index], TEXT_BOX_CURRENT);
+    if (scrolls)
+        text_box_reveal(&viewer->box, viewer->stops[index].start, viewer->look.glyphs, viewer->look.columns);
+}
+
+/* The number of matches or changes above a row. */
+static size_t stops_above(const struct viewer *viewer, size_t row)
+{
+    size_t count = 0, offset = text_box_offset(&viewer->box, row);
+    while (count < viewer->stop_count && viewer->stops[count].start < offset) count++;
+    return count;
+}
+
+static void find_stops(struct viewer *viewer, bool scrolls)
+{
+    struct bytes text = buf_bytes(&viewer->box.text.text);
+    struct filter *sought = filter_new_phrase(viewer->view.filter);
+    mark(viewer, (struct filter_match){0, text.size}, 0);
+    viewer->stop_count = viewer->stop = 0;
+
+    for (struct filter_match match = {0, 0}; filter_find(sought, text, match.end, &match);)
+        add_stop(viewer, match);
+    if (sought == NULL && viewer->built_from.is_diff) find_changes(viewer);
+    filter_free(sought);
+    if (viewer->stop_count > 0)
+        go_to_stop(viewer, stops_above(viewer, viewer->box.top) % viewer->stop_count, scrolls);
+}
+
+static void set_search(struct view *view, const char *text)
+{
+    viewer_of(view)->is_search_new |= strcmp(view->filter, text) != 0;
+    view_set_filter(view, text);
+}
+
+/* Jumps to the next or previous match or change. If the user has scrolled away, it starts from what is on the
+ * screen. */
+static void step_to_stop(struct viewer *viewer, struct app *app, bool forward)
+{
+    size_t count = viewer->stop_count;
+    if (count == 0) {
+        app_message(app, MODEL_NOTE,
+                    viewer->view.filter[0] != 0 ? "nothing here matches" : "/ searches the value");
+        return;
+    }
+    size_t first = stops_above(viewer, viewer->box.top),
+           end = stops_above(viewer, viewer->box.top + viewer->box.height);
+    bool is_visible = viewer->stop >= first && viewer->stop < end;
+    size_t next =
+        forward ? (is_visible ? viewer->stop + 1 : first) : (is_visible ? viewer->stop : end) + count - 1;
+    go_to_stop(viewer, next % count, true);
+}
+
+/* ---- Layout ---- */
+
+/* Whether a diff is shown. A deletion has no value, so it is always shown as a diff. */
+static bool is_diff(const struct viewer *viewer)
+{
+    const struct version_cursor *cursor = &viewer->cursor;
+    return cursor->before.version > 0 && (viewer->shows_diff || cursor->shown.version == 0);
+}
+
+static void make_text(struct viewer *viewer)
+{
+    const struct version_cursor *cursor = &viewer->cursor;
+    const struct key_version *version = cursor->shown.version > 0 ? &cursor->shown : &cursor->before;
+    struct bytes key = buf_bytes(&cursor->key);
+    struct value *value =
+        value_decode(key, buf_bytes(&version->value), version->mod_revision, &viewer->look.options);
+    buf_clear(&viewer->label);
+    if (version->version > 0) {
+        value_write_label(value, &viewer->label);
+        buf_printf(&viewer->label, " %s", units_bytes((double)version->value.size).text);
+    }
+    viewer->is_masked = value_is_masked(value);
+
+    coloured_clear(&viewer->box.text);
+    if (is_diff(viewer))
+        value_paint_diff(&viewer->box.text, key, buf_bytes(&cursor->before.value),
+                         buf_bytes(&cursor->shown.value), &viewer->look);
+    else
+        value_paint(&viewer->box.text, value, viewer->look.columns);
+    value_free(value);
+}
+
+static void layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct viewer *viewer = viewer_of(view);
+    struct text_box *box = &viewer->box;
+    (void)model;
+    view->tells_completeness = true;
+    viewer->look.columns = width > MARGIN ? width - MARGIN : 1;
+    bool is_new =
+        viewer->built_from.changes != viewer->cursor.changes || viewer->built_from.is_diff != is_diff(viewer);
+    bool is_remade = is_new || !value_looks_alike(&viewer->built_from.look, &viewer->look) ||
+                     viewer->built_from.cuts_lines != viewer->cuts_lines;
+
+    if (is_remade) {
+        size_t offset = text_box_offset(box, box->top);
+        make_text(viewer);
+        text_box_split(box, viewer->look.glyphs, viewer->cuts_lines ? 0 : viewer->look.columns);
+        if (!is_new) box->top = text_box_row_of(box, offset);
+        viewer->built_from.changes = viewer->cursor.changes;
+        viewer->built_from.look = viewer->look;
+        viewer->built_from.is_diff = is_diff(viewer);
+        viewer->built_from.cuts_lines = viewer->cuts_lines;
+    }
+    text_box_fit(box, height > TEXT_ROW + 1 ? (size_t)(height - TEXT_ROW - 1) : 1);
+    if (is_remade || viewer->is_search_new)
+        find_stops(viewer, is_new || (viewer->is_search_new && view->filter[0] != 0));
+    viewer->is_search_new = false;
+}
+
+static struct completeness completeness(const struct view *view, const struct model *model)
+{
+    (void)model;
+    return version_cursor_completeness(&((const struct viewer *)view)->cursor);
+}
+
+/* ---- Drawing ---- */
+
+/* Writes the position in the key's history, such as " < rev 364, version 7 of 10 >  12:04:31  diff to rev 351 ". */
+static void write_place(const struct viewer *viewer, int64_t wall, struct buf *out)
+{
+    const struct version_cursor *cursor = &viewer->cursor;
+    const struct key_version *shown = &cursor->shown;
+    bool has_newer = cursor->has_newest && !version_cursor_is_newest(cursor);
+    buf_printf(out, " %srev %s, ", cursor->before.version > 0 ? "< " : "",
+               units_grouped(shown->mod_revision).text);
+    if (shown->version == 0)
+        buf_append_string(out, cursor->before.version > 0 ? "deleted" : "does not exist");
+    else
+        buf_printf(out, "version %" PRId64, shown->version);
+    if (shown->version > 0 && has_newer && cursor->newest.create_revision != shown->create_revision)
+        buf_append_string(out, ", deleted later");
+    else if (shown->version > 0 && cursor->newest.version >= shown->version)
+        buf_printf(out, " of %" PRId64, cursor->newest.version);
+    buf_append_string(out, has_newer ? " > " : " ");
+
+    if (shown->time != 0) buf_printf(out, " %s ", moment_brief(shown->time, wall).text);
+    if (is_diff(viewer)) buf_printf(out, " diff to rev %s ", units_grouped(cursor->before.mod_revision).text);
+    if (shown->lease != 0) buf_printf(out, " lease %" PRIx64 " ", (uint64_t)shown->lease);
+}
+
+static void draw_footer(const struct viewer *viewer, struct canvas *canvas, int y)
+{
+    const struct text_box *box = &viewer->box;
+    struct buf text = {0};
+    if (box->left > 0) buf_printf(&text, "column %d  ", box->left + 1);
+    if (box->count > box->height)
+        buf_printf(&text, "lines %zu-%zu of %zu", box->top + 1, box->top + box->height, box->count);
+    canvas_right(canvas, 0, y, canvas->width - 1, STYLE_DIM, buf_string(&text));
+    int x = MARGIN, end = canvas->width - 2 - (int)text.size;
+
+    const char *sought = viewer->view.filter;
+    buf_clear(&text);
+    if (sought[0] != 0) buf_printf(&text, "/%s  ", sought);
+    if (viewer->stop_count > 0)
+        buf_printf(&text, "%s%zu of %zu  ", sought[0] != 0 ? "" : "change ", viewer->stop + 1,
+                   viewer->stop_count);
+    else if (sought[0] != 0 && viewer->cursor.shown_state == VERSION_KNOWN)
+        buf_append_string(&text, "no match  ");
+    x += canvas_put(canvas, x, y, end - x, STYLE_WARNING, buf_bytes(&text));
+    buf_deinit(&text);
+
+    struct completeness state = version_cursor_completeness(&viewer->cursor);
+    view_draw_completeness(canvas, x, y, end - x, &state);
+}
+
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct viewer *viewer = (const struct viewer *)view;
+    struct buf text = {0};
+    int x = MARGIN + canvas_text(canvas, MARGIN, 0, STYLE_TITLE, view->type->name) + 2;
+    canvas_put(canvas, x, 0, canvas->width - x, STYLE_NORMAL, buf_bytes(&viewer->label));
+    value_format_line(buf_bytes(&viewer->cursor.key), &text);
+    canvas_middle(canvas, MARGIN, FACTS_ROW, viewer->look.columns, STYLE_ACCENT, buf_bytes(&text));
+
+    view_draw_rule(canvas, FACTS_ROW + 1);
+    buf_clear(&text);
+    if (viewer->cursor.shown_state == VERSION_KNOWN) write_place(viewer, model->wall, &text);
+    canvas_put(canvas, 0, FACTS_ROW + 1, canvas->width, STYLE_NORMAL, buf_bytes(&text));
+    buf_deinit(&text);
+
+    text_box_draw(&viewer->box, canvas, MARGIN, TEXT_ROW, viewer->look.columns);
+    draw_footer(viewer, canvas, TEXT_ROW + (int)viewer->box.height);
+}
+
+/* ---- Key bindings ---- */
+
+static void scroll(struct view *view, long rows)
+{
+    text_box_scroll(&viewer_of(view)->box, rows);
+}
+
+static long page_size(const struct view *view)
+{
+    return (long)((const struct viewer *)view)->box.height;
+}
+
+static void run_left(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    int step = viewer->look.columns / 2;
+    if (viewer->box.left == 0) app_leave(app);
+    viewer->box.left = viewer->box.left > step ? viewer->box.left - step : 0;
+}
+
+static void run_right(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    struct text_box *box = &viewer->box;
+    bool has_more = false;
+    (void)app;
+    for (size_t row = box->top; row < box->top + box->height && row < box->count; row++) {
+        struct bytes text = text_box_row(box, row);
+        has_more |=
+            canvas_fitting_size(viewer->look.glyphs, text, box->left + viewer->look.columns) < text.size;
+    }
+    if (has_more) box->left += viewer->look.columns / 2;
+}
+
+/* Steps to another version. The first step away from the current value turns the diff on; ^D turns it off. */
+static void step(struct viewer *viewer, long steps)
+{
+    viewer->shows_diff |= viewer->follows_own_changes;
+    viewer->follows_own_changes = false;
+    version_cursor_step(&viewer->cursor, steps);
+}
+
+static void run_older(struct view *view, struct app *app)
+{
+    const struct version_cursor *cursor = &viewer_of(view)->cursor;
+    if (cursor->steps != 0 || !version_cursor_is_oldest(cursor))
+        step(viewer_of(view), -1);
+    else if (cursor->before_state == VERSION_COMPACTED)
+        app_message(app, MODEL_NOTE, "older versions are compacted");
+    else
+        app_message(app, MODEL_NOTE, "the key did not exist just before; w and then Up looks further back");
+}
+
+static void run_newer(struct view *view, struct app *app)
+{
+    const struct version_cursor *cursor = &viewer_of(view)->cursor;
+    if (cursor->steps != 0 || !version_cursor_is_newest(cursor))
+        step(viewer_of(view), 1);
+    else if (cursor->shown.version == 0)
+        app_message(app, MODEL_NOTE,
+                    "the key does not exist now; w and then Up shows whether it did in between");
+    else
+        app_message(app, MODEL_NOTE, "this is the newest version");
+}
+
+static void run_diff(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    if (version_cursor_is_oldest(&viewer->cursor))
+        app_message(app, MODEL_NOTE, "there is no older version to compare with");
+    else
+        viewer->shows_diff = !viewer->shows_diff;
+}
+
+static void run_wrap(struct view *view, struct app *app)
+{
+    (void)app;
+    viewer_of(view)->cuts_lines = !viewer_of(view)->cuts_lines;
+}
+
+static void run_next(struct view *view, struct app *app)
+{
+    step_to_stop(viewer_of(view), app, true);
+}
+
+static void run_previous(struct view *view, struct app *app)
+{
+    step_to_stop(viewer_of(view), app, false);
+}
+
+static void run_reveal(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    if (!viewer->is_masked && !viewer->is_revealed) {
+        app_message(app, MODEL_NOTE, "nothing is masked here");
+        return;
+    }
+    viewer->look.options.shows_secrets = viewer->is_revealed = !viewer->is_revealed;
+    view_keys_reveal(app_view(app, &view_keys), buf_bytes(&viewer->cursor.key), viewer->is_revealed);
+}
+
+static void run_fold(struct view *view, struct app *app)
+{
+    bool *shows = &viewer_of(view)->look.options.shows_managed_fields;
+    *shows = !*shows;
+    app_message(app, MODEL_NOTE, "managed fields are %s", *shows ? "shown" : "folded");
+}
+
+/* The version whose value is on the screen; NULL if there is none. */
+static const struct key_version *version_shown(const struct viewer *viewer)
+{
+    const struct version_cursor *cursor = &viewer->cursor;
+    return cursor->shown.version > 0 ? &cursor->shown : cursor->before.version > 0 ? &cursor->before : NULL;
+}
+
+static void run_copy(struct view *view, struct app *app)
+{
+    const struct viewer *viewer = viewer_of(view);
+    if (version_shown(viewer) != NULL)
+        value_viewer_copy(app, buf_bytes(&viewer->cursor.key), version_shown(viewer), &viewer->look.options);
+}
+
+static void run_copy_key(struct view *view, struct app *app)
+{
+    app_copy(app, buf_bytes(&viewer_of(view)->cursor.key), "the key");
+}
+
+static void run_watch(struct view *view, struct app *app)
+{
+    app_watch(app, buf_bytes(&viewer_of(view)->cursor.key), BYTES_EMPTY);
+}
+
+static void run_reload(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    (void)app;
+    if (viewer->follows_own_changes)
+        version_cursor_open(&viewer->cursor, buf_bytes(&viewer->cursor.key), 0, NULL, NULL);
+    version_cursor_refresh(&viewer->cursor);
+}
+
+static void pass_to_tree(struct viewer *viewer, struct app *app, uint32_t key)
+{
+    if (viewer->cursor.has_newest && viewer->cursor.newest.version == 0) {
+        app_message(app, MODEL_NOTE, "this key no longer exists; b restores it");
+        return;
+    }
+    app_switch(app, &view_keys);
+    view_keys_press(app_view(app, &view_keys), app, buf_bytes(&viewer->cursor.key), key);
+}
+
+#define PASSED_TO_TREE(name, key)                                                                            \
+    static void name(struct view *view, struct app *app)                                                     \
+    {                                                                                                        \
+        pass_to_tree(viewer_of(view), app, key);                                                             \
+    }
+PASSED_TO_TREE(run_edit, 'e')
+PASSED_TO_TREE(run_delete, 'x')
+PASSED_TO_TREE(run_history, 'h')
+PASSED_TO_TREE(run_transaction, 'T')
+
+static void run_revert(struct view *view, struct app *app)
+{
+    struct viewer *viewer = viewer_of(view);
+    const struct version_cursor *cursor = &viewer->cursor;
+    if (version_shown(viewer) == NULL) return;
+    if (cursor->shown.version > 0 && version_cursor_is_newest(cursor)) {
+        pass_to_tree(viewer, app, 'b');
+        return;
+    }
+
+    struct buf line = {0};
+    buf_printf(&line, "revert --overwrite --rev=%" PRId64 " -- ",
+               cursor->shown.version > 0 ? cursor->shown.held_at : cursor->shown.mod_revision - 1);
+    app_append_word(&line, buf_bytes(&cursor->key));
+    app_command(app, buf_string(&line));
+    buf_deinit(&line);
+}
+
+static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
+{
+    const struct viewer *viewer = (const struct viewer *)view;
+    bool is_oldest = version_cursor_is_oldest(&viewer->cursor),
+         is_newest = version_cursor_is_newest(&viewer->cursor);
+    (void)model;
+    if (binding->run == run_older) return is_oldest ? NULL : binding->label;
+    if (binding->run == run_newer) return is_newest ? NULL : binding->label;
+    if (binding->run == run_diff) return is_oldest ? NULL : viewer->shows_diff ? "value" : binding->label;
+    if (binding->run == run_next) return viewer->stop_count > 1 ? "next" : NULL;
+    if (binding->run == run_wrap) return viewer->cuts_lines ? binding->label : "no wrap";
+    if (binding->run == run_reveal)
+        return viewer->is_revealed ? "mask" : viewer->is_masked ? binding->label : NULL;
+    if (binding->run == run_revert)
+        return is_newest && viewer->cursor.shown.version > 0 ? NULL : binding->label;
+    return binding->label;
+}
+
+static const struct binding bindings[] = {
+    {{'V'}, "V", "reveal", "show or mask the values of this Secret", BINDING_BOTTOM, run_reveal},
+    {{'<', ','}, "< ,", "older", "the version before this one", BINDING_BOTTOM, run_older},
+    {{'>', '.'}, "> .", "newer", "the version after this one", BINDING_BOTTOM, run_newer},
+    {{'n'},
+     "n",
+     "find next",
+     "the next match of /; without a search, the next change in a diff",
+     BINDING_BOTTOM,
+     run_next},
+    {{'N'}, "N", "find previous", "the previous one", 0, run_previous},
+    {{INPUT_CONTROL('D')},
+     "^D",
+     "diff",
+     "compare with the version before, or show the value alone",
+     BINDING_BOTTOM,
+     run_diff},
+    {{'b'},
+     "b",
+     "revert",
+     "restore this version; shows the diff and asks first",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_revert},
+    {{'\\', INPUT_CONTROL('W')},
+     "^W \\",
+     "wrap",
+     "wrap long lines, or cut them off",
+     BINDING_BOTTOM,
+     run_wrap},
+    {{'y'}, "y", "copy", "copy this version to the terminal's clipboard", 0, run_copy},
+    {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
+    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, run_fold},
+    {{'w'}, "w", "watch", "watch changes to the key", 0, run_watch},
+    {{'h'}, "h", "history", "go to the tree and list the key's versions", 0, run_history},
+    {{'e'}, "e", "edit", "go to the tree and edit the present value", BINDING_CHANGES, run_edit},
+    {{'x', INPUT_DELETE},
+     "x Del",
+     "delete",
+     "go to the tree and delete the key; asks first",
+     BINDING_CHANGES,
+     run_delete},
+    {{'T'}, "T", "txn", "go to the tree and write a transaction", BINDING_CHANGES, run_transaction},
+    {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the value again", 0, run_reload},
+    {{INPUT_LEFT}, "Left", "left", "scroll left; at the edge, go back", 0, run_left},
+    {{INPUT_RIGHT}, "Right", "right", "scroll right, if lines are cut off", 0, run_right},
+    {{INPUT_TAB}, "Tab", "next", "back to the list", 0, view_leave},
+    {{' '}, "Space", "page down", "a page down", 0, view_page_down},
+    SHEET_MOVES,
+};
+
+/* ---- Requests, creating and freeing ---- */
+
+static bool next_request(struct view *view, struct key_request *request)
+{
+    return version_cursor_next(&viewer_of(view)->cursor, request);
+}
+
+static void answer(struct view *view, const struct key_answer *answer)
+{
+    version_cursor_answer(&viewer_of(view)->cursor, answer);
+}
+
+static void tick(struct view *view, struct app *app)
+{
+    struct version_cursor *cursor = &viewer_of(view)->cursor;
+    (void)app;
+    if (!cursor->has_failed) version_cursor_refresh(cursor);
+}
+
+static void init(struct view *view, struct app *app)
+{
+    viewer_of(view)->look.glyphs = app_glyphs(app);
+}
+
+static void deinit(struct view *view)
+{
+    struct viewer *viewer = viewer_of(view);
+    version_cursor_deinit(&viewer->cursor);
+    text_box_deinit(&viewer->box);
+    buf_deinit(&viewer->label);
+    free(viewer->stops);
+}
+
+const struct view_type view_value = {
+    .name = "value",
+    .is_unlisted = true,
+    .size = sizeof(struct viewer),
+    VIEW_BINDINGS(bindings),
+    .completeness = completeness,
+    .init = init,
+    .deinit = deinit,
+    .tick = tick,
+    .reload = run_reload,
+    .layout = layout,
+    .draw = draw,
+    .hint = hint,
+    .move = scroll,
+    .page = page_size,
+    .wheel_rows = 3,
+    .filter = set_search,
+    .filter_text = view_filter_text,
+    .only_searches = true,
+    .next_request = next_request,
+    .answer = answer,
+};
