@@ -33,7 +33,8 @@ static int create(const char *name, size_t zeros)
 {
     int file = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     require(file >= 0, name);
-    for (size_t filled = 0; filled < zeros; filled += BLOCK) require(write(file, stored, BLOCK) == BLOCK, name);
+    for (size_t filled = 0; filled < zeros; filled += BLOCK)
+        require(write(file, stored, BLOCK) == BLOCK, name);
     require(fsync(file) == 0, name);
     return file;
 }
@@ -82,7 +83,8 @@ int main(int count, char **words)
     memset(stored, 'x', sizeof(stored)); /* untouched pages would all be the same one */
 
     for (struct step step; receive(&step, sizeof(step));) {
-        require(step.received <= MESSAGE_MAX && step.sent <= MESSAGE_MAX && receive(input, step.received), "step");
+        require(step.received <= MESSAGE_MAX && step.sent <= MESSAGE_MAX && receive(input, step.received),
+                "step");
         if (step.is_encrypted) encrypt_in_place(cipher, input, step.received);
         if (step.is_logged) write_log(log, step.received);
         if (step.is_in_database) write_database(database, step.received);

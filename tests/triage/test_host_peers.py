@@ -7,7 +7,7 @@ import socket
 
 import pytest
 from harness.certificates import Certificates
-from harness.programs import OURS
+from harness.programs import OURS, need_root
 from harness.waiting import wait_for
 from hosts import Host
 
@@ -15,6 +15,8 @@ from hosts import Host
 def host_of(sandbox, cluster, source):
     """The host of the first member. Only `source` names the others."""
     host, member = Host(sandbox.path("host")), cluster[0]
+    if member.security:
+        need_root("own the keys of a static pod")
     flags = [f"--initial-cluster={member.name}={member.peer_url}"] * (source != "flags") + ["--log-outputs=/log"]
     host.manifest("/etc/kubernetes/manifests/etcd.yaml", {"command": ["etcd", *member.command(*flags)[1:]]}, {"/": "/"})
     host.path(str(sandbox.path("pki"))).symlink_to(sandbox.path("pki"))

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 from diagnosis import faults
-from harness.programs import ETCD35, OURS, run
+from harness.programs import ETCD35, OURS, need_root, run
 from harness.waiting import wait_for
 from hosts import Host
 
@@ -109,6 +109,7 @@ def test_a_damaged_member_whose_peers_only_its_wal_names(sandbox):
 
 
 def test_a_snapshot_names_the_peers(sandbox):
+    need_root("own the data of a static pod")
     node, _ = without_first(sandbox, ETCD35, "--snapshot-count=2")
     shutil.rmtree(node.member.data / "member/wal")
     node.finding("local-member.part-missing", can_write=True)

@@ -43,7 +43,7 @@ def test_a_frozen_process_goes_on_when_the_laboratory_ends(attached, cluster):
 
 def test_real_links_are_cut_and_mended(attached):
     old = leader(attached)
-    if "does not let" in attached.send(old, "c").text():
+    if re.search("does not let|not permitted", attached.send(old, "c").text()):
         pytest.skip("this system keeps the sockets of processes apart")
     attached.wait("╳" if old != "2" else "✗", like(f"S[^{old}] LEADER"))
     attached.send(":put x=2 leader", ENTER).wait("put x=2: OK")
