@@ -194,9 +194,15 @@ def test_the_keyboard_alone_is_enough_and_a_screen_reader_is_told(browser):
 @live
 def test_a_search_leaves_the_page_alive_and_can_be_stopped(browser):
     browser.open(FREE_PLAY, motion="reduce")
+    # The page clicks by itself: the search could be over before a click from outside arrives.
+    browser.value("""const clicker = setInterval(() => {
+        const button = document.querySelector('#stop');
+        if (!/[1-9]\\d* tried/.test(state.said) || !button.checkVisibility()) return;
+        clearInterval(clicker);
+        button.click();
+    })""")
     browser.press("F")
-    browser.wait("/[1-9]\\d\\d tried/.test(state.said)")
-    browser.click("#stop")
+    browser.wait("/was stopped|No property fails/.test(state.said)")
     assert "was stopped" in browser.text("#said")
 
 
