@@ -165,37 +165,35 @@ void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes t
     if (context->tracer != NULL) tracer_record(context->tracer, call, code, text);
 }
 
-static void *decode(struct grpc_call *call, struct arena *arena, const void *descriptor,
-                    struct bytes *message)
+static void fail_decoding(struct grpc_call *call, struct error *error)
 {
-    struct error *error = NULL;
-    void *decoded = message_unpack_request(descriptor, message, arena, &error);
-    if (decoded == NULL) {
-        const char *what = grpc_call_method(call)->kind == GRPC_UNARY
-                               ? "error unmarshalling request"
-                               : "failed to unmarshal the received message";
-        grpc_call_fail(call, GRPC_INTERNAL, "grpc: %s: %s", what, error->text);
-        error_free(error);
-    }
-    return decoded;
+    const char *what = grpc_call_method(call)->kind == GRPC_UNARY
+                           ? "error unmarshalling request"
+                           : "failed to unmarshal the received message";
+    grpc_call_fail(call, GRPC_INTERNAL, "grpc: %s: %s", what, error->text);
+    error_free(error);
 }
 
 void *service_decode_into(struct grpc_call *call, struct arena *arena, const void *descriptor,
                           struct bytes message)
 {
-    return decode(call, arena, descriptor, &message);
+    struct error *error = NULL;
+    void *decoded = message_unpack_request(descriptor, &message, arena, &error);
+    if (decoded == NULL) fail_decoding(call, error);
+    return decoded;
 }
 
 void *service_decode(struct grpc_call *call, const void *descriptor, struct bytes message)
 {
-    return decode(call, grpc_call_arena(call), descriptor, &message);
+    return service_decode_into(call, grpc_call_arena(call), descriptor, message);
 }
 
 void *service_decode_canonical(struct grpc_call *call, const void *descriptor, struct bytes *message)
 {
-    const uint8_t *received = message->data;
-    void *decoded = decode(call, grpc_call_arena(call), descriptor, message);
-    if (decoded != NULL && message->data == received) *message = grpc_call_keep_message(call, *message);
+    struct error *error = NULL;
+    *message = grpc_call_keep_message(call, *message);
+    void *decoded = message_borrow_request(descriptor, message, grpc_call_arena(call), &error);
+    if (decoded == NULL) fail_decoding(call, error);
     return decoded;
 }
 

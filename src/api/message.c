@@ -1,5 +1,6 @@
 #include "api/message.h"
 
+#include "api/borrow.h"
 #include "api/canonical.h"
 
 #include <assert.h>
@@ -45,7 +46,7 @@ static struct bytes rewrite(const ProtobufCMessageDescriptor *descriptor, struct
 }
 
 static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
-                                struct arena *arena, const struct canonical_limits *limits,
+                                struct arena *arena, const struct canonical_limits *limits, bool borrows,
                                 struct error **error)
 {
     struct canonical_verdict verdict;
@@ -56,8 +57,10 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, st
         ProtobufCAllocator allocator = allocator_of(arena);
         if (verdict.is_noncanonical) *bytes = rewrite(descriptor, *bytes, NULL, arena);
         struct bytes safe = verdict.has_zero_byte ? rewrite(descriptor, *bytes, MESSAGE_ZERO, arena) : *bytes;
-        message =
-            protobuf_c_message_unpack(descriptor, &allocator, safe.size, safe.size > 0 ? safe.data : nothing);
+        message = borrows && borrow_can_decode(descriptor)
+                      ? borrow_decode(descriptor, safe, arena)
+                      : protobuf_c_message_unpack(descriptor, &allocator, safe.size,
+                                                  safe.size > 0 ? safe.data : nothing);
         /* The check accepts a proto2 message without a required field. */
         if (message == NULL)
             failure = error_new(ERROR_INVALID, "proto: %s: cannot parse invalid wire-format data",
@@ -73,18 +76,36 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, st
 ProtobufCMessage *message_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
                                  struct arena *arena, struct error **error)
 {
-    return unpack(descriptor, &bytes, arena, &server_limits, error);
+    return unpack(descriptor, &bytes, arena, &server_limits, false, error);
+}
+
+ProtobufCMessage *message_borrow(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
+                                 struct arena *arena, struct error **error)
+{
+    return unpack(descriptor, &bytes, arena, &server_limits, true, error);
+}
+
+static struct canonical_limits request_limits(const ProtobufCMessageDescriptor *descriptor)
+{
+    return (struct canonical_limits){
+        .depth = MESSAGE_DEPTH_MAX,
+        .fields = MESSAGE_REQUEST_FIELDS_MAX,
+        .refuses_zero_bytes = strncmp(descriptor->short_name, "Auth", strlen("Auth")) != 0,
+    };
 }
 
 ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
                                          struct arena *arena, struct error **error)
 {
-    const struct canonical_limits limits = {
-        .depth = MESSAGE_DEPTH_MAX,
-        .fields = MESSAGE_REQUEST_FIELDS_MAX,
-        .refuses_zero_bytes = strncmp(descriptor->short_name, "Auth", strlen("Auth")) != 0,
-    };
-    return unpack(descriptor, bytes, arena, &limits, error);
+    const struct canonical_limits limits = request_limits(descriptor);
+    return unpack(descriptor, bytes, arena, &limits, false, error);
+}
+
+ProtobufCMessage *message_borrow_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
+                                         struct arena *arena, struct error **error)
+{
+    const struct canonical_limits limits = request_limits(descriptor);
+    return unpack(descriptor, bytes, arena, &limits, true, error);
 }
 
 void message_pack(struct buf *out, const ProtobufCMessage *message)

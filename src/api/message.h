@@ -45,6 +45,14 @@ ProtobufCMessage *message_unpack(const ProtobufCMessageDescriptor *descriptor, s
 ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
                                          struct arena *arena, struct error **error)
     __attribute__((warn_unused_result));
+/* Like the two functions above, but the result may point into `bytes`, which must therefore outlive it. This saves a
+ * copy of each value. */
+ProtobufCMessage *message_borrow(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
+                                 struct arena *arena, struct error **error)
+    __attribute__((warn_unused_result));
+ProtobufCMessage *message_borrow_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
+                                         struct arena *arena, struct error **error)
+    __attribute__((warn_unused_result));
 /* Only makes the check of message_unpack. */
 struct error *message_check(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes)
     __attribute__((warn_unused_result));

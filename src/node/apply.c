@@ -377,7 +377,7 @@ static struct error *decode(struct node *node, const struct entry_kind *kind,
         application->message = asked; /* the request from which this entry was encoded */
         return NULL;
     }
-    application->message = message_unpack(kind->descriptor, application->view.message, node->arena, &error);
+    application->message = message_borrow(kind->descriptor, application->view.message, node->arena, &error);
     if (application->message == NULL)
         return error_wrap(error, "entry %llu", (unsigned long long)application->entry->index);
     return NULL;

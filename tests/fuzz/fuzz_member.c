@@ -142,7 +142,7 @@ static void ask(uint8_t choice, struct bytes raw, struct connection *connection)
 {
     size_t row = kind_of_step(choice);
     const void *message =
-        message_unpack_request(api_method(methods[row].method)->request, &raw, world.arena, NULL);
+        message_borrow_request(api_method(methods[row].method)->request, &raw, world.arena, NULL);
     if (message == NULL) return;
     struct node_request *request = arena_alloc(world.arena, sizeof(*request));
     *request = (struct node_request){

@@ -89,7 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t used = 0;
     const ProtobufCMessage *message = is_json
                                           ? json_parse(descriptor, input, JSON_GATEWAY, arena, &used, &error)
-                                          : message_unpack(descriptor, input, arena, &error);
+                                          : message_borrow(descriptor, input, arena, &error);
     FUZZ_CHECK((message == NULL) == (error != NULL));
     FUZZ_CHECK(used <= input.size);
     if (message != NULL && !is_json) check_canonical(message, input);

@@ -25,6 +25,10 @@ static void expect_canonical(const ProtobufCMessageDescriptor *descriptor, struc
     if (bytes_equal(sent, canonical)) assert_ptr_equal(bytes.data, sent.data);
     message_pack(&packed, message);
     assert_true(bytes_equal(buf_bytes(&packed), canonical));
+
+    buf_clear(&packed);
+    message_pack(&packed, message_borrow_request(descriptor, &sent, arena, NULL));
+    assert_true(bytes_equal(buf_bytes(&packed), canonical));
     buf_deinit(&packed);
     arena_free(arena);
 }
@@ -237,9 +241,21 @@ static void all_encodings_of_a_message_have_the_same_canonical_one(void **state)
     assert_true(odd > SEEDS / 5);
 }
 
+static void a_borrowed_transaction_points_into_its_input(void **state)
+{
+    (void)state;
+    struct arena *arena = arena_new();
+    const struct bytes sent = BYTES_LITERAL("\x12\x08\x12\x06\x0a\x01k\x12\x01v");
+    const Etcdserverpb__TxnRequest *txn =
+        (const void *)message_borrow(&etcdserverpb__txn_request__descriptor, sent, arena, NULL);
+    assert_ptr_equal(txn->success[0]->request_put->value.data, &sent.data[sent.size - 1]);
+    arena_free(arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_borrowed_transaction_points_into_its_input),
         cmocka_unit_test(odd_encodings_mean_what_they_mean_to_etcd),
         cmocka_unit_test(fields_of_entries_are_found_among_unknown_ones),
         cmocka_unit_test(all_encodings_of_a_message_have_the_same_canonical_one),
