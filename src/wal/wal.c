@@ -16,6 +16,8 @@
 enum {
     PENDING_KEEP = 8 << 20, /* a larger buffer is freed after use */
     IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
+    FILLED_FRACTION = 4,    /* the same for a log that is already in a filled segment */
+    LARGE_SYNC = 256 << 10, /* bytes; beside so many, a commit of the file system's journal costs little */
     BLOCK = 4096,           /* of usual file systems */
 };
 
@@ -37,6 +39,8 @@ struct wal {
     struct raft_hard_state state; /* last saved state */
     uint64_t last_index;          /* index of the last entry, or of a later snapshot */
     uint64_t written;             /* bytes written since the log was opened */
+    uint64_t synced;              /* `written` at the last sync */
+    uint64_t usual_sync;          /* moving average of the bytes in a sync */
     struct wal_spare *next;       /* the next segment; NULL: not prepared */
     unsigned next_count;          /* number prepared so far; the names alternate */
     bool is_next_begun;           /* wal_begin_next has returned one that was not taken back yet */
@@ -147,6 +151,8 @@ static struct error *write_and_sync(struct wal *wal)
                  LOG_DURATION("expected-duration", SLOW_SYNC_NANOSECONDS));
     if (wal->options.metrics != NULL) observe(wal, &wal->options.metrics->fsync_duration, took);
     wal->unsynced = false;
+    wal->usual_sync += (wal->written - wal->synced) / 8 - wal->usual_sync / 8;
+    wal->synced = wal->written;
     return NULL;
 }
 
@@ -207,10 +213,18 @@ static struct wal_spare *new_spare(struct wal *wal)
     return spare;
 }
 
+/* Filling doubles the bytes that go to the disk. That pays only for small syncs, and if the segment will be used. */
+static bool is_worth_filling(const struct wal *wal)
+{
+    if (wal->usual_sync >= LARGE_SYNC) return false;
+    if (wal->is_filled) return wal->offset >= segment_size(wal) / FILLED_FRACTION;
+    return wal->written >= segment_size(wal) / IDLE_FRACTION;
+}
+
 struct wal_spare *wal_begin_next(struct wal *wal)
 {
-    bool is_idle = wal->written < segment_size(wal) / IDLE_FRACTION;
-    if (is_idle || wal->next != NULL || wal->is_next_begun || wal->is_next_missed || wal->failure != NULL)
+    if (!is_worth_filling(wal) || wal->next != NULL || wal->is_next_begun || wal->is_next_missed ||
+        wal->failure != NULL)
         return NULL;
     struct wal_spare *spare = new_spare(wal);
     wal->is_next_begun = true;

@@ -599,6 +599,10 @@ static void the_log_moves_to_a_segment_that_was_filled_ahead(void **state)
     wal_take_next(wal, spare);
     save(wal, term, 1, 3, BYTES_LITERAL("three"));
     assert_int_equal(wal_sequence(wal), 1);
+    assert_null(wal_begin_next(wal)); /* the new segment is nearly empty */
+    static const uint8_t quarter[1 << 14];
+    save(wal, term, 1, 4, bytes_of(quarter, sizeof(quarter)));
+    must(wal_sync(wal));
     spare = wal_begin_next(wal);
     wal_spare_make(spare, NULL);
     wal_take_next(wal, spare);
@@ -744,9 +748,33 @@ static void opening_removes_segments_that_were_made_ahead(void **state)
     fs_sim_free(sim);
 }
 
+static void no_segment_is_filled_while_the_syncs_are_large(void **state)
+{
+    (void)state;
+    static uint8_t large[600000];
+    struct fs_sim *sim = fs_sim_new(&(struct fs_sim_options){.seed = 1, .file_size = 16 << 20});
+    struct wal_options options = options_of(sim, 8 << 20);
+    struct wal *wal = NULL;
+    must(wal_create(&options, directory, BYTES_LITERAL("metadata"), &wal));
+    for (uint64_t index = 1; index <= 16; index++) {
+        save(wal, (struct raft_hard_state){.term = 1}, 1, index,
+             bytes_of(large, index <= 8 ? sizeof(large) : 1));
+        must(wal_sync(wal));
+        if (index == 8) assert_null(wal_begin_next(wal));
+    }
+
+    struct wal_spare *spare = wal_begin_next(wal);
+    assert_non_null(spare);
+    wal_spare_make(spare, NULL);
+    wal_take_next(wal, spare);
+    must(wal_close(wal));
+    fs_sim_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_segment_is_filled_while_the_syncs_are_large),
         cmocka_unit_test(records_decode_to_etcds_checksums),
         cmocka_unit_test(a_new_log_has_etcds_bytes),
         cmocka_unit_test(records_of_every_size_read_back),
