@@ -86,6 +86,7 @@ static size_t rows_find(const struct rows *rows, struct bytes key, bool *found)
     size_t low = 0, high = rows->count;
     *found = false;
     if (high == 0 || bytes_compare(rows->rows[high - 1].key, key) < 0) return high;
+    if (bytes_compare(rows->rows[0].key, key) > 0) return 0; /* most reads ask for an older revision */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         int order = bytes_compare(rows->rows[middle].key, key);
@@ -186,12 +187,28 @@ void backend_delete(struct backend *backend, enum backend_bucket bucket, struct 
 
 /* ---- reading ---- */
 
+static const struct row *uncommitted_row(const struct backend *backend, enum backend_bucket bucket,
+                                         struct bytes key)
+{
+    const struct row *row = batch_get(backend->active, bucket, key);
+    return row != NULL ? row : batch_get(backend->in_flight, bucket, key);
+}
+
+void backend_multi_get(struct backend *backend, enum backend_bucket bucket, const struct bytes *keys,
+                       size_t count, struct bytes *values)
+{
+    bolt_multi_get(&backend->buckets[bucket], keys, count, values);
+    for (size_t i = 0; i < count; i++) {
+        const struct row *row = uncommitted_row(backend, bucket, keys[i]);
+        if (row != NULL) values[i] = row->deleted ? (struct bytes){NULL, 0} : row->value;
+    }
+}
+
 struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
                           struct bytes *value)
 {
     assert(bucket < BUCKET_COUNT);
-    const struct row *row = batch_get(backend->active, bucket, key);
-    if (row == NULL) row = batch_get(backend->in_flight, bucket, key);
+    const struct row *row = uncommitted_row(backend, bucket, key);
     if (row != NULL) {
         *found = !row->deleted;
         *value = row->value;

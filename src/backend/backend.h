@@ -105,6 +105,9 @@ void backend_delete(struct backend *backend, enum backend_bucket bucket, struct 
  * or committed. */
 struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
                           struct bytes *value) __attribute__((warn_unused_result));
+/* Like bolt_multi_get: a value whose data is NULL must be read with backend_get. */
+void backend_multi_get(struct backend *backend, enum backend_bucket bucket, const struct bytes *keys,
+                       size_t count, struct bytes *values);
 /* Visits the rows with from <= key < to, in order. An empty `to` means the end of the bucket. `visit` returns
  * false to stop, and must not write. Returns ERROR_CORRUPT if bolt finds a damaged page. */
 typedef bool backend_visit(void *context, struct bytes key, struct bytes value);

@@ -183,6 +183,11 @@ struct error *bolt_bucket_delete(struct bolt_tx *tx, struct bytes name, bool *fo
 
 struct error *bolt_get(const struct bolt_bucket *bucket, struct bytes key, struct bytes *value, bool *found)
     __attribute__((warn_unused_result));
+/* A faster way to get several rows in a read transaction. It gives up on any row that it cannot read at once, and sets
+ * that value's data to NULL. bolt_get then finds the row, or reports why not. */
+enum { BOLT_MULTI_GET_MAX = 16 };
+void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, size_t count,
+                    struct bytes *values);
 /* Inserts or replaces a row. Returns ERROR_INVALID, without a change, if a size is out of range or a nested
  * bucket has this name. After ERROR_CORRUPT the transaction must be rolled back; a commit would fail. It is
  * fastest if each key is greater than all existing ones. */

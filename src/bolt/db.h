@@ -101,6 +101,8 @@ void bolt_displace_windows(struct bolt *db, const struct bolt_map *map, const st
 
 /* ---- residency.c ---- */
 
+/* Whether so many pages from `id` on may be read without asking the kernel first. */
+bool bolt_is_known_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
 /* Returns ERROR_WOULD_BLOCK unless so many pages from `id` on are cached. Requires tx->residency. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     __attribute__((warn_unused_result));

@@ -177,13 +177,6 @@ struct error *page_element_error(const struct page *page, uint32_t index)
                      index);
 }
 
-/* Nearly all keys begin with a revision, whose eight bytes decide without a call of memcmp. */
-static int compare_keys(struct bytes a, struct bytes b)
-{
-    if (a.size < 8 || b.size < 8 || load64(a.data) == load64(b.data)) return bytes_compare(a, b);
-    return __builtin_bswap64(load64(a.data)) < __builtin_bswap64(load64(b.data)) ? -1 : 1;
-}
-
 struct error *page_search(const struct page *page, struct bytes key, uint32_t *index, bool *exact)
 {
     uint32_t low = 0, high = page->count;
@@ -192,7 +185,7 @@ struct error *page_search(const struct page *page, struct bytes key, uint32_t *i
         uint32_t middle = low + (high - low) / 2;
         struct element element;
         if (!page_locate(page, middle, &element)) return page_element_error(page, middle);
-        int order = compare_keys(element.key, key);
+        int order = page_compare_keys(element.key, key);
         if (order == 0) {
             *exact = true;
             *index = middle;

@@ -214,6 +214,13 @@ static inline bool page_locate(const struct page *page, uint32_t index, struct e
 struct error *page_element_error(const struct page *page, uint32_t index)
     __attribute__((returns_nonnull, warn_unused_result));
 
+/* Nearly all keys begin with a revision, whose eight bytes decide without a call of memcmp. */
+static inline int page_compare_keys(struct bytes a, struct bytes b)
+{
+    if (a.size < 8 || b.size < 8 || load64(a.data) == load64(b.data)) return bytes_compare(a, b);
+    return __builtin_bswap64(load64(a.data)) < __builtin_bswap64(load64(b.data)) ? -1 : 1;
+}
+
 /* In a branch, finds the child that may contain `key`. In a leaf, finds the first element whose key is >=
  * `key`, or count. */
 struct error *page_search(const struct page *page, struct bytes key, uint32_t *index, bool *exact)

@@ -46,6 +46,20 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
     return (*blocks & bit) != 0;
 }
 
+bool bolt_is_known_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+{
+    const struct bolt_residency *residency = tx->residency;
+    if (residency == NULL || pages == 0) return true;
+
+    uint64_t end = (id + pages) * tx->meta.page_size;
+    for (uint64_t block = id * tx->meta.page_size / BLOCK; block * BLOCK < end; block++) {
+        uint64_t section = block / SECTION_BLOCKS;
+        if (section >= residency->count || (residency->cached[section] >> block % SECTION_BLOCKS & 1) == 0)
+            return false;
+    }
+    return true;
+}
+
 /* Records which sections to fetch. The read-ahead doubles while the misses are sequential. */
 static void note_miss(struct bolt_residency *residency, uint64_t first, uint64_t last)
 {

@@ -687,6 +687,9 @@ const struct key_record *mvcc_index_next_record(struct mvcc_index_cursor *cursor
         cursor->leaf = cursor->leaf->next;
         cursor->slot = 0;
     }
+    enum { SLOTS_AHEAD = 6 };
+    if (cursor->slot + SLOTS_AHEAD < cursor->leaf->node.count)
+        __builtin_prefetch(cursor->leaf->slots[cursor->slot + SLOTS_AHEAD]);
     return cursor->leaf->slots[cursor->slot++];
 }
 

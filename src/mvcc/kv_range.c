@@ -10,7 +10,7 @@
 /* An entry in the heap of a sorted range. */
 struct item {
     struct mvcc_entry entry; /* the key is in the arena */
-    struct bytes row;        /* sorted by value only: the encoded KeyValue, in the arena */
+    struct bytes row;        /* the encoded KeyValue, if it was read already; the heap has it in the arena */
     struct bytes value;      /* points into row */
     int64_t lease;           /* for keys_only */
     uint64_t place;          /* position in key order; equal entries keep this order */
@@ -230,9 +230,9 @@ static struct error *write_item(struct kv_range_job *job, const struct item *ite
     return NULL;
 }
 
-static struct error *write_entry(struct kv_range_job *job, const struct mvcc_entry *entry)
+static struct error *write_entry(struct kv_range_job *job, const struct mvcc_entry *entry, struct bytes row)
 {
-    struct item item = {.entry = *entry};
+    struct item item = {.entry = *entry, .row = row};
     if (job->request->keys_only) TRY(find_lease(job, entry, &item.lease));
     return write_item(job, &item);
 }
@@ -267,14 +267,14 @@ static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *e
     return NULL;
 }
 
-/* Handles a live key. After an error, the key has not been counted. */
-static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entry *entry)
+/* Handles a live key, whose row may have been read ahead. After an error, the key has not been counted. */
+static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entry *entry, struct bytes row)
 {
     if (!job->request->count_only && passes(job->request, entry)) {
         if (job->sorted) {
             if (!job->gather_limited || job->matched <= job->limit) TRY(gather(job, entry));
         } else if (job->matched < job->limit) {
-            TRY(write_entry(job, entry));
+            TRY(write_entry(job, entry, row));
         }
         job->matched++;
     }
@@ -309,28 +309,64 @@ static void stop_at(struct kv_range_job *job, struct bytes key, bool is_done)
     job->is_last_done = is_done;
 }
 
+/* The next keys of the span. They are read together, so that the waits for memory overlap. */
+struct read_ahead {
+    struct mvcc_index_cursor cursor;
+    struct {
+        struct mvcc_entry entry;
+        bool is_alive;
+        struct bytes row;
+    } keys[MVCC_READ_MANY_MAX];
+    size_t next, count;
+};
+
+/* Returns false at the end of the span. */
+static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
+{
+    struct mvcc_revision revisions[MVCC_READ_MANY_MAX];
+    struct bytes rows[MVCC_READ_MANY_MAX];
+    size_t places[MVCC_READ_MANY_MAX], wanted = 0;
+    bool writes_rows = !job->sorted && !job->request->count_only && !job->request->keys_only;
+
+    for (ahead->next = ahead->count = 0; ahead->count < MVCC_READ_MANY_MAX; ahead->count++) {
+        struct mvcc_entry *entry = &ahead->keys[ahead->count].entry;
+        int alive = mvcc_index_next(&ahead->cursor, job->at, entry);
+        if (alive < 0 || (!job->span.open && bytes_compare(entry->key, job->span.to) >= 0)) break;
+        ahead->keys[ahead->count].is_alive = alive > 0;
+        ahead->keys[ahead->count].row = (struct bytes){NULL, 0};
+        if (alive > 0 && writes_rows && job->matched + wanted < job->limit && passes(job->request, entry)) {
+            places[wanted] = ahead->count;
+            revisions[wanted++] = entry->modified;
+        }
+    }
+
+    if (wanted > 0) mvcc_read_many(job->kv->store, revisions, wanted, rows);
+    for (size_t i = 0; i < wanted; i++) ahead->keys[places[i]].row = rows[i];
+    return ahead->count > 0;
+}
+
 static struct error *walk(struct kv_range_job *job, size_t max_keys)
 {
     const struct mvcc_index *index = mvcc_index(job->kv->store);
-    struct mvcc_index_cursor cursor = mvcc_index_seek(index, job->span.from, job->is_last_done);
-    struct mvcc_entry entry;
+    struct read_ahead ahead = {.cursor = mvcc_index_seek(index, job->span.from, job->is_last_done)};
     size_t before = bytes_taken(job);
     bool over = false;
-    for (size_t i = 0; !over && !walked_enough(job); i++) {
-        int alive = mvcc_index_next(&cursor, job->at, &entry);
+    for (size_t i = 0; !over && !walked_enough(job); i++, ahead.next++) {
         job->looked_at++;
-        if (alive < 0 || (!job->span.open && bytes_compare(entry.key, job->span.to) >= 0)) {
+        if (ahead.next == ahead.count && !read_ahead(job, &ahead)) {
             job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
             return NULL;
         }
-        struct error *error = alive > 0 ? take_entry(job, &entry) : NULL;
+        const struct mvcc_entry *entry = &ahead.keys[ahead.next].entry;
+        struct error *error =
+            ahead.keys[ahead.next].is_alive ? take_entry(job, entry, ahead.keys[ahead.next].row) : NULL;
         if (error != NULL) {
-            stop_at(job, entry.key, false);
+            stop_at(job, entry->key, false);
             return error;
         }
         close_full_piece(job);
         over = i + 1 == max_keys || slice_is_large(job, before);
-        if (over) stop_at(job, entry.key, true);
+        if (over) stop_at(job, entry->key, true);
     }
     if (walked_enough(job)) job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
     return NULL;

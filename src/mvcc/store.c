@@ -104,6 +104,19 @@ struct error *mvcc_read(struct mvcc_store *store, struct mvcc_revision revision,
                      (long long)revision.main, (long long)revision.sub);
 }
 
+void mvcc_read_many(struct mvcc_store *store, const struct mvcc_revision *revisions, size_t count,
+                    struct bytes *key_values)
+{
+    struct mvcc_row_key rows[MVCC_READ_MANY_MAX];
+    struct bytes keys[MVCC_READ_MANY_MAX] = {0};
+    assert(count <= MVCC_READ_MANY_MAX);
+    for (size_t i = 0; i < count; i++) {
+        rows[i] = mvcc_row_key_of(revisions[i], false);
+        keys[i] = mvcc_row_key_bytes(&rows[i]);
+    }
+    backend_multi_get(store->backend, BUCKET_KEY, keys, count, key_values);
+}
+
 struct error *mvcc_get(struct mvcc_store *store, struct bytes key, int64_t at, bool *found,
                        struct mvcc_entry *entry, struct bytes *key_value)
 {

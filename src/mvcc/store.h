@@ -84,6 +84,11 @@ bool mvcc_find(const struct mvcc_store *store, struct bytes key, int64_t at, str
  * (put, delete, seal, committed). Returns ERROR_CORRUPT if the row is missing. */
 struct error *mvcc_read(struct mvcc_store *store, struct mvcc_revision revision, struct bytes *key_value)
     __attribute__((warn_unused_result));
+/* Reads up to MVCC_READ_MANY_MAX revisions at once, which is faster. A result whose data is NULL must be read with
+ * mvcc_read. */
+enum { MVCC_READ_MANY_MAX = 16 };
+void mvcc_read_many(struct mvcc_store *store, const struct mvcc_revision *revisions, size_t count,
+                    struct bytes *key_values);
 /* Combines mvcc_find and mvcc_read. *found is false if the key does not exist. */
 struct error *mvcc_get(struct mvcc_store *store, struct bytes key, int64_t at, bool *found,
                        struct mvcc_entry *entry, struct bytes *key_value) __attribute__((warn_unused_result));

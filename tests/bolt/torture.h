@@ -31,6 +31,10 @@ static inline uint64_t torture_walk(const struct bolt_bucket *bucket, int direct
             bool found;
             struct bytes value;
             error_free(bolt_get(bucket, cursor.key, &value, &found));
+            if (bucket->tree == NULL) {
+                const struct bytes keys[] = {cursor.key, BYTES_LITERAL("\0"), BYTES_LITERAL("\xff")};
+                bolt_multi_get(bucket, keys, 3, (struct bytes[3]){0});
+            }
         }
         if (error == NULL) error = direction > 0 ? bolt_cursor_next(&cursor) : bolt_cursor_prev(&cursor);
     }

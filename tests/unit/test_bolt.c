@@ -1,7 +1,9 @@
 /* The API of the storage engine, on a simulated disk. */
 #include "base/buf.h"
+#include "base/rng.h"
 #include "bolt/db.h"
 #include "bolt/page.h"
+#include "bolt/residency.h"
 #include "tests/bolt/support.h"
 
 #include <unistd.h>
@@ -955,10 +957,65 @@ static void readers_do_not_wait_while_pages_are_forgotten(void **state)
     must(bolt_close(forgetting));
 }
 
+/* Returns how many of the rows bolt_multi_get has left to bolt_get. All others must be what bolt_get finds. */
+static size_t compare_multi_get(const struct bolt_bucket *bucket, uint64_t seed, unsigned rows)
+{
+    uint8_t names[BOLT_MULTI_GET_MAX][REVISION_KEY_SIZE];
+    struct bytes keys[BOLT_MULTI_GET_MAX] = {0}, values[BOLT_MULTI_GET_MAX];
+    struct rng rng;
+    rng_init(&rng, seed);
+    size_t count = 1 + rng_below(&rng, BOLT_MULTI_GET_MAX), left = 0;
+    uint64_t spread = 1 + rng_below(&rng, seed % 2 == 0 ? rows : 20),
+             from = rng_below(&rng, rows - spread + 1);
+    for (size_t i = 0; i < count; i++)
+        keys[i] = revision_key((unsigned)(from + rng_below(&rng, spread)), names[i]);
+
+    bolt_multi_get(bucket, keys, count, values);
+    for (size_t i = 0; i < count; i++) {
+        struct bytes value = {NULL, 0};
+        bool found;
+        must(bolt_get(bucket, keys[i], &value, &found));
+        left += found && values[i].data == NULL;
+        assert_true(values[i].data == NULL || (values[i].data == value.data && values[i].size == value.size));
+    }
+    return left;
+}
+
+static void several_rows_are_found_at_once(void **state)
+{
+    enum { ROWS = 3000 };
+    (void)state;
+    struct fs_sim *sim = fs_sim_new(&(struct fs_sim_options){.seed = 1, .file_size = 64 << 20});
+    struct bolt *db = open_db(sim);
+    struct bolt_tx *tx;
+    struct bolt_bucket bucket;
+    must(bolt_begin_write(db, &tx));
+    must(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
+    for (unsigned from = 5; from < ROWS - 50; from += 50)
+        fill(&bucket, from, from + 45, (size_t)1 << from % 14);
+    must(bolt_commit(tx));
+
+    must(bolt_begin_read(db, &tx));
+    bucket = must_open_bucket(tx, "key");
+    for (uint64_t seed = 0; seed < 2000; seed++) assert_int_equal(compare_multi_get(&bucket, seed, ROWS), 0);
+
+    /* It touches no page before bolt_get has asked whether that is cached. */
+    struct bolt_residency residency = {0};
+    bolt_set_residency(tx, &residency);
+    assert_true(compare_multi_get(&bucket, 2, ROWS) > 0);
+    assert_int_equal(compare_multi_get(&bucket, 2, ROWS), 0);
+
+    bolt_residency_clear(&residency);
+    bolt_end_read(tx);
+    must(bolt_close(db));
+    fs_sim_free(sim);
+}
+
 int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(several_rows_are_found_at_once),
         test(rows_survive_commit_and_reopen),
         test(rollback_leaves_no_trace),
         test(pages_are_in_use_as_long_as_somebody_reads_them),
