@@ -21,7 +21,7 @@ import statistics
 import sys
 import time
 
-from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, run_program, unit_seconds
+from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, in_turns, run_program, unit_seconds
 
 KEY = b"bench-key-000001"
 VALUE = b"v" * 256
@@ -101,7 +101,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--ours", required=True)
     parser.add_argument("--peer", default=os.environ.get("BENCH_PEER"))
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--seconds", type=int, default=4)
     parser.add_argument("--keys", type=int, default=0, help="also load this many keys, and measure memory and restart")
     parser.add_argument("--loader", help="the bench_load program, for --keys")
@@ -197,8 +197,8 @@ def three_members(options, work, steps):
 
 def measure(servers, options, work, call, connections, streams, tls=False, prefix=""):
     rates, latencies, costs = ([[] for _ in servers] for _ in range(3))
-    for _ in range(options.rounds):
-        for i, server in enumerate(servers):
+    for number in range(options.rounds):
+        for i, server in in_turns(servers, number):
             before = server.processor_time()
             rate, latency = h2load(server, call, connections, streams, options.seconds, work, tls)
             rates[i].append(rate)
@@ -226,8 +226,8 @@ def time_per_thread(server, options, work, call):
 
 def watch_fan_out(servers, options):
     times = [[] for _ in servers]
-    for _ in range(options.rounds):
-        for i, server in enumerate(servers):
+    for number in range(options.rounds):
+        for i, server in in_turns(servers, number):
             out = run_program([options.watcher, server.address, 100, 10000, 11])
             times[i].append(float(out))
     row("1 put to 10000 watchers, ms", times[0], times[1] if len(servers) > 1 else None, "%.1f", True)
@@ -235,8 +235,8 @@ def watch_fan_out(servers, options):
 
 def kubernetes_load(servers, options):
     rates = [[] for _ in servers]
-    for _ in range(options.rounds):
-        for i, server in enumerate(servers):
+    for number in range(options.rounds):
+        for i, server in in_turns(servers, number):
             rates[i].append(float(run_program([options.kubernetes, server.address, 100, options.seconds]).split()[0]))
     row("Kubernetes, 100 clients, updates/s", rates[0], rates[1] if len(servers) > 1 else None, "%.0f")
 
@@ -244,8 +244,8 @@ def kubernetes_load(servers, options):
 def events_beside_reads(servers, options):
     for readers in (4, 32):
         read, late, longest = ([[] for _ in servers] for _ in range(3))
-        for _ in range(options.rounds):
-            for i, server in enumerate(servers):
+        for number in range(options.rounds):
+            for i, server in in_turns(servers, number):
                 out = run_program([options.events, server.address, readers, options.seconds]).split()
                 for values, at in ((read, 0), (late, 3), (longest, 4)):
                     values[i].append(float(out[at]))
@@ -266,8 +266,8 @@ def load_and_restart(servers, options):
         time.sleep(1)
         memory.append([server.resident()])
     row("resident with %d keys, MB" % options.keys, memory[0], memory[1] if len(memory) > 1 else None, "%.0f", True)
-    for _ in range(options.rounds):
-        for i, server in enumerate(servers):
+    for number in range(options.rounds):
+        for i, server in in_turns(servers, number):
             server.stop()
             start[i].append(server.start())
     row("start to healthy, s", start[0], start[1] if len(start) > 1 else None, "%.2f", True)

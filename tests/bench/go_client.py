@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from floor import start_floor
-from servers import Failure, Sandbox, Steps, end_on_signal, run_program
+from servers import Failure, Sandbox, Steps, end_on_signal, in_turns, run_program
 from tail import PROGRAMS
 
 # isort: split
@@ -172,12 +172,12 @@ def compare(setup: Setup, loads: list[Load], options: argparse.Namespace, certif
     paths = [path for path in (options.ours, options.peer) if path]
     results: dict[Load, list[list[Result]]] = {load: [[] for _ in paths] for load in loads}
     floors: dict[Load, list[float]] = {load: [] for load in loads}
-    for _ in range(options.rounds):
+    for number in range(options.rounds):
         with Sandbox() as work:
             clusters = [start_cluster(work, path, setup, certificates) for path in paths]
             for load in loads:
-                for cluster, measured in zip(clusters, results[load], strict=True):
-                    measured.append(measure(cluster, load))
+                for i, cluster in in_turns(clusters, number):
+                    results[load][i].append(measure(cluster, load))
                 floors[load].append(measure_floor(setup, load))
 
     medians = {load: [Result(*map(statistics.median, zip(*rounds, strict=True))) for rounds in results[load]] for load in loads}
@@ -193,7 +193,7 @@ def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--ours", required=True)
     parser.add_argument("--peer", default=os.environ.get("BENCH_PEER"))
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--setups", default=",".join(SETUPS))
     parser.add_argument("--only", default="", help="the loads with one of these words in their names")
     parser.add_argument("--node", action="store_true")

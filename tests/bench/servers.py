@@ -62,6 +62,11 @@ def frame(fields):
     return b"\0" + struct.pack(">I", len(data)) + data
 
 
+def in_turns(items, round_number):
+    """The numbered items, backwards in every other round: the server that goes first pays for memory that the next one reuses."""
+    return list(enumerate(items))[::-1 if round_number % 2 else 1]
+
+
 def run_program(words, **options):
     """Returns the output of the program. Raises a Failure with its last error message if it fails."""
     words = [str(word) for word in words]
