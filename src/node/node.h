@@ -402,6 +402,8 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
  * messages in and out only if the others reach this very process at the member's address: a copy must neither heal nor
  * speak for the member. */
 bool node_is_healing(const struct node *node);
+/* The release that a member reports, which may be this one; zero: unknown. */
+struct version node_release_of(const struct node *node, uint64_t id);
 
 /* A message to this member was not delivered. Entries are sent to it one message at a
  * time until it answers again. */
@@ -560,6 +562,8 @@ struct node_status {
     uint64_t watch_events; /* events sent so far, counted once per watcher */
     uint64_t leases;
     uint64_t proposals_pending;
+    uint64_t log_writes_pending;
+    bool has_fence; /* the member is healing, and the file that says so is durable */
     bool alarm_nospace;
     bool alarm_corrupt;
     bool auth_enabled;

@@ -653,8 +653,6 @@ void node_note_entry(struct node *node, const struct node_entry_view *view, uint
 void node_note_member_change(struct node *node, uint64_t index);
 /* The cluster version. Returns false until the leader has heard from all members of a new cluster. */
 bool node_settled_version(const struct node *node, struct version *version);
-/* The release that a member reports, which may be this one; zero: unknown. */
-struct version node_release_of(const struct node *node, uint64_t id);
 /* Whether a member that has just connected is about to report a release that may matter to the gate. */
 bool node_awaits_releases(const struct node *node);
 /* Returns why the members could not finish a downgrade to this version, or API_OK. */

@@ -25,6 +25,8 @@ void node_status(const struct node *node, struct node_status *status)
         .watch_events = watches.events,
         .leases = lessor_count(node->lessor),
         .proposals_pending = HASH_CNT(node.waiter, node->waiters),
+        .log_writes_pending = node->disk.writes_pending,
+        .has_fence = node->healing.stage >= NODE_ASKING,
         .alarm_nospace = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE),
         .alarm_corrupt = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT),
         .auth_enabled = auth_is_enabled(node->auth),

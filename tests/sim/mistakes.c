@@ -2,7 +2,8 @@
 
 #include "backend/backend.h"
 #include "base/duration.h"
-#include "node/node_internal.h"
+#include "node/hook_points.h"
+#include "node/node.h"
 #include "world.h"
 
 #include <stdio.h>
@@ -41,6 +42,13 @@ static struct raft_status status_of(struct sim_member *member)
 static const struct cluster *seen_by(struct sim_member *member)
 {
     return node_cluster(sim_member_node(member));
+}
+
+static struct node_status node_status_of(struct sim_member *member)
+{
+    struct node_status status;
+    node_status(sim_member_node(member), &status);
+    return status;
 }
 
 static bool is_healing(struct sim_member *member)
@@ -278,7 +286,7 @@ static void watch_suspect(struct world *world, const struct sim_event *event)
     if (mistakes->known.is_shown && !is_healing(member))
         world_give_up(world, "m%zu goes on, although it was shown that its past is gone", event->member);
     mistakes->known.is_shown = false;
-    mistakes->has_fence = sim_member_node(member)->healing.stage >= NODE_ASKING;
+    mistakes->has_fence = node_status_of(member).has_fence;
     /* A copy goes on making promises, which nothing can make up for. */
     if (mistakes->is_aware || mistakes->kind == MISTAKE_COPY || !mistakes->has_fence) return;
     world_tell(world, "m%zu has raised its fence", event->member);
@@ -487,8 +495,7 @@ static bool has_recovered(const struct world *world)
 static bool has_healed(const struct world *world)
 {
     struct sim_member *member = member_of(world, world->mistakes.member);
-    return sim_member_is_up(member) && !is_healing(member) &&
-           sim_member_node(member)->disk.writes_pending == 0;
+    return sim_member_is_up(member) && !is_healing(member) && node_status_of(member).log_writes_pending == 0;
 }
 
 static void notice(struct world *world)

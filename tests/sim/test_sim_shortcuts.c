@@ -498,9 +498,27 @@ static void appends_replace_most_heartbeats(void **state)
     story_free(distant.story);
 }
 
+/* The other two members commit the entry while this one is still writing it. */
+static void a_commit_index_needs_no_write_of_its_own(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    sim_member_set_write_time(sim_cluster_member(distant.story->cluster, distant.third), 20 * ROUND_TRIP);
+    int64_t revision = story_put(distant.story, distant.leader, "key", "new", 0);
+    story_run(distant.story, ROUND_TRIP);
+
+    struct node_status slow = story_status(distant.story, distant.third);
+    assert_int_equal(slow.committed, story_status(distant.story, distant.leader).committed);
+    assert_int_equal(slow.log_writes_pending, 1);
+    story_run(distant.story, 2 * SECOND);
+    assert_int_equal(story_status(distant.story, distant.third).revision, revision);
+    story_free(distant.story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_commit_index_needs_no_write_of_its_own),
         cmocka_unit_test(appends_replace_most_heartbeats),
         cmocka_unit_test(a_follower_of_three_needs_one_round_trip_and_one_of_five_two),
         cmocka_unit_test(a_read_does_not_wait_for_the_round_before_it),

@@ -1,7 +1,7 @@
 #include "world.h"
 
 #include "base/duration.h"
-#include "node/node_internal.h"
+#include "node/node.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -182,8 +182,7 @@ static void check_knows_peers(struct world *world, size_t member)
         uint64_t id = sim_member_id(sim_cluster_member(world->cluster, i));
         if (i == member || operator_is_without(world, i) || cluster_member(node_cluster(node), id) == NULL)
             continue;
-        const struct node_peer *peer = node_find_peer(node, id);
-        if (peer == NULL || version_is_zero(peer->version))
+        if (version_is_zero(node_release_of(node, id)))
             world_give_up(world, "m%zu has forgotten what it was told about m%zu", member, i);
     }
 }
