@@ -4,7 +4,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
-#include "member/past.h"
+#include "member/marker_files.h"
 #include "net/notify.h"
 #include "server/engine/rpc.h"
 
@@ -123,7 +123,7 @@ static void on_failed(void *context, const struct error *error)
 {
     struct server *server = context;
     if (error_is(error, ERROR_FENCED)) {
-        struct error *refusal = past_fence(&server->member, error->text);
+        struct error *refusal = marker_fence(&server->member, error->text);
         vitals_fail(server, refusal); /* before logging, so that the log ends with the reason */
         LOG_AT(server->logger, LOG_FATAL,
                "this member's data do not belong to its cluster; stopping permanently",

@@ -564,7 +564,7 @@ static struct error *start_archiver(struct server *server)
         .member_id = server->member.id,
         .cluster_id = server->member.cluster_id,
         .member_directory = server->member.directory.member,
-        .restore = past_read_restore(&server->member),
+        .restore = marker_read_restore(&server->member),
         .options = server->options,
         .logger = server->logger,
         .former_until = &server->former_until,

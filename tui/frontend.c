@@ -1,6 +1,6 @@
 #include "tui/frontend.h"
 
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/app/runner.h"
 #include "tui/rewind.h"
 #include "tui/screen/screen.h"
@@ -82,7 +82,7 @@ static void edge_picture(void *context, const char *path)
     frontend_draw(frontend, &canvas);
     svg_write(&canvas, &picture);
     struct arena *arena = arena_new();
-    struct error *error = replacement_write(repl_expand_home(path, arena), 0, buf_bytes(&picture));
+    struct error *error = output_file_write(repl_expand_home(path, arena), 0, buf_bytes(&picture));
     arena_free(arena);
 
     if (error == NULL)

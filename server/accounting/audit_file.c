@@ -217,7 +217,7 @@ static int64_t read_last_revision(const char *path, uint64_t member_id, uint32_t
     return revision > 0 ? revision : 0;
 }
 
-/* Whether the log is newer than member/origin, which the first start on this data directory wrote (member/past.h).
+/* Whether the log is newer than member/origin, which the first start on this data directory wrote (member/marker_files.h).
  * The log then belongs to this directory, even if an older release left no member/audit. */
 static bool is_written_since_origin(const struct audit_file *file, const char *folder)
 {

@@ -5,7 +5,7 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "base/thread.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "member/backup.h"
 #include "net/loop.h"
 
@@ -213,7 +213,7 @@ static void has_series(void *context, const struct archive_series *series, const
     metric_add(&archiver->health.gaps, lost_after != 0);
     char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
-    error_free(replacement_write(archiver->memory_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
+    error_free(output_file_write(archiver->memory_path, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
     leave(archiver);
 }

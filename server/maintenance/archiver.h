@@ -10,7 +10,7 @@
 #define SERVER_MAINTENANCE_ARCHIVER_H
 
 #include "archive/write/series_manager.h"
-#include "member/past.h"
+#include "member/marker_files.h"
 #include "server/engine/revision_clock.h"
 #include "server/options/options.h"
 
@@ -23,7 +23,7 @@ struct archiver_config {
     struct revision_clock *clock;
     uint64_t member_id, cluster_id;
     const char *member_directory;
-    struct past_restore restore;
+    struct restore_marker restore;
     const struct options *options;
     const struct logger *logger;
     metric_gauge *former_until; /* not 0: keep the backups of lost data (start_check.h) */

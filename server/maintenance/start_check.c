@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/thread.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
 
@@ -176,7 +176,7 @@ static void write_note(struct start_check *check)
     char *text = mem_printf("1 %" PRId64 " %" PRIu32 " %" PRId64 " %d\n", check->former.revision,
                             check->former.digest, check->former.last_backup, check->state == FORMER_LOST);
     check->has_note =
-        call_succeeds(replacement_write(check->note_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
+        call_succeeds(output_file_write(check->note_path, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
 }
 

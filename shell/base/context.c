@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "base/visible.h"
 #include "base/yaml_document.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
 #include "shell/base/text_file.h"
@@ -159,8 +159,8 @@ struct error *contexts_write(const struct contexts *contexts)
             write_entry(&text, context_options[k], contexts->items[i].values[k]);
         }
     }
-    replacement_make_folders(contexts->path);
-    struct error *error = replacement_write(contexts->path, REPLACEMENT_PRIVATE, buf_bytes(&text));
+    output_file_make_folders(contexts->path);
+    struct error *error = output_file_write(contexts->path, OUTPUT_FILE_PRIVATE, buf_bytes(&text));
     buf_deinit(&text);
     return error;
 }

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/visible.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -23,15 +23,15 @@ struct header {
 _Static_assert(sizeof(struct header) == RECORD, "a header is one record");
 
 struct tar {
-    struct replacement target;
+    struct output_file target;
     gzFile file;
     bool failed;
 };
 
 struct error *tar_open(const char *path, struct tar **result)
 {
-    struct replacement target;
-    TRY(replacement_open(&target, path, REPLACEMENT_PRIVATE | REPLACEMENT_FIRST));
+    struct output_file target;
+    TRY(output_file_open(&target, path, OUTPUT_FILE_PRIVATE | OUTPUT_FILE_FIRST));
     struct tar *tar = mem_zalloc(1, sizeof(*tar));
     int descriptor = fcntl(fileno(target.stream), F_DUPFD_CLOEXEC, 0); /* zlib closes it */
     tar->target = target;
@@ -77,7 +77,7 @@ struct error *tar_close(struct tar *tar)
     put(tar, end, sizeof(end));
     if (tar->file != NULL && gzclose(tar->file) != Z_OK) tar->failed = true;
     if (tar->failed) error = error_new(ERROR_IO, "%s could not be written", tar->target.destination.path);
-    error = replacement_close(&tar->target, error);
+    error = output_file_close(&tar->target, error);
     free(tar);
     return error;
 }

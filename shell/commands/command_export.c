@@ -1,5 +1,5 @@
 /* export: writes the keys below a prefix at one revision as text for people and programs. */
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
@@ -114,12 +114,12 @@ static struct error *export_to_output(struct target *target, const struct invoca
     const char *path = flag_string(&line->flags, "output");
     if (path[0] == 0) {
         TRY(export_all(target, line));
-        return target->shell->streams.manner == SHELL_ONE_SHOT ? replacement_sync(stdout, NULL) : NULL;
+        return target->shell->streams.manner == SHELL_ONE_SHOT ? output_file_sync(stdout, NULL) : NULL;
     }
-    struct replacement file;
-    TRY(replacement_open(&file, path, REPLACEMENT_PRIVATE));
+    struct output_file file;
+    TRY(output_file_open(&file, path, OUTPUT_FILE_PRIVATE));
     target->descriptor = fileno(file.stream);
-    return replacement_close(&file, export_all(target, line));
+    return output_file_close(&file, export_all(target, line));
 }
 
 static const char *check_export(const struct invocation *line)

@@ -1,7 +1,7 @@
 /* snapshot: saves a snapshot of the backend to a file. */
 #include "base/duration.h"
 #include "fs/fs.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "fs/space.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
@@ -27,7 +27,7 @@ enum {
 #define SILENCE_AGAIN (30 * SECOND)
 
 struct download {
-    struct replacement file;
+    struct output_file file;
     uint64_t size;               /* bytes received so far */
     bool is_output;              /* the file is the standard output */
     EVP_MD_CTX *digest;          /* of everything except the last CHECKSUM_SIZE bytes */
@@ -66,7 +66,7 @@ static struct error *take_chunk(struct download *download, const Etcdserverpb__S
     if (download->version == NULL && response->version[0] != 0) download->version = strdup(response->version);
     digest_chunk(download, chunk);
     if (download->size == 0) TRY(require_space(download, chunk.size + response->remaining_bytes));
-    TRY(replacement_put(&download->file, chunk));
+    TRY(output_file_put(&download->file, chunk));
     download->size += chunk.size;
     progress_set(&download->progress, download->size, download->size + response->remaining_bytes);
     return NULL;
@@ -150,7 +150,7 @@ static int fail(struct shell *shell, struct error *error)
 static int save(struct shell *shell, const char *path, const struct client_call_options *options,
                 struct download *download)
 {
-    struct error *error = replacement_open(&download->file, path, REPLACEMENT_PRIVATE | REPLACEMENT_OF_NAME);
+    struct error *error = output_file_open(&download->file, path, OUTPUT_FILE_PRIVATE | OUTPUT_FILE_OF_NAME);
     if (error != NULL && error->system == 0) return fail(shell, error);
     if (error != NULL) {
         /* etcd names its temporary file. */
@@ -163,7 +163,7 @@ static int save(struct shell *shell, const char *path, const struct client_call_
     const struct log_field created = LOG_STRING("path", download->file.part);
     if (download->file.part != NULL) shell_log(shell, LOG_INFO, "created temporary db file", &created, 1);
     download->is_output = download->file.is_output;
-    error = replacement_close(&download->file, receive(shell, download, options));
+    error = output_file_close(&download->file, receive(shell, download, options));
     if (error != NULL) return fail(shell, error);
     const struct log_field fields[] = {LOG_SIZE("size", download->size), LOG_STRING("path", path)};
     shell_log(shell, LOG_INFO, "saved", fields, 2);

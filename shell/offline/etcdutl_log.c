@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "raft/codec.h"
-#include "rescue/history.h"
+#include "rescue/salvaged_log.h"
 #include "shell/offline/etcdutl.h"
 
 #include "raft_internal.pb-c.h"
@@ -117,7 +117,7 @@ static void decode_request(struct bytes data, bool shows_values, struct arena *a
     }
 }
 
-static void decode_entry(const struct history_entry *entry, bool shows_values, struct arena *arena,
+static void decode_entry(const struct salvaged_entry *entry, bool shows_values, struct arena *arena,
                          struct decoded *decoded)
 {
     struct bytes v2;
@@ -137,7 +137,7 @@ static void decode_entry(const struct history_entry *entry, bool shows_values, s
 
 /* ---- printing ---- */
 
-static void format_entry(struct buf *out, const struct history_entry *entry, struct decoded *decoded,
+static void format_entry(struct buf *out, const struct salvaged_entry *entry, struct decoded *decoded,
                          bool is_committed, bool as_json)
 {
     if (as_json) {
@@ -168,26 +168,26 @@ static void format_entry(struct buf *out, const struct history_entry *entry, str
 }
 
 static struct error *print_entries(struct shell *shell, const struct flag_set *flags,
-                                   const struct history *history)
+                                   const struct salvaged_entries *entries)
 {
     bool as_json = shell->style.format == OUTPUT_JSON;
     uint64_t last = flag_uint(flags, "to") == 0 ? UINT64_MAX : flag_uint(flags, "to");
-    size_t first = history_position(history, flag_uint(flags, "from"));
+    size_t first = salvaged_position(entries, flag_uint(flags, "from"));
     struct arena *arena = arena_new();
     struct decoded decoded = {0};
     struct buf out = {0};
     struct error *error = NULL;
     if (!as_json) shell_print(shell, "%8s %5s  %s\n", "INDEX", "TERM", "REQUEST");
 
-    for (size_t at = first; error == NULL && at < history->count && history->items[at].index <= last; at++) {
-        const struct history_entry *entry = &history->items[at];
+    for (size_t at = first; error == NULL && at < entries->count && entries->items[at].index <= last; at++) {
+        const struct salvaged_entry *entry = &entries->items[at];
         if (at > first && entry->index != entry[-1].index + 1)
             shell_print_error(shell, "entries %" PRIu64 " to %" PRIu64 " are not in the log\n",
                               entry[-1].index + 1, entry->index - 1);
         arena_reset(arena);
         buf_clear(&out);
         decode_entry(entry, flag_bool(flags, "values"), arena, &decoded);
-        format_entry(&out, entry, &decoded, entry->index <= history->commit, as_json);
+        format_entry(&out, entry, &decoded, entry->index <= entries->commit, as_json);
         error = shell_print_checked(shell, buf_bytes(&out));
     }
 
@@ -197,13 +197,13 @@ static struct error *print_entries(struct shell *shell, const struct flag_set *f
     return error;
 }
 
-static struct error *read_log(struct shell *shell, const char *path, struct history_log *log)
+static struct error *read_log(struct shell *shell, const char *path, struct salvaged_log *log)
 {
     static const char *const places[] = {"/member/wal", "/wal", ""};
     TRY(etcdutl_stat(path));
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]) && !log->has_segments; i++)
-        TRY(history_log_read(fs_real(), arena_printf(shell->arena, "%s%s", path, places[i]), shell->arena,
-                             log));
+        TRY(salvaged_log_read(fs_real(), arena_printf(shell->arena, "%s%s", path, places[i]), shell->arena,
+                              log));
     if (log->has_segments) return NULL;
     return error_new(ERROR_NOT_FOUND,
                      "there is no log in %s: name a data directory, or the member's --wal-dir", path);
@@ -211,16 +211,16 @@ static struct error *read_log(struct shell *shell, const char *path, struct hist
 
 static int run_log(struct shell *shell, const struct invocation *line)
 {
-    struct history_log log = {0};
+    struct salvaged_log log = {0};
     if (line->words.count != 1)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
     int status = etcdutl_take_text_format(shell, line);
     if (status != SHELL_OK) return status;
     struct error *error = read_log(shell, word_string(&line->words, 0), &log);
-    if (error == NULL) error = print_entries(shell, &line->flags, &log.history);
+    if (error == NULL) error = print_entries(shell, &line->flags, &log.entries);
     if (error == NULL && log.fault != NULL)
         shell_print_error(shell, "the log is incomplete: %s\n", log.fault);
-    history_log_deinit(&log);
+    salvaged_log_deinit(&log);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 

@@ -2,7 +2,7 @@
  * on it. */
 #include "base/shell_word.h"
 #include "base/temporary.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "member/restore.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
@@ -105,7 +105,7 @@ static const struct rescue_source *furthest_of(const struct sources *sources)
 {
     const struct rescue_source *furthest = NULL;
     for (size_t i = 0; i < sources->count; i++)
-        if (sources->items[i]->log.history.count > 0 &&
+        if (sources->items[i]->log.entries.count > 0 &&
             (furthest == NULL || rescue_source_is_further(sources->items[i], furthest)))
             furthest = sources->items[i];
     return furthest;
@@ -453,8 +453,8 @@ static void advise(struct buf *out, const struct examination *examination)
         rescue_report_paragraph(out, "",
                                 "%s is the most up to date: its log reaches entry %" PRIu64
                                 " of term %" PRIu64 ".",
-                                furthest->path, history_last_index(&furthest->log.history),
-                                history_last_term(&furthest->log.history));
+                                furthest->path, salvaged_last_index(&furthest->log.entries),
+                                salvaged_last_term(&furthest->log.entries));
     size_t before = out->size;
     bool has_quorum = advise_on_members(out, examination);
     if (has_quorum && overall->outcome.revision <= reached) return;
@@ -720,8 +720,8 @@ static struct error *finish_directory(const struct rescuing *rescuing, struct ar
     struct buf report = {0};
     buf_append_string(&report, REPORT_HEAD);
     describe_rescue(&report, rescuing, SIZE_MAX);
-    struct error *error = replacement_write(arena_printf(arena, "%s/" REPORT_NAME, restore->data_directory),
-                                            REPLACEMENT_PRIVATE, buf_bytes(&report));
+    struct error *error = output_file_write(arena_printf(arena, "%s/" REPORT_NAME, restore->data_directory),
+                                            OUTPUT_FILE_PRIVATE, buf_bytes(&report));
     buf_deinit(&report);
     if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, restore->data_directory);
     if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, like);

@@ -146,15 +146,15 @@ static struct error *take_member(struct restore_site *site, const struct host *h
 
 /* Reads a data directory's position and its record of the last restore. Ignores errors, since damage is the
  * usual reason for a restore. */
-static struct changes_position read_position(const char *data, struct past_restore *past)
+static struct changes_position read_position(const char *data, struct restore_marker *past)
 {
     struct member member = {.wal_options.fs = fs_real()};
     struct changes_mark mark = {0};
     int64_t origin = 0;
     datadir_init(&member.directory, data, NULL);
     error_free(rows_read_file_mark(fs_real(), member.directory.database, &mark));
-    error_free(past_read_origin(&member, &origin));
-    *past = past_read_restore(&member);
+    error_free(marker_read_origin(&member, &origin));
+    *past = marker_read_restore(&member);
     if (past->revision > origin) origin = past->revision;
     datadir_deinit(&member.directory);
     return origin > mark.position.revision ? (struct changes_position){origin, UINT64_MAX} : mark.position;
@@ -195,7 +195,7 @@ static void read_files(struct restore_site *site)
     for (size_t i = 0; i < count; i++) {
         int64_t revision =
             is_aside(names[i])
-                ? read_position(TEXT("%s/%s", site->data, names[i]), &(struct past_restore){0}).revision
+                ? read_position(TEXT("%s/%s", site->data, names[i]), &(struct restore_marker){0}).revision
                 : 0;
         if (revision > site->revision) site->revision = revision;
     }
@@ -262,21 +262,21 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
 
 /* ---- which cluster the files belong to ---- */
 
-static bool has_id(const struct past_restore *list, uint64_t id)
+static bool has_id(const struct restore_marker *list, uint64_t id)
 {
     for (size_t i = 0; i < list->replaced_count; i++)
         if (list->replaced[i] == id) return true;
     return false;
 }
 
-static void add_ids(struct past_restore *list, const uint64_t *ids, size_t count)
+static void add_ids(struct restore_marker *list, const uint64_t *ids, size_t count)
 {
-    for (size_t i = 0; i < count && list->replaced_count < PAST_REPLACED_MAX; i++)
+    for (size_t i = 0; i < count && list->replaced_count < MARKER_REPLACED_MAX; i++)
         if (!has_id(list, ids[i])) list->replaced[list->replaced_count++] = ids[i];
 }
 
 /* Adds the ids of this host's cluster, and then those of the members that it has replaced. */
-static void add_own_ids(const struct restore_site *site, struct past_restore *list)
+static void add_own_ids(const struct restore_site *site, struct restore_marker *list)
 {
     add_ids(list, site->members.ids, site->members.count);
     add_ids(list, site->past.replaced, site->past.replaced_count);
@@ -284,7 +284,7 @@ static void add_own_ids(const struct restore_site *site, struct past_restore *li
 
 bool restore_site_is_foreign(const struct restore_site *site, const struct stored_members *backup)
 {
-    struct past_restore own = {0};
+    struct restore_marker own = {0};
     add_own_ids(site, &own);
     for (size_t i = 0; i < backup->count; i++)
         if (has_id(&own, backup->ids[i])) return false;
@@ -376,14 +376,14 @@ static struct error *move_files(const struct restore_site *site, const char *pat
 static struct error *record(const struct restore_site *site, int64_t revision,
                             const struct stored_members *backup)
 {
-    struct past_restore restore = {.revision = revision};
+    struct restore_marker restore = {.revision = revision};
     add_ids(&restore, backup->ids, backup->count);
     /* If a foreign backup was restored by mistake, the backups of this host's cluster must not expire. */
     if (!restore_site_is_foreign(site, backup)) add_own_ids(site, &restore);
 
     struct member member = {.wal_options.fs = fs_real()};
     datadir_init(&member.directory, site->new_data, NULL);
-    struct error *error = past_save_restore(&member, &restore);
+    struct error *error = marker_save_restore(&member, &restore);
     datadir_deinit(&member.directory);
     return error;
 }

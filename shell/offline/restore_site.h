@@ -13,7 +13,7 @@
 #ifndef SHELL_OFFLINE_RESTORE_SITE_H
 #define SHELL_OFFLINE_RESTORE_SITE_H
 
-#include "member/past.h"
+#include "member/marker_files.h"
 #include "shell/offline/restore_members.h"
 
 #include <sys/types.h>
@@ -31,10 +31,10 @@ struct restore_site {
 
     /* Read from the member's files, including those that an earlier restore has set aside. */
     struct stored_members members;
-    struct past_restore past; /* the restore that made the present files */
-    int64_t revision;         /* the highest revision in any of them; 0: unreadable */
-    int64_t current;          /* the revision of the files in use */
-    bool is_unused;           /* the member has not run since it was restored */
+    struct restore_marker past; /* the restore that made the present files */
+    int64_t revision;           /* the highest revision in any of them; 0: unreadable */
+    int64_t current;            /* the revision of the files in use */
+    bool is_unused;             /* the member has not run since it was restored */
 
     /* Set by restore_site_prepare and restore_site_install. */
     const char *scratch;            /* a folder for the caller, on the volume of the data */
@@ -58,7 +58,7 @@ struct error *restore_site_check_stopped(const struct restore_site *site) __attr
 /* Makes the folders for the new files, and keeps other restores out. */
 struct error *restore_site_prepare(struct restore_site *site) __attribute__((warn_unused_result));
 /* Sets the old files aside, and durably puts the new ones in their place, for the member's user. Records the revision at
- * which the cluster goes on, and that it replaces the members of the backup and of the old files (member/past.h). */
+ * which the cluster goes on, and that it replaces the members of the backup and of the old files (member/marker_files.h). */
 struct error *restore_site_install(struct restore_site *site, int64_t revision,
                                    const struct stored_members *backup) __attribute__((warn_unused_result));
 /* Removes what restore_site_prepare has made and is not needed. Call it after an error, too. */

@@ -3,7 +3,7 @@
 #define SHELL_REPL_REPL_INTERNAL_H
 
 #include "base/duration.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "shell/base/completions.h"
 #include "shell/commands/watch.h"
 #include "shell/present/colour.h"
@@ -33,7 +33,7 @@ struct repl_output {
     bool holds;                 /* output is kept until the end, for the pager */
     struct repl_filter *filter; /* that program, if the frontend takes its output; else NULL */
     struct coloured held;
-    struct replacement replacement; /* has `file` if that takes the place of another at the end */
+    struct output_file replacement; /* has `file` if that takes the place of another at the end */
     int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
 };
 

@@ -173,7 +173,7 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         return false;
     }
 
-    output->replacement = (struct replacement){0};
+    output->replacement = (struct output_file){0};
     struct error *error = NULL;
     if (path == NULL && repl->frontend->write != NULL) {
         error = repl_filter_open(repl, statement->program, endless);
@@ -181,9 +181,9 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         output->file = popen(statement->program, "we");
         if (output->file == NULL) error = error_system(errno, "/bin/sh");
     } else if (statement->appends || endless) {
-        error = replacement_open_growing(path, statement->appends, &output->file);
+        error = output_file_open_growing(path, statement->appends, &output->file);
     } else {
-        error = replacement_open(&output->replacement, path, 0);
+        error = output_file_open(&output->replacement, path, 0);
         output->file = output->replacement.stream;
     }
 
@@ -270,13 +270,13 @@ static void close_file(struct repl *repl, bool is_whole)
     struct repl_output *output = &repl->output;
     struct error *error = NULL;
     if (output->replacement.stream == NULL) {
-        error = replacement_sync_and_close(output->file, output->path);
+        error = output_file_sync_and_close(output->file, output->path);
     } else if (is_whole && output->failure == 0) {
-        error = replacement_close(&output->replacement, NULL);
+        error = output_file_close(&output->replacement, NULL);
     } else {
         if (output->replacement.part != NULL && ftello(output->file) > 0)
             repl_say(repl, "(the output is incomplete, so %s was left unchanged)\n", output->path);
-        error_free(replacement_close(&output->replacement, error_new(ERROR_CANCELED, "incomplete")));
+        error_free(output_file_close(&output->replacement, error_new(ERROR_CANCELED, "incomplete")));
     }
     if (error != NULL && output->failure == 0) output->failure = error->system != 0 ? error->system : EIO;
     error_free(error);

@@ -2,7 +2,7 @@
 
 #include "api/message.h"
 #include "archive/ship/shipper.h"
-#include "archive/write/follow.h"
+#include "archive/write/client_archive.h"
 #include "archive/write/live_keys.h"
 #include "base/memory.h"
 #include "base/moment.h"
@@ -180,17 +180,18 @@ static void hang_up(void *context)
     follower->inbox = blocking_inbox_new(follower->shell->client);
 }
 
-static void pass_on(struct follow *follow, const struct blocking_event *event)
+static void pass_on(struct client_archive *follow, const struct blocking_event *event)
 {
     bool is_snapshot = event->tag != NULL;
     if (event->kind != CLIENT_EVENT_MESSAGE)
-        (is_snapshot ? follow_end_snapshot : follow_end_watch)(follow,
-                                                               error_of(client_error_copy(event->error)));
+        (is_snapshot ? client_archive_end_snapshot
+                     : client_archive_end_watch)(follow, error_of(client_error_copy(event->error)));
     else if (is_snapshot)
-        follow_take_snapshot(follow,
-                             message_bytes(((const Etcdserverpb__SnapshotResponse *)event->response)->blob));
+        client_archive_take_snapshot(follow,
+                                     message_bytes(
+                                         ((const Etcdserverpb__SnapshotResponse *)event->response)->blob));
     else
-        follow_take_events(follow, (const void *)event->response);
+        client_archive_take_events(follow, (const void *)event->response);
 }
 
 /* ---- Messages and metrics ---- */
@@ -231,14 +232,14 @@ static void write_metrics(void *context, struct metrics_writer *writer)
 
 /* ---- The main loop ---- */
 
-static struct error *run(struct follower *follower, struct follow *follow)
+static struct error *run(struct follower *follower, struct client_archive *follow)
 {
     for (int64_t next_step = 0; !follower->shell->interrupted;) {
         struct blocking_event event;
         if (clock_monotonic() >= next_step) {
-            TRY(follow_step(follow));
+            TRY(client_archive_step(follow));
             tell_shipping(follower);
-            next_step = clock_monotonic() + FOLLOW_INTERVAL;
+            next_step = clock_monotonic() + CLIENT_ARCHIVE_INTERVAL;
         }
         enum blocking_wait wait = blocking_next(follower->inbox, next_step, &event);
         if (wait == BLOCKING_INTERRUPTED) break;
@@ -251,7 +252,7 @@ static struct error *run(struct follower *follower, struct follow *follow)
 
 static struct error *follow_cluster(struct follower *follower, const struct archive_follow_options *options)
 {
-    struct follow *follow = follow_new(&(const struct follow_config){
+    struct client_archive *follow = client_archive_new(&(const struct client_archive_config){
         .writer = {fs_real(), options->directory,
                    .file_age = options->policy.awaits_shipping ? options->ship_interval : 0},
         .retention = options->policy,
@@ -262,8 +263,8 @@ static struct error *follow_cluster(struct follower *follower, const struct arch
     });
     follower->inbox = blocking_inbox_new(follower->shell->client);
     struct error *error = run(follower, follow);
-    follow_stop(follow);
-    follow_free(follow);
+    client_archive_stop(follow);
+    client_archive_free(follow);
     blocking_inbox_free(follower->inbox);
     if (!follower->shell->interrupted) return error;
     error_free(error);

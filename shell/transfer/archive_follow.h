@@ -1,5 +1,5 @@
 /* archive_follow: the I/O of `etcdctl backup follow`, which archives a cluster's changes from outside.
- * archive/write/follow.h decides what to do; this module makes its calls, starts the shipper and serves metrics. */
+ * archive/write/client_archive.h decides what to do; this module makes its calls, starts the shipper and serves metrics. */
 #ifndef SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 #define SHELL_TRANSFER_ARCHIVE_FOLLOW_H
 

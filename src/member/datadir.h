@@ -2,7 +2,7 @@
  *
  *     ROOT/                          mode 0700, like all folders here
  *       member/
- *         origin, fenced, restored   ours alone (past.h)
+ *         origin, fenced, restored   ours alone (marker_files.h)
  *         wal/    (or --wal-dir)     segments (wal.h)
  *         wal.tmp/                   a log that is being created; removed at start
  *         snap/   db                 the backend

@@ -1,6 +1,6 @@
 #include "member/log.h"
 
-#include "member/past.h"
+#include "member/marker_files.h"
 #include "node/node.h"
 
 /* If the file exists, this is the member's own snapshot. What follows it in the log does not depend on it. */
@@ -15,7 +15,8 @@ static struct error *save_snapshot(struct member_log *log, const struct node_log
 static struct error *change_fence(struct member_log *log, const struct node_log_write *write)
 {
     TRY(wal_sync(log->wal));
-    return write->fence == NODE_FENCE_RAISE ? past_raise_fence(log->member) : past_lift_fence(log->member);
+    return write->fence == NODE_FENCE_RAISE ? marker_raise_fence(log->member)
+                                            : marker_lift_fence(log->member);
 }
 
 struct error *member_log_write(struct member_log *log, const struct mail *writes)

@@ -15,7 +15,7 @@
 struct member;
 
 struct member_log {
-    const struct member *member; /* whose fence is raised and lifted (past.h) */
+    const struct member *member; /* whose fence is raised and lifted (marker_files.h) */
     struct wal *wal;
     struct snap_options snap;
     const char *snap_directory;

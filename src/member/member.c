@@ -4,8 +4,8 @@
 #include "base/error_combine.h"
 #include "member/first_log.h"
 #include "member/force.h"
+#include "member/marker_files.h"
 #include "member/membership.h"
-#include "member/past.h"
 #include "member/preload.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
@@ -171,7 +171,7 @@ static struct error *refuse_emptied(const struct member_options *options, struct
 {
     struct error *error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
-    error = error == NULL ? past_fence(member, reason->text) : error_wrap(error, "%s", reason->text);
+    error = error == NULL ? marker_fence(member, reason->text) : error_wrap(error, "%s", reason->text);
     error_free(reason);
     return error;
 }
@@ -190,9 +190,9 @@ static struct error *start_new(const struct member_options *options, struct memb
     if (error_is(error, ERROR_FENCED)) error = refuse_emptied(options, member, error);
     if (error == NULL) error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
-    if (error == NULL && has_started) error = past_raise_fence(member);
-    if (error == NULL) error = past_load_fence(member, 0);
-    if (error == NULL && options->initial_cluster_exists) error = past_save_origin(member);
+    if (error == NULL && has_started) error = marker_raise_fence(member);
+    if (error == NULL) error = marker_load_fence(member, 0);
+    if (error == NULL && options->initial_cluster_exists) error = marker_save_origin(member);
     if (error == NULL) error = write_first_log(first, member);
     if (error == NULL)
         log_info(options->logger, "starting local member", LOG_HEX("local-member-id", member->id),
@@ -428,7 +428,7 @@ static struct error *load_log(const struct member_options *options, struct membe
     TRY(take_metadata(member, buf_bytes(&content->metadata)));
     const struct raft_entries *entries = &content->entries;
     uint64_t last_term = entries->count > 0 ? entries->items[entries->count - 1].term : snapshot->term;
-    if (!options->force_new_cluster) TRY(past_load_fence(member, last_term));
+    if (!options->force_new_cluster) TRY(marker_load_fence(member, last_term));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
     if (applied_index(member) < snapshot->index) {
@@ -436,7 +436,7 @@ static struct error *load_log(const struct member_options *options, struct membe
         TRY(install_received(options, member, snapshot));
     }
     member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
-    TRY(past_read_origin(member, &sources.origin));
+    TRY(marker_read_origin(member, &sources.origin));
     TRY(membership_check_pair(member->backend, member->id, &sources));
     TRY(membership_correct(member->backend, &sources));
     restore_commit(member, &content->hard_state);
@@ -520,7 +520,7 @@ struct error *member_open(const struct member_options *options, struct member *m
     raft_memory_storage_init(member->recovery.log);
     struct error *error = wal_exists(options->fs, member->directory.wal, &has_log);
     if (error == NULL) error = has_log ? restart(options, member) : start_new(options, member);
-    if (error == NULL) error = past_load_origin(member);
+    if (error == NULL) error = marker_load_origin(member);
     if (error != NULL) error_free(member_close(member));
     return error;
 }
@@ -539,7 +539,7 @@ struct error *member_begin(struct member *member)
     TRY(backend_commit_active(member->backend)); /* the corrected members */
     TRY(wal_save(member->wal, &member->unsaved.hard_state, entries->items, entries->count, &must_sync));
     TRY(wal_sync(member->wal));
-    return past_begin(member);
+    return marker_begin(member);
 }
 
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,

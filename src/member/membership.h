@@ -27,7 +27,7 @@ struct membership_sources {
     const struct wal_options *wal;        /* used to find earlier snapshots; NULL: none */
     const char *wal_directory;
     const struct logger *logger;
-    int64_t origin; /* the cluster's first revision (past.h); 0: unknown */
+    int64_t origin; /* the cluster's first revision (marker_files.h); 0: unknown */
     /* Also compare the database's rows with the entries, which must then include their data. A starting
      * member skips this, because changed rows will raise an alarm anyway. */
     bool compares_rows;

@@ -456,7 +456,7 @@ void node_stop(struct node *node);
 
 /* Does the work that is due: raft's readies, applying, one slice each of large ranges, compaction
  * and watches that catch up. After an error the member must stop and send nothing. ERROR_FENCED
- * says that its data belong to another history than its cluster's: pass that to past_fence (member/past.h). */
+ * says that its data belong to another history than its cluster's: pass that to marker_fence (member/marker_files.h). */
 struct error *node_run(struct node *node) __attribute__((warn_unused_result));
 /* The same, for a thread that the stand-in would need, because it writes the log or talks to peers. Work that
  * may take long is left to node_run, and node_ready.more is set. */

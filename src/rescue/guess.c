@@ -88,7 +88,7 @@ static void read_keys(struct guessing *guessing)
     }
     for (struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
         if (key->newest->donor == 0) continue;
-        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
+        loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_GUESSED);
         if (newest_of(key).revision.main <= guessing->state->compacted)
             watch(guessing, key, span_of(guessing, key->newest).last);
     }
@@ -140,7 +140,7 @@ static bool lacks_lease(const struct guessing *guessing, const struct write *wri
 {
     uint8_t id[sizeof(write->lease)];
     be64_put(id, (uint64_t)write->lease);
-    return write->kind == WRITE_PUT && write->lease != 0 && !guessing->mending->doubts->has_lost_leases &&
+    return write->kind == WRITE_PUT && write->lease != 0 && !guessing->mending->tracker->has_lost_leases &&
            state_find(&guessing->state->buckets[BUCKET_LEASE], bytes_of(id, sizeof(id))) == NULL &&
            writes_find_revocation(guessing->mending->writes, write->lease) < write->index;
 }
@@ -182,7 +182,7 @@ static void take_put(struct guessing *guessing, const struct write *write, const
         key->guess = write;
         watch(guessing, key, write->index - 1);
     } else if (may_be_lost(key, stretch) && guessing->is_located) {
-        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_OUTDATED);
+        loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_OUTDATED);
     }
 }
 
@@ -198,7 +198,7 @@ static void end_key(struct guessing *guessing, struct key *key, const struct wri
     if (is_believed(guessing, write)) {
         if (is_watched || may_be_lost(key, stretch)) key->guess = write;
     } else if (may_be_lost(key, stretch) && guessing->is_located && !newest_of(key).is_deletion) {
-        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_OUTDATED);
+        loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_OUTDATED);
     }
 }
 
@@ -255,7 +255,7 @@ static void add_rows(struct guessing *guessing)
             };
         const struct state_row row = state_row_of(&change, UINT8_MAX, guessing->mending->arena);
         ARRAY_ADD(added.items, added.count, row);
-        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
+        loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_GUESSED);
         next.sub++;
     }
     for (size_t i = 0; i < added.count; i++) ARRAY_ADD(rows->items, rows->count, added.items[i]);
@@ -273,7 +273,7 @@ void mend_guess(const struct mending *mending, const struct state_holes *holes, 
         stretches[i] = find_stretch(&guessing, hole);
         bool is_logged = stretches[i].first > 0 && stretches[i].first <= stretches[i].last;
         if (is_located && !is_logged && hole.before.main > mended->compacted)
-            mending->doubts->outdated_before = hole.before.main;
+            mending->tracker->outdated_before = hole.before.main;
     }
     take_writes(&guessing, stretches, holes->count);
     add_rows(&guessing);

@@ -249,10 +249,10 @@ static void add_loss(const struct mending *mending, enum rescue_loss_kind kind, 
 {
     uint64_t first = hole.after.main < 2 ? 2 : (uint64_t)hole.after.main;
     uint64_t last = (uint64_t)(hole.before.main - (hole.before.sub == 0));
-    doubts_add_loss(mending->doubts, kind, first,
-                    hole.before.main == STATE_END.main ? 0
-                    : last < first                     ? first
-                                                       : last);
+    loss_tracker_add_loss(mending->tracker, kind, first,
+                          hole.before.main == STATE_END.main ? 0
+                          : last < first                     ? first
+                                                             : last);
 }
 
 /* Adds the parts of a hole in which rows may still be missing. *at is the position of the first row after
@@ -306,8 +306,8 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     const bool *is_incomplete = damaged->is_incomplete;
     struct state_holes open = {0};
     size_t at = 0;
-    mending->doubts->is_unverified = true;
-    if (is_incomplete[BUCKET_LEASE] || damaged->caveat != NULL) mending->doubts->has_lost_leases = true;
+    mending->tracker->is_unverified = true;
+    if (is_incomplete[BUCKET_LEASE] || damaged->caveat != NULL) mending->tracker->has_lost_leases = true;
 
     for (size_t i = 0; i < damaged->holes.count; i++)
         find_open_parts(mending, mended, damaged->holes.items[i], &at, &open);
@@ -318,20 +318,21 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     bool had_alarms = is_incomplete[BUCKET_ALARM] || mended->buckets[BUCKET_ALARM].count > 0;
     drop_cluster_rows(mended);
     if (!is_located)
-        doubts_note(
-            mending->doubts,
+        loss_tracker_note(
+            mending->tracker,
             "Something in %s differs from what was written, but its checksum cannot tell what. Any key, "
             "lease or user may be wrong or missing.",
             damaged->path);
 
     bool has_lost_users =
         is_incomplete[BUCKET_AUTH] || is_incomplete[BUCKET_AUTH_USERS] || is_incomplete[BUCKET_AUTH_ROLES];
-    if (had_alarms || has_lost_users) mending->doubts->has_lost_rules = true;
-    mending->doubts->has_true_revisions =
-        damaged->holes.count == 0 && !has_lost_users && !mending->doubts->has_lost_leases;
+    if (had_alarms || has_lost_users) mending->tracker->has_lost_rules = true;
+    mending->tracker->has_true_revisions =
+        damaged->holes.count == 0 && !has_lost_users && !mending->tracker->has_lost_leases;
     if (has_lost_users)
-        doubts_note(mending->doubts, "Users and roles are damaged. They may be missing or out of date, and "
-                                     "authentication may be off: check them before you let clients in.");
+        loss_tracker_note(mending->tracker,
+                          "Users and roles are damaged. They may be missing or out of date, and "
+                          "authentication may be off: check them before you let clients in.");
 }
 
 void mend_state(const struct mending *mending, struct state *mended)

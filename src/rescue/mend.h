@@ -6,7 +6,7 @@
 #ifndef RESCUE_MEND_H
 #define RESCUE_MEND_H
 
-#include "rescue/doubts.h"
+#include "rescue/loss_tracker.h"
 
 struct mend_donor {
     const struct state_rows *keys; /* in any order */
@@ -22,11 +22,11 @@ struct mending {
     const struct writes *writes;
     uint64_t unbroken_from; /* from this entry on, the log leads to the damaged state's index without a gap */
     struct arena *arena;
-    struct doubts *doubts;
+    struct loss_tracker *tracker;
 };
 
 /* Builds `mended`, which is STATE_PROVEN if its rows match the checksum again. Otherwise it is a best guess,
- * without the old cluster's members and alarms, and mending->doubts lists what is uncertain. */
+ * without the old cluster's members and alarms, and mending->tracker lists what is uncertain. */
 void mend_state(const struct mending *mending, struct state *mended);
 
 /* Guesses the keys in the remaining holes from the log entries that may have made the lost rows (guess.c). `is_located`

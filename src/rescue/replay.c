@@ -32,7 +32,7 @@ static bool count_row(void *count, struct bytes key, struct bytes value)
     return true;
 }
 
-static struct error *drop_unreadable_users(struct backend *backend, struct doubts *doubts)
+static struct error *drop_unreadable_users(struct backend *backend, struct loss_tracker *tracker)
 {
     struct auth_store *auth = NULL;
     struct error *error = auth_store_open(backend, &log_discard, &auth);
@@ -40,9 +40,9 @@ static struct error *drop_unreadable_users(struct backend *backend, struct doubt
         auth_store_close(auth);
         return NULL;
     }
-    if (doubts != NULL) {
-        doubts_note(doubts, "Users and roles are lost (%s), and authentication is OFF.", error->text);
-        doubts->has_lost_rules = doubts->outcome->needs_consent = true;
+    if (tracker != NULL) {
+        loss_tracker_note(tracker, "Users and roles are lost (%s), and authentication is OFF.", error->text);
+        tracker->has_lost_rules = tracker->outcome->needs_consent = true;
     }
     error_free(error);
     TRY(member_clear_bucket(backend, BUCKET_AUTH));
@@ -83,8 +83,8 @@ static void find_used_leases(const struct replay *replay, struct lease_ids *ids)
 {
     const struct writes *writes = replay->writes;
     const uint64_t index = replay->index;
-    const bool are_known = replay->doubts != NULL && !replay->doubts->has_lost_leases;
-    const uint64_t known_until = are_known ? history_reach(replay->history, index) : index;
+    const bool are_known = replay->tracker != NULL && !replay->tracker->has_lost_leases;
+    const uint64_t known_until = are_known ? salvaged_reach(replay->entries, index) : index;
     struct arena *arena = arena_new();
     struct seen_lease *leases = NULL, *seen;
     for (size_t i = 0; i < writes->count; i++) {
@@ -161,12 +161,12 @@ static bool should_waive_guard(const struct run *run, const struct write *write)
 {
     struct mvcc_entry entry;
     if (write->guard == 0 || write->condition != WRITE_ON_SUCCESS) return false;
-    const struct doubts *doubts = run->replay->doubts;
+    const struct loss_tracker *tracker = run->replay->tracker;
     bool exists = mvcc_find(node_store(run->node), write->guard_key, INT64_MAX, &entry);
     if (exists && entry.modified.main < write->guard) return true;
-    if (doubts->has_true_revisions && !doubts->follows_gap)
-        return doubts_is_guessed(doubts, write->guard_key);
-    return !exists || !doubts_is_untouched(doubts, write->guard_key);
+    if (tracker->has_true_revisions && !tracker->follows_gap)
+        return loss_tracker_is_guessed(tracker, write->guard_key);
+    return !exists || !loss_tracker_is_untouched(tracker, write->guard_key);
 }
 
 static void waive_guard(struct raft_entry *entry)
@@ -186,16 +186,16 @@ static void waive_guard(struct raft_entry *entry)
     arena_free(arena);
 }
 
-static struct error *apply(struct run *run, const struct history_entry *entry)
+static struct error *apply(struct run *run, const struct salvaged_entry *entry)
 {
     struct replay *replay = run->replay;
-    struct raft_entry copy = history_raft_entry(entry);
+    struct raft_entry copy = salvaged_raft_entry(entry);
     int64_t before = mvcc_revision(node_store(run->node));
-    size_t count = replay->doubts == NULL ? 0 : find_writes(run, entry->index);
+    size_t count = replay->tracker == NULL ? 0 : find_writes(run, entry->index);
     const struct write *writes = count == 0 ? NULL : &replay->writes->items[run->next_write];
-    if (entry->index > replay->index + 1 && replay->doubts != NULL) {
-        doubts_add_loss(replay->doubts, RESCUE_LOST_ENTRIES, replay->index + 1, entry->index - 1);
-        replay->doubts->follows_gap = true;
+    if (entry->index > replay->index + 1 && replay->tracker != NULL) {
+        loss_tracker_add_loss(replay->tracker, RESCUE_LOST_ENTRIES, replay->index + 1, entry->index - 1);
+        replay->tracker->follows_gap = true;
     }
 
     if (count > 0 && should_waive_guard(run, writes)) waive_guard(&copy);
@@ -205,8 +205,8 @@ static struct error *apply(struct run *run, const struct history_entry *entry)
     error_free(error);
 
     if (count > 0)
-        TRY(doubts_follow_entry(replay->doubts, node_store(run->node), before, writes, count,
-                                entry->is_sure));
+        TRY(loss_tracker_follow_entry(replay->tracker, node_store(run->node), before, writes, count,
+                                      entry->is_sure));
     replay->index = entry->index;
     replay->applied++;
     if (entry->index == replay->noted_index) replay->noted_revision = mvcc_revision(node_store(run->node));
@@ -216,24 +216,24 @@ static struct error *apply(struct run *run, const struct history_entry *entry)
 static struct error *apply_all(struct run *run, struct lease_ids *attached)
 {
     struct replay *replay = run->replay;
-    const struct history *history = replay->history;
+    const struct salvaged_entries *entries = replay->entries;
     struct mvcc_store *store = node_store(run->node);
-    for (size_t at = history_position(history, replay->index + 1);
-         at < history->count && history->items[at].index <= replay->until; at++)
-        TRY(apply(run, &history->items[at]));
+    for (size_t at = salvaged_position(entries, replay->index + 1);
+         at < entries->count && entries->items[at].index <= replay->until; at++)
+        TRY(apply(run, &entries->items[at]));
     replay->revision = mvcc_revision(store);
     replay->key_count =
         mvcc_index_count(mvcc_index(store), &(const struct mvcc_span){BYTES_LITERAL("\0"), .open = true},
                          INT64_MAX);
-    if (replay->doubts == NULL) return NULL;
-    doubts_list(replay->doubts, store);
+    if (replay->tracker == NULL) return NULL;
+    loss_tracker_list(replay->tracker, store);
     return find_attached_leases(store, attached);
 }
 
 static struct error *prepare(struct run *run)
 {
     struct lease_ids used = {0};
-    TRY(drop_unreadable_users(run->backend, run->replay->doubts));
+    TRY(drop_unreadable_users(run->backend, run->replay->tracker));
     find_used_leases(run->replay, &used);
     struct error *error = grant_leases(run->backend, &used, &run->granted);
     free(used.items);
@@ -251,9 +251,9 @@ static struct error *run_on(struct run *run)
     node_free(run->node);
     if (error == NULL && attached.count > 0) error = grant_leases(run->backend, &attached, &run->granted);
     free(attached.items);
-    if (replay->doubts != NULL && run->granted > 0)
-        doubts_note(replay->doubts, "%zu lost leases were granted again, with a TTL of %d s.", run->granted,
-                    LOST_LEASE_TTL);
+    if (replay->tracker != NULL && run->granted > 0)
+        loss_tracker_note(replay->tracker, "%zu lost leases were granted again, with a TTL of %d s.",
+                          run->granted, LOST_LEASE_TTL);
     return error != NULL || replay->is_read_only ? error : backend_commit_active(run->backend);
 }
 

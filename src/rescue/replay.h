@@ -5,11 +5,11 @@
 #ifndef RESCUE_REPLAY_H
 #define RESCUE_REPLAY_H
 
-#include "rescue/doubts.h"
+#include "rescue/loss_tracker.h"
 
 struct replay {
     const struct rescue_options *options;
-    const struct history *history;
+    const struct salvaged_entries *entries;
     const char *path;
     bool is_read_only; /* the file stays as it is */
     uint64_t until;    /* the entries after the database's index are applied up to this one */
@@ -17,7 +17,7 @@ struct replay {
     const struct writes *writes;
     /* Set if entries may be missing, otherwise NULL. It records the missing entries and the keys that later
      * entries write. At the end, the outcome's key list is filled in. Requires `writes`. */
-    struct doubts *doubts;
+    struct loss_tracker *tracker;
     bool keeps_rows;      /* compactions remove nothing */
     uint64_t noted_index; /* see noted_revision */
 

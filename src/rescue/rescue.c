@@ -19,7 +19,7 @@ struct rebuild {
     const char *path;
     struct rescue_outcome *outcome;
     struct arena *arena;
-    struct doubts doubts;
+    struct loss_tracker tracker;
     struct selection selection;
     const struct state *newest; /* NULL: there is no state */
     uint64_t until;             /* the last entry that may be applied */
@@ -30,7 +30,7 @@ struct rebuild {
 static struct replay replay_of(struct rebuild *rebuild, uint64_t until)
 {
     return (struct replay){.options = rebuild->options,
-                           .history = &rebuild->selection.history,
+                           .entries = &rebuild->selection.entries,
                            .path = rebuild->path,
                            .until = until < rebuild->until ? until : rebuild->until};
 }
@@ -51,7 +51,7 @@ static void take_results(struct rescue_outcome *outcome, const struct replay *re
 
 static uint64_t reach_of(const struct rebuild *rebuild, const struct state *state)
 {
-    return history_reach(&rebuild->selection.history, state->index);
+    return salvaged_reach(&rebuild->selection.entries, state->index);
 }
 
 /* ---- exact replay ---- */
@@ -91,7 +91,7 @@ static struct error *replay_exactly(struct rebuild *rebuild, const struct state 
     replay->is_read_only = rebuild->options->is_trial && base == rebuild->newest &&
                            base == &selection->states.items[0] && base->is_current &&
                            selection->loose.count == 0 &&
-                           replay->until >= history_last_index(&selection->history);
+                           replay->until >= salvaged_last_index(&selection->entries);
     if (replay->is_read_only)
         replay->path = base->path;
     else
@@ -134,8 +134,9 @@ static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
     if (difference.altered + difference.foreign == 0 && !has_other_end && !has_other_rows) return true;
     if (difference.foreign > 1 || newest->proof == STATE_PROVEN) return false;
     rebuild->outcome->disproved = newest->path;
-    doubts_note(&rebuild->doubts, "%s differs from the log. The log has checksums, so it takes precedence.",
-                newest->path);
+    loss_tracker_note(&rebuild->tracker,
+                      "%s differs from the log. The log has checksums, so it takes precedence.",
+                      newest->path);
     return true;
 }
 
@@ -169,7 +170,7 @@ static bool reaches_newest(const struct rebuild *rebuild, const struct replay *r
     const struct state *newest = rebuild->newest;
     if (newest == NULL || replay->index >= newest->index || replay->index == rebuild->until) return true;
     return newest->proof != STATE_PROVEN && replay->revision >= newest->revision &&
-           replay->index >= history_last_index(&rebuild->selection.history);
+           replay->index >= salvaged_last_index(&rebuild->selection.entries);
 }
 
 /* ---- mending ---- */
@@ -180,7 +181,7 @@ static bool find_moment(struct rebuild *rebuild, const struct state *state, stru
 {
     const struct selection *selection = &rebuild->selection;
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];
-    moment->index = selection->history.restored_index;
+    moment->index = selection->entries.restored_index;
     moment->revision = selection->leading->origin;
     if (moment->index > 0 && moment->revision > 0 && moment->revision >= state->compacted &&
         reach_of(rebuild, moment) >= state->index)
@@ -263,9 +264,9 @@ static void mend(struct rebuild *rebuild, const struct state *damaged, struct st
         .donor_count = donors.count,
         .is_end_donated = rebuild->rewound.state_count > 0,
         .writes = selection_writes(&rebuild->selection),
-        .unbroken_from = history_reach_back(&selection->history, damaged->index),
+        .unbroken_from = salvaged_reach_back(&selection->entries, damaged->index),
         .arena = rebuild->arena,
-        .doubts = &rebuild->doubts,
+        .tracker = &rebuild->tracker,
     };
     mend_state(&mending, mended);
     free(donors.items);
@@ -278,7 +279,7 @@ static struct error *write_mended(struct rebuild *rebuild, const struct state *d
     rebuild->outcome->base = damaged->path;
     rebuild->outcome->is_exact = mended.proof == STATE_PROVEN;
     *replay = (struct replay){.index = mended.index};
-    if (damaged->caveat != NULL) doubts_note(&rebuild->doubts, "%s", damaged->caveat);
+    if (damaged->caveat != NULL) loss_tracker_note(&rebuild->tracker, "%s", damaged->caveat);
     struct error *error = NULL;
     if (mended.proof == STATE_PROVEN)
         error = replay_exactly(rebuild, &mended, replay);
@@ -312,17 +313,18 @@ static struct error *add_later_rows(struct rebuild *rebuild, const struct state 
 
     damaged.holes = (struct state_holes){&end, 1};
     damaged.has_checksum = false;
-    rebuild->doubts.has_lost_leases = rebuild->doubts.has_lost_rules = true;
+    rebuild->tracker.has_lost_leases = rebuild->tracker.has_lost_rules = true;
     damaged.path = rebuild->outcome->base;
     for (size_t i = 0; i < later->count; i++) {
         const struct mvcc_key_value row = state_row_change(&later->items[i]).key_value;
         uint64_t index = writes_find_put(selection_writes(&rebuild->selection), row.key, row.value).first;
         if (index > damaged.index) damaged.index = index;
     }
-    doubts_note(&rebuild->doubts,
-                "Keys after revision %" PRId64 " were salvaged from individual pages. Leases and users from "
-                "that time may be missing, and authentication may be off.",
-                base->revision);
+    loss_tracker_note(&rebuild->tracker,
+                      "Keys after revision %" PRId64
+                      " were salvaged from individual pages. Leases and users from "
+                      "that time may be missing, and authentication may be off.",
+                      base->revision);
     return write_mended(rebuild, &damaged, replay);
 }
 
@@ -357,7 +359,7 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
     outcome->base = base == NULL ? NULL : base->path;
     if (base == NULL) *replay = (struct replay){.revision = 1};
     bool is_at_end = base != NULL && selection->leading->log.has_sound_end &&
-                     replay->index >= history_last_index(&selection->history);
+                     replay->index >= salvaged_last_index(&selection->entries);
     const struct state_rows *later =
         is_at_end || rebuild->options->is_repair ? NULL : find_later_rows(selection, replay->revision);
     if (later != NULL && base != NULL) TRY(read_back(rebuild, &rebuild->reference));
@@ -365,17 +367,17 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
         return add_later_rows(rebuild, base == NULL ? &empty_state : &rebuild->reference.states[0], later,
                               replay);
     if (base != NULL) return NULL;
-    if (selection->history.count == 0)
+    if (selection->entries.count == 0)
         return error_new(ERROR_NOT_FOUND, "nothing in %s can be read: restore a backup",
                          selection->leading->path);
 
     if (!selection->begins_empty) {
         int64_t origin = selection->leading->origin;
-        doubts_add_loss(&rebuild->doubts, RESCUE_LOST_REVISIONS, 2, origin > 1 ? (uint64_t)origin : 0);
-        doubts_note(&rebuild->doubts,
-                    "The cluster began with a restored snapshot, whose keys, leases and users "
-                    "are missing. Give that snapshot, or a later one, as another source.");
-        rebuild->doubts.follows_gap = rebuild->doubts.has_lost_leases = true;
+        loss_tracker_add_loss(&rebuild->tracker, RESCUE_LOST_REVISIONS, 2, origin > 1 ? (uint64_t)origin : 0);
+        loss_tracker_note(&rebuild->tracker,
+                          "The cluster began with a restored snapshot, whose keys, leases and users "
+                          "are missing. Give that snapshot, or a later one, as another source.");
+        rebuild->tracker.follows_gap = rebuild->tracker.has_lost_leases = true;
     }
     return write_state(rebuild, &empty_state);
 }
@@ -395,10 +397,10 @@ static struct error *build_placed(struct rebuild *rebuild)
     const struct rescue_options *options = rebuild->options;
     const struct selection *selection = &rebuild->selection;
     struct rescue_outcome *outcome = rebuild->outcome;
-    uint64_t last = history_last_index(&selection->history);
+    uint64_t last = salvaged_last_index(&selection->entries);
     struct replay replay;
     rebuild->newest = find_newest(selection);
-    rebuild->until = options->is_repair ? selection->history.commit : UINT64_MAX;
+    rebuild->until = options->is_repair ? selection->entries.commit : UINT64_MAX;
     TRY(build_state(rebuild, &replay));
     take_results(outcome, &replay);
     state_file_deinit(&rebuild->reference); /* it may lock the file */
@@ -408,12 +410,12 @@ static struct error *build_placed(struct rebuild *rebuild)
     if (!outcome->is_exact) {
         replay = replay_of(rebuild, last);
         replay.writes = selection_writes(&rebuild->selection);
-        replay.doubts = &rebuild->doubts;
+        replay.tracker = &rebuild->tracker;
         TRY(replay_run(&replay));
         take_results(outcome, &replay);
     }
-    if (selection->history.commit > outcome->index)
-        doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
+    if (selection->entries.commit > outcome->index)
+        loss_tracker_add_loss(&rebuild->tracker, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
 
     /* If a backup is ahead of the logs, the logs are old copies, and cannot show that the result is the
      * latest. */
@@ -445,14 +447,14 @@ static struct error *build(struct rebuild *rebuild)
     const struct selection *selection = &rebuild->selection;
     const struct rescue_outcome *outcome = rebuild->outcome;
     size_t alarms = 0, notes = outcome->notes.count;
-    if (selection->unplaced == NULL || selection->states.count > 0 || selection->history.count > 0)
+    if (selection->unplaced == NULL || selection->states.count > 0 || selection->entries.count > 0)
         TRY(build_placed(rebuild));
     if (!outcome->is_exact && options->is_repair) return NULL;
     if (selection->unplaced != NULL && selection->unplaced->revision >= outcome->revision + outcome->is_exact)
         TRY(take_unplaced(rebuild, notes));
     if (options->is_trial) return NULL;
     if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));
-    if (alarms > 0) doubts_note(&rebuild->doubts, "The alarms of the former members were dropped.");
+    if (alarms > 0) loss_tracker_note(&rebuild->tracker, "The alarms of the former members were dropped.");
     return sync_file(options->fs, rebuild->path);
 }
 
@@ -463,9 +465,9 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
                               .path = path,
                               .outcome = outcome,
                               .arena = arena_new(),
-                              .doubts.outcome = outcome};
+                              .tracker.outcome = outcome};
     *outcome = (struct rescue_outcome){.arena = arena_new()};
-    struct error *error = selection_init(&rebuild.selection, sources, count, &rebuild.doubts);
+    struct error *error = selection_init(&rebuild.selection, sources, count, &rebuild.tracker);
     if (error == NULL) error = build(&rebuild);
     bool has_result = !options->is_trial && (outcome->is_exact || !options->is_repair);
     for (size_t i = 0; i < count && error == NULL && has_result; i++)
@@ -474,7 +476,7 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
     state_file_deinit(&rebuild.reference);
     state_file_deinit(&rebuild.rewound);
     selection_deinit(&rebuild.selection);
-    doubts_deinit(&rebuild.doubts);
+    loss_tracker_deinit(&rebuild.tracker);
     arena_free(rebuild.arena);
     if (error != NULL || options->is_trial) error_free(fs_remove_tree(options->fs, path));
     return error;

@@ -1,7 +1,7 @@
 /* rescue: builds the newest database that can be made from damaged sources, and accounts for what is not certain.
  *
  *     sources ─▶ states of databases (state.h) ─┬─▶ a whole state, and the entries after it, applied by a node
- *             └▶ entries of logs (history.h) ───┘         │ does that reach the newest state?
+ *             └▶ entries of logs (salvaged_log.h) ───┘         │ does that reach the newest state?
  *                                                         ├─ yes: the result is exact
  *                                                         └─ no: that state is mended with rows from elsewhere
  *                                                                (mend.h). Its checksum says whether it is exact

@@ -12,7 +12,7 @@ enum { DIFFERENCES_OF_DAMAGE = 4 };
 const struct writes *selection_writes(struct selection *selection)
 {
     if (selection->writes.arena == NULL)
-        writes_init(&selection->writes, &selection->history, selection->leading->origin);
+        writes_init(&selection->writes, &selection->entries, selection->leading->origin);
     return &selection->writes;
 }
 
@@ -42,7 +42,7 @@ static struct error *check_cluster(const struct rescue_source *leading, const st
 {
     uint64_t id = leading->log.cluster_id, other_id = other->log.cluster_id;
     if (id == 0 || other_id == 0 || id == other_id) return NULL;
-    bool is_any_restored = leading->log.history.restored_index > 0 || other->log.history.restored_index > 0;
+    bool is_any_restored = leading->log.entries.restored_index > 0 || other->log.entries.restored_index > 0;
     return error_new(ERROR_INVALID,
                      "%s is from cluster %" PRIx64 ", but %s from cluster %" PRIx64 ": leave one out%s",
                      leading->path, id, other->path, other_id,
@@ -54,7 +54,7 @@ static struct error *check_cluster(const struct rescue_source *leading, const st
 
 static bool has_whole_end(const struct rescue_source *source)
 {
-    uint64_t last = history_last_index(&source->log.history);
+    uint64_t last = salvaged_last_index(&source->log.entries);
     for (size_t i = 0; i < source->files.count; i++)
         if (source->files.items[i]->state_count > 0 && source->files.items[i]->states[0].index > last)
             return false;
@@ -118,8 +118,8 @@ static bool has_put(struct selection *selection, uint64_t index)
 /* Whether the cluster was restored from this state. Its raft index is then that of the former cluster. */
 static bool is_origin(struct selection *selection, const struct state *state)
 {
-    const struct history_entry *entry = history_find(&selection->history, state->index);
-    if (selection->history.restored_index == 0 || state->revision != selection->leading->origin) return false;
+    const struct salvaged_entry *entry = salvaged_find(&selection->entries, state->index);
+    if (selection->entries.restored_index == 0 || state->revision != selection->leading->origin) return false;
     return entry == NULL || entry->term != state->term || !shares_member(selection, state) ||
            has_put(selection, state->index);
 }
@@ -140,7 +140,7 @@ static struct state raise_to_origin(const struct selection *selection, const str
     *hole = (struct state_hole){.after = {state->revision + 1, 0}, .before = mark.revision};
     raised.buckets[BUCKET_KEY] = (struct state_rows){items, rows->count + 1};
     raised.holes = (struct state_holes){hole, 1};
-    raised.index = selection->history.restored_index;
+    raised.index = selection->entries.restored_index;
     raised.term = CLUSTER_FIRST_TERM;
     raised.revision = mark.revision.main;
     raised.compacted = 0;
@@ -170,11 +170,11 @@ static struct write_span find_newest_put(struct selection *selection, const stru
 /* Whether the state's first put after the cluster's beginning is missing in a log that must have it. */
 static bool begins_otherwise(struct selection *selection, const struct state *state)
 {
-    const struct history *history = &selection->history;
+    const struct salvaged_entries *entries = &selection->entries;
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];
     int64_t origin = selection->begins_empty ? 1 : selection->leading->origin;
-    if (origin == 0 || history->count == 0 ||
-        history_reach(history, history->restored_index) < history_last_index(history))
+    if (origin == 0 || entries->count == 0 ||
+        salvaged_reach(entries, entries->restored_index) < salvaged_last_index(entries))
         return false;
     const struct writes *writes = selection_writes(selection);
     for (size_t i = 0; i < rows->count; i++) {
@@ -189,11 +189,11 @@ static bool begins_otherwise(struct selection *selection, const struct state *st
 /* Why the state is not from the history of the leading source; NULL if it is. */
 static const char *find_misfit(struct selection *selection, const struct state *state)
 {
-    const struct history *history = &selection->history;
-    const struct history_entry *entry = history_find(history, state->index);
+    const struct salvaged_entries *entries = &selection->entries;
+    const struct salvaged_entry *entry = salvaged_find(entries, state->index);
     struct write_span span = find_newest_put(selection, state);
     bool is_logged = span.first != 0 && span.first <= state->index;
-    bool is_all_logged = selection->begins_empty && history_reach(history, 0) >= state->index;
+    bool is_all_logged = selection->begins_empty && salvaged_reach(entries, 0) >= state->index;
     if (has_other_rows(selection, state)) return "it has different changes at the same revisions";
     if (state->revision < selection->leading->origin) return "it is older than the last restore";
     if (entry != NULL && state->term != 0 && entry->term != state->term)
@@ -201,7 +201,7 @@ static const char *find_misfit(struct selection *selection, const struct state *
     if (is_all_logged && !is_logged && state->buckets[BUCKET_KEY].count > 1)
         return "the log has different entries";
     /* A restore begins the indexes anew, so a backup from before it seems to be ahead of the log. */
-    if (state->index > history_last_index(history) && state_is_whole(state) &&
+    if (state->index > salvaged_last_index(entries) && state_is_whole(state) &&
         begins_otherwise(selection, state))
         return "the log has different entries";
     return is_logged || shares_member(selection, state) ? NULL : "it is from another cluster";
@@ -210,7 +210,7 @@ static const char *find_misfit(struct selection *selection, const struct state *
 static bool is_ahead_of_restored_log(const struct selection *selection, const struct state *state)
 {
     return !selection->begins_empty && selection->leading->log.has_sound_end && !state->is_unplaced &&
-           state->index > history_last_index(&selection->history);
+           state->index > salvaged_last_index(&selection->entries);
 }
 
 static void add_unplaced(struct selection *selection, const struct state *state)
@@ -221,34 +221,35 @@ static void add_unplaced(struct selection *selection, const struct state *state)
 }
 
 static void add_file(struct selection *selection, const struct state_file *file, bool is_own,
-                     struct doubts *doubts)
+                     struct loss_tracker *tracker)
 {
     for (size_t i = 0; i < file->state_count; i++) {
         struct state state = file->states[i];
         if (state.is_unplaced) state.index = UINT64_MAX; /* any entry may have made it */
         if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
-            state.index = selection->history.restored_index;
+            state.index = selection->entries.restored_index;
             state.term = CLUSTER_FIRST_TERM;
             ARRAY_ADD(selection->states.items, selection->states.count, state);
             return;
         }
-        if (!is_own && i == 0 && selection->history.restored_index > 0 && state_is_whole(&state) &&
+        if (!is_own && i == 0 && selection->entries.restored_index > 0 && state_is_whole(&state) &&
             state.revision + 1 < selection->leading->origin && !has_other_rows(selection, &state)) {
-            state = raise_to_origin(selection, &state, doubts->outcome->arena);
+            state = raise_to_origin(selection, &state, tracker->outcome->arena);
             ARRAY_ADD(selection->states.items, selection->states.count, state);
             return;
         }
         const char *misfit = is_own || i > 0 ? NULL : find_misfit(selection, &state);
         if (misfit != NULL) {
-            doubts_note(doubts, "%s was left out, because it does not match %s: %s.", file->path,
-                        selection->leading->path, misfit);
+            loss_tracker_note(tracker, "%s was left out, because it does not match %s: %s.", file->path,
+                              selection->leading->path, misfit);
             return;
         }
         if (!is_own && i == 0 && is_ahead_of_restored_log(selection, &state))
-            doubts_note(doubts,
-                        "%s is ahead of the log of %s, whose cluster was once restored. If it is from before "
-                        "that restore, leave it out.",
-                        file->path, selection->leading->path);
+            loss_tracker_note(
+                tracker,
+                "%s is ahead of the log of %s, whose cluster was once restored. If it is from before "
+                "that restore, leave it out.",
+                file->path, selection->leading->path);
         if (state.is_unplaced)
             add_unplaced(selection, &file->states[i]);
         else if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))
@@ -259,50 +260,53 @@ static void add_file(struct selection *selection, const struct state_file *file,
 
 /* Adds the source's database files. If the leading source is a folder of backups, only its newest file is
  * trusted without a check of its history. */
-static void add_files(struct selection *selection, const struct rescue_source *source, struct doubts *doubts)
+static void add_files(struct selection *selection, const struct rescue_source *source,
+                      struct loss_tracker *tracker)
 {
     for (size_t i = 0; i < source->files.count; i++) {
         bool is_own = source == selection->leading && (source->is_directory || selection->own_states == 0);
-        add_file(selection, source->files.items[i], is_own, doubts);
+        add_file(selection, source->files.items[i], is_own, tracker);
         if (is_own) selection->own_states = selection->states.count;
     }
 }
 
 struct error *selection_init(struct selection *selection, struct rescue_source *const *sources, size_t count,
-                             struct doubts *doubts)
+                             struct loss_tracker *tracker)
 {
     const struct rescue_source *leading = find_leading(sources, count);
-    bool *has_parted = arena_zalloc(doubts->outcome->arena, count * sizeof(bool));
+    bool *has_parted = arena_zalloc(tracker->outcome->arena, count * sizeof(bool));
     *selection = (struct selection){.leading = leading};
-    (void)history_merge(&selection->history, &leading->log.history);
+    (void)salvaged_merge(&selection->entries, &leading->log.entries);
     for (size_t i = 0; i < count; i++) {
         TRY(check_cluster(leading, sources[i]));
         has_parted[i] =
-            sources[i] != leading && !history_merge(&selection->history, &sources[i]->log.history);
+            sources[i] != leading && !salvaged_merge(&selection->entries, &sources[i]->log.entries);
         if (has_parted[i])
-            doubts_note(doubts,
-                        "%s was left out, because it has committed different entries from %s. Keep it: it "
-                        "may hold the only copy of some writes.",
-                        sources[i]->path, leading->path);
+            loss_tracker_note(
+                tracker,
+                "%s was left out, because it has committed different entries from %s. Keep it: it "
+                "may hold the only copy of some writes.",
+                sources[i]->path, leading->path);
     }
-    selection->begins_empty = selection->history.restored_index == 0 && leading->origin <= 1;
+    selection->begins_empty = selection->entries.restored_index == 0 && leading->origin <= 1;
     selection->has_last_entry = has_enough_logs(sources, count);
-    add_files(selection, leading, doubts);
+    add_files(selection, leading, tracker);
     for (size_t i = 0; i < count; i++)
-        if (sources[i] != leading && !has_parted[i]) add_files(selection, sources[i], doubts);
+        if (sources[i] != leading && !has_parted[i]) add_files(selection, sources[i], tracker);
 
     if (leading->has_rivals)
-        doubts_note(doubts,
-                    "%s has several histories, and the newest was taken. `etcdutl restore` lists them, and "
-                    "restores any.",
-                    leading->path);
-    doubts->outcome->needs_consent = doubts->outcome->notes.count > 0;
+        loss_tracker_note(
+            tracker,
+            "%s has several histories, and the newest was taken. `etcdutl restore` lists them, and "
+            "restores any.",
+            leading->path);
+    tracker->outcome->needs_consent = tracker->outcome->notes.count > 0;
     return NULL;
 }
 
 void selection_deinit(struct selection *selection)
 {
-    free(selection->history.items);
+    free(selection->entries.items);
     free(selection->states.items);
     free(selection->loose.items);
     writes_deinit(&selection->writes);

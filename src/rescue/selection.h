@@ -7,11 +7,11 @@
 #ifndef RESCUE_SELECTION_H
 #define RESCUE_SELECTION_H
 
-#include "rescue/doubts.h"
+#include "rescue/loss_tracker.h"
 
 struct selection {
     const struct rescue_source *leading;
-    struct history history; /* all logs, merged */
+    struct salvaged_entries entries; /* all logs, merged */
     struct {
         struct state *items; /* those of the leading source first; they share their rows with the sources */
         size_t count;
@@ -27,9 +27,9 @@ struct selection {
     struct writes writes;         /* private */
 };
 
-/* Adds a note to `doubts` for each source that is left out. Call selection_deinit after an error, too. */
+/* Adds a note to `tracker` for each source that is left out. Call selection_deinit after an error, too. */
 struct error *selection_init(struct selection *selection, struct rescue_source *const *sources, size_t count,
-                             struct doubts *doubts) __attribute__((warn_unused_result));
+                             struct loss_tracker *tracker) __attribute__((warn_unused_result));
 void selection_deinit(struct selection *selection);
 /* Returns the writes in the history, which are decoded on the first call. */
 const struct writes *selection_writes(struct selection *selection);

@@ -6,9 +6,9 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "member/backup.h"
+#include "member/marker_files.h"
 #include "member/member.h"
 #include "member/membership.h"
-#include "member/past.h"
 #include "wal/snap.h"
 
 #include <errno.h>
@@ -224,7 +224,7 @@ static struct error *read_snap_names(struct examination *examination, char *cons
             if (file->fault == NULL && examination->received_index == 0) examination->received_index = index;
         } else if (snap_parse_name(names[i - 1], &term, &index)) {
             if (index > source->snap_index) source->snap_index = index;
-            if (term == CLUSTER_FIRST_TERM) history_note_restore(&source->log.history, index);
+            if (term == CLUSTER_FIRST_TERM) salvaged_note_restore(&source->log.entries, index);
             has_intact = has_intact || read_snap_file(examination, path, index);
         }
     }
@@ -272,18 +272,18 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
 static void find_members_in_log(struct rescue_source *source, const struct raft_snapshot *snapshot)
 {
     const struct cluster_options options = {.max_learners = CLUSTER_MEMBERS_MAX};
-    const struct history *history = &source->log.history;
+    const struct salvaged_entries *entries = &source->log.entries;
     struct cluster *cluster = cluster_new(&options), *rows = cluster_new(&options);
     struct cluster_replay replay = {.cluster = cluster, .rows = rows, .logger = &log_discard};
     bool found = false;
     struct error *error = cluster_snapshot_read(cluster, snapshot, &found);
-    for (size_t at = history_position(history, snapshot->index + 1); error == NULL && at < history->count;
+    for (size_t at = salvaged_position(entries, snapshot->index + 1); error == NULL && at < entries->count;
          at++) {
-        struct raft_entry entry = history_raft_entry(&history->items[at]);
+        struct raft_entry entry = salvaged_raft_entry(&entries->items[at]);
         error = cluster_replay_entry(&replay, &entry);
         blob_unref(entry.data);
     }
-    bool is_whole = history_reach(history, snapshot->index) >= history_last_index(history);
+    bool is_whole = salvaged_reach(entries, snapshot->index) >= salvaged_last_index(entries);
     if (error == NULL && found && source->log.has_segments) take_members(source, cluster);
     if (!is_whole) source->voters = 0; /* lost entries may have changed the voters */
     error_free(error);
@@ -337,7 +337,7 @@ static struct error *check_pair(const struct examination *examination, const str
 static int64_t origin_for_pair(const struct rescue_source *source)
 {
     enum { FEW_ROWS = 4 };
-    if (source->origin != 0 || source->log.history.restored_index != 0 || source->database == NULL)
+    if (source->origin != 0 || source->log.entries.restored_index != 0 || source->database == NULL)
         return source->origin;
     return source->database->states[0].buckets[BUCKET_KEY].count > FEW_ROWS;
 }
@@ -355,7 +355,7 @@ static struct error *check_log(struct examination *examination, struct raft_snap
     TRY(member_find_snapshot(member, snapshot, &found));
     TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
 
-    uint64_t last = snapshot->index + content.entries.count, commit = source->log.history.commit;
+    uint64_t last = snapshot->index + content.entries.count, commit = source->log.entries.commit;
     const struct membership_sources log = {.snapshot = snapshot,
                                            .entries = &content.entries,
                                            .wal = &member->wal_options,
@@ -407,13 +407,13 @@ static bool hides_damage(const struct examination *examination)
 static void add_log_part(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
-    const struct history_log *log = &source->log;
+    const struct salvaged_log *log = &source->log;
     struct rescue_part part = {
         .kind = RESCUE_LOG,
         .path = arena_printf(source->arena, "%s", examination->member.directory.wal),
         .detail = log->fault != NULL ? log->fault : source->log_refusal,
-        .first_index = log->history.count == 0 ? 0 : log->history.items[0].index,
-        .index = history_last_index(&log->history),
+        .first_index = log->entries.count == 0 ? 0 : log->entries.items[0].index,
+        .index = salvaged_last_index(&log->entries),
     };
     part.condition = !log->has_segments    ? RESCUE_MISSING
                      : part.detail != NULL ? RESCUE_DAMAGED
@@ -430,7 +430,7 @@ static void judge_start(struct examination *examination)
     struct member *member = &examination->member;
     struct raft_snapshot snapshot = {0};
     bool found = false;
-    error_free(past_read_origin(member, &source->origin));
+    error_free(marker_read_origin(member, &source->origin));
 
     source->log_refusal = keep_text(source, check_log(examination, &snapshot));
     source->has_usable_database = is_database_usable(examination, &snapshot);
@@ -452,7 +452,7 @@ static void judge_start(struct examination *examination)
 
     member->id = source->log.member_id;
     member->cluster_id = source->log.cluster_id;
-    source->fence = keep_text(source, past_load_fence(member, history_last_term(&source->log.history)));
+    source->fence = keep_text(source, marker_load_fence(member, salvaged_last_term(&source->log.entries)));
     source->must_heal = member->recovery.is_fenced;
     find_members_in_log(source, &snapshot);
     raft_snapshot_deinit(&snapshot);
@@ -472,7 +472,7 @@ static struct error *read_directory(struct examination *examination)
     source->is_renamed =
         strcmp(directory->root, directory->member) == 0 && strcmp(directory->member, ".") != 0;
     TRY(read_database(examination));
-    TRY(history_log_read(examination->fs, directory->wal, source->arena, &source->log));
+    TRY(salvaged_log_read(examination->fs, directory->wal, source->arena, &source->log));
     if (!source->log.has_segments) TRY(datadir_check_not_restoring(directory, examination->fs));
     if (exists(examination->fs, directory->snap))
         TRY(read_folder(examination, directory->snap, read_snap_names));
@@ -561,7 +561,7 @@ void rescue_source_free(struct rescue_source *source)
     free(source->files.items);
     free(source->parts.items);
     free(source->removed.items);
-    history_log_deinit(&source->log);
+    salvaged_log_deinit(&source->log);
     arena_free(source->arena);
     free(source);
 }
@@ -575,7 +575,7 @@ void rescue_source_note_removal(struct rescue_source *source, const struct rescu
 
 bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b)
 {
-    uint64_t first = history_last_term(&a->log.history), second = history_last_term(&b->log.history);
+    uint64_t first = salvaged_last_term(&a->log.entries), second = salvaged_last_term(&b->log.entries);
     if (first != second) return first > second;
-    return history_last_index(&a->log.history) > history_last_index(&b->log.history);
+    return salvaged_last_index(&a->log.entries) > salvaged_last_index(&b->log.entries);
 }

@@ -6,7 +6,7 @@
 #ifndef RESCUE_SOURCE_H
 #define RESCUE_SOURCE_H
 
-#include "rescue/history.h"
+#include "rescue/salvaged_log.h"
 #include "rescue/state.h"
 
 enum rescue_part_kind { RESCUE_DATABASE, RESCUE_LOG, RESCUE_SNAP_FILE, RESCUE_SNAPSHOT, RESCUE_ARCHIVE };
@@ -45,7 +45,7 @@ struct rescue_source {
     bool lacks_volume;        /* the database is a link to a missing file */
     bool hides_damage;        /* the database is damaged, but a member would start on it */
     bool has_old_database;    /* the database is intact, but older than the log's snapshot */
-    struct history_log log;
+    struct salvaged_log log;
 
     /* The rest is for src/rescue. */
     const char *member_folder;

@@ -169,7 +169,7 @@ static void conclude(struct writes *writes, size_t first)
     writes->revision += makes_revision && writes->revision < INT64_MAX;
 }
 
-static void add_entry(struct writes *writes, const struct history_entry *entry)
+static void add_entry(struct writes *writes, const struct salvaged_entry *entry)
 {
     const Etcdserverpb__InternalRaftRequest *request =
         (const void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor, entry->data,
@@ -187,11 +187,11 @@ static void add_entry(struct writes *writes, const struct history_entry *entry)
     add_lease_write(writes, write);
 }
 
-void writes_init(struct writes *writes, const struct history *history, int64_t origin)
+void writes_init(struct writes *writes, const struct salvaged_entries *entries, int64_t origin)
 {
     *writes = (struct writes){.arena = arena_new(), .revision = origin};
-    for (size_t i = 0; i < history->count; i++)
-        if (history->items[i].type == RAFT_ENTRY_NORMAL) add_entry(writes, &history->items[i]);
+    for (size_t i = 0; i < entries->count; i++)
+        if (entries->items[i].type == RAFT_ENTRY_NORMAL) add_entry(writes, &entries->items[i]);
 }
 
 void writes_deinit(struct writes *writes)

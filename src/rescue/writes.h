@@ -6,7 +6,7 @@
 #ifndef RESCUE_WRITES_H
 #define RESCUE_WRITES_H
 
-#include "rescue/history.h"
+#include "rescue/salvaged_log.h"
 
 enum write_kind { WRITE_PUT, WRITE_DELETE, WRITE_GRANT, WRITE_REVOKE };
 /* When a write takes effect. WRITE_UNLIKELY: it is in a transaction's failure branch, its guard seems out of date, or its
@@ -44,7 +44,7 @@ struct writes {
 };
 
 /* `origin` is the revision with which the cluster began; 0: unknown. */
-void writes_init(struct writes *writes, const struct history *history, int64_t origin);
+void writes_init(struct writes *writes, const struct salvaged_entries *entries, int64_t origin);
 /* Accepts a zeroed struct. */
 void writes_deinit(struct writes *writes);
 /* Finds the entries that put this value under this key. Both indexes are 0 if there is none. */

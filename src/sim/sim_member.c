@@ -5,8 +5,8 @@
 #include "bolt/bolt.h"
 #include "member/image.h"
 #include "member/log.h"
+#include "member/marker_files.h"
 #include "member/member.h"
-#include "member/past.h"
 #include "member/restore.h"
 #include "wal/snap.h"
 
@@ -724,7 +724,7 @@ struct error *sim_member_run(struct sim_member *member, int64_t now)
     struct error *error = run(member);
     if (error_is(error, ERROR_FENCED)) {
         struct error *reason = error;
-        error = past_fence(&member->member, reason->text);
+        error = marker_fence(&member->member, reason->text);
         error_free(reason);
     }
     if (error != NULL) power_off(member);

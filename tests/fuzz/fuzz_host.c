@@ -7,7 +7,7 @@
 
 #include "tests/fuzz/fuzz.h"
 
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 
 #include <ftw.h>
 
@@ -64,8 +64,8 @@ static void check_host(struct bytes text)
     host_init(&host, root);
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         const char *path = host_path(&host, arena, files[i]);
-        replacement_make_folders(path);
-        fuzz_must(replacement_write(path, 0, text));
+        output_file_make_folders(path);
+        fuzz_must(output_file_write(path, 0, text));
     }
     host_scan(&host);
     for (size_t i = 0; i < host.count; i++) {

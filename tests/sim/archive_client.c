@@ -1,4 +1,4 @@
-/* The API of the model cluster, as archive/write/follow.h uses it. The model has no leases. */
+/* The API of the model cluster, as archive/write/client_archive.h uses it. The model has no leases. */
 #include "api/message.h"
 #include "archive/write/live_keys.h"
 #include "mvcc/revision.h"
@@ -114,11 +114,11 @@ static void tell(void *context, const char *text)
     archive_world_tell(((struct archive_writer *)context)->world, "the client: %s", text);
 }
 
-struct follow *archive_client_new(struct archive_writer *writer)
+struct client_archive *archive_client_new(struct archive_writer *writer)
 {
     struct archive_world *world = writer->world;
     writer->snapshot_failed_at = 0;
-    return follow_new(&(const struct follow_config){
+    return client_archive_new(&(const struct client_archive_config){
         .writer = {world->fs, writer->directory,
                    .file_age = world->setup.policy.awaits_shipping ? SECOND : 0},
         .retention = world->setup.policy,
@@ -158,7 +158,7 @@ static void send_revision(struct archive_writer *writer, const struct model_stat
         events[i].kv = &values[i];
     }
     writer->watched++;
-    follow_take_events(writer->follow, &response);
+    client_archive_take_events(writer->follow, &response);
 }
 
 /* The entry that made the revision in the present history, or in those that it was restored from. */
@@ -184,7 +184,7 @@ static void send_events(struct archive_writer *writer, bool keeps_up)
     while (writer->watched != 0 && writer->watched <= model->content.revision) {
         const struct model_state *state = maker_of(model, writer->watched);
         if (state == NULL || (!keeps_up && writer->watched < model->content.compacted))
-            follow_end_watch(writer->follow, error_new(ERROR_NOT_FOUND, "compacted"));
+            client_archive_end_watch(writer->follow, error_new(ERROR_NOT_FOUND, "compacted"));
         else
             send_revision(writer, state);
     }
@@ -204,19 +204,20 @@ static void send_snapshot(struct archive_writer *writer)
     archive_must(fs_file_close(file));
     backend_read_end(&reader);
     archive_must(fs_read_file(fs, SNAPSHOT, MODEL_MAP_SIZE, &content));
-    follow_take_snapshot(writer->follow, buf_bytes(&content));
+    client_archive_take_snapshot(writer->follow, buf_bytes(&content));
     buf_deinit(&content);
     if (world->fails_snapshots) writer->snapshot_failed_at = world->now;
     if (!writer->wants_snapshot) return;
     writer->wants_snapshot = false;
-    follow_end_snapshot(writer->follow,
-                        world->fails_snapshots ? error_new(ERROR_UNAVAILABLE, "the stream broke") : NULL);
+    client_archive_end_snapshot(writer->follow, world->fails_snapshots
+                                                    ? error_new(ERROR_UNAVAILABLE, "the stream broke")
+                                                    : NULL);
 }
 
 static void run_streams(struct archive_writer *writer, bool keeps_up)
 {
     if (writer->watched != 0 && writer->history != archive_model_last(&writer->world->model)->history)
-        follow_end_watch(writer->follow, error_new(ERROR_UNAVAILABLE, "the connection broke"));
+        client_archive_end_watch(writer->follow, error_new(ERROR_UNAVAILABLE, "the connection broke"));
     send_events(writer, keeps_up);
     if (writer->wants_snapshot) send_snapshot(writer);
 }
@@ -225,11 +226,11 @@ static void run_streams(struct archive_writer *writer, bool keeps_up)
 struct error *archive_client_step(struct archive_writer *writer)
 {
     struct archive_world *world = writer->world;
-    bool was_paused = world->now - writer->stepped_at > 2 * FOLLOW_INTERVAL;
+    bool was_paused = world->now - writer->stepped_at > 2 * CLIENT_ARCHIVE_INTERVAL;
     if (!was_paused || rng_chance(&world->rng, 1, 2)) run_streams(writer, !was_paused);
-    if (world->now - writer->stepped_at < FOLLOW_INTERVAL) return NULL;
+    if (world->now - writer->stepped_at < CLIENT_ARCHIVE_INTERVAL) return NULL;
     writer->stepped_at = world->now;
-    struct error *error = follow_step(writer->follow);
+    struct error *error = client_archive_step(writer->follow);
     if (error != NULL) writer->snapshot_failed_at = 0; /* the command ends, and is started again */
     run_streams(writer, false);
     return error;

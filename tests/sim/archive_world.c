@@ -162,9 +162,9 @@ void archive_writer_stop(struct archive_writer *writer, bool is_orderly)
     archive_world_tell(writer->world, "m%d %s", (int)writer->id, is_orderly ? "stops" : "is killed");
     writer->is_stopping = true;
     if (is_orderly && writer->archive != NULL) error_free(archive_writer_step(writer));
-    if (is_orderly && writer->follow != NULL) follow_stop(writer->follow);
+    if (is_orderly && writer->follow != NULL) client_archive_stop(writer->follow);
     if (writer->archive != NULL) member_archive_free(writer->archive);
-    if (writer->follow != NULL) follow_free(writer->follow);
+    if (writer->follow != NULL) client_archive_free(writer->follow);
     backlog_deinit(&writer->fresh);
     writer->archive = NULL;
     writer->follow = NULL;

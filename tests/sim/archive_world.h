@@ -1,10 +1,10 @@
-/* archive_world: members (archive/write/member_archive.h) or a client (archive/write/follow.h) that archive a model cluster on a simulated
+/* archive_world: members (archive/write/member_archive.h) or a client (archive/write/client_archive.h) that archive a model cluster on a simulated
  * volume, each with a calendar of its own. */
 #ifndef SIM_ARCHIVE_WORLD_H
 #define SIM_ARCHIVE_WORLD_H
 
 #include "archive/restore/restore.h"
-#include "archive/write/follow.h"
+#include "archive/write/client_archive.h"
 #include "archive/write/member_archive.h"
 #include "tests/sim/archive_model.h"
 
@@ -27,7 +27,7 @@ struct archive_writer {
     struct backlog fresh;
     struct backend_reader reader;
     /* A client. */
-    struct follow *follow;
+    struct client_archive *follow;
     int64_t watched;  /* the next revision of its watch; 0: there is none */
     unsigned history; /* of the watch's connection */
     bool wants_snapshot;
@@ -72,7 +72,7 @@ void archive_writer_apply(struct archive_writer *writer);
 struct error *archive_writer_step(struct archive_writer *writer) __attribute__((warn_unused_result));
 
 /* In archive_client.c. */
-struct follow *archive_client_new(struct archive_writer *writer);
+struct client_archive *archive_client_new(struct archive_writer *writer);
 struct error *archive_client_step(struct archive_writer *writer) __attribute__((warn_unused_result));
 
 struct archive_result {

@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/app/plain_text.h"
 
 #include <ctype.h>
@@ -120,12 +120,12 @@ struct error *settings_save(const struct settings *settings)
 {
     if (settings->path == NULL)
         return error_new(ERROR_IO, "HOME is not set, so the settings cannot be saved");
-    replacement_make_folders(settings->path);
-    struct replacement file;
-    struct error *error = replacement_open(&file, settings->path, 0);
+    output_file_make_folders(settings->path);
+    struct output_file file;
+    struct error *error = output_file_open(&file, settings->path, 0);
     for (size_t i = 0; error == NULL && i < settings->count; i++)
         fprintf(file.stream, "%s = %s\n", settings->items[i].name, settings->items[i].value);
-    if (error == NULL) error = replacement_close(&file, NULL);
+    if (error == NULL) error = output_file_close(&file, NULL);
     return error == NULL ? NULL : error_wrap(error, "the settings cannot be saved in %s", settings->path);
 }
 

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/wire.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/judge/refresh.h"
 
@@ -95,7 +95,7 @@ struct error *recorder_open(const char *path, const struct model *model, struct 
     if (stat(path, &found) == 0 && S_ISREG(found.st_mode) && found.st_size > 0)
         return error_new(ERROR_EXISTS, "%s already exists: record to another file, or remove it", path);
     FILE *file;
-    TRY(replacement_open_growing(path, false, &file));
+    TRY(output_file_open_growing(path, false, &file));
     struct recorder *recorder = mem_zalloc(1, sizeof(*recorder));
     recorder->file = file;
     recorder->path = mem_strdup(path);
@@ -186,7 +186,7 @@ void recorder_refresh(struct recorder *recorder, int64_t now, int64_t wall)
 struct error *recorder_close(struct recorder *recorder)
 {
     if (recorder == NULL) return NULL;
-    struct error *error = replacement_sync_and_close(recorder->file, recorder->path);
+    struct error *error = output_file_sync_and_close(recorder->file, recorder->path);
     if (error != NULL) error = error_wrap(error, "%s is incomplete: it could not be written", recorder->path);
     pages_deinit(&recorder->pages);
     buf_deinit(&recorder->record);

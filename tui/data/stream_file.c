@@ -4,7 +4,7 @@
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -65,7 +65,7 @@ static int flush(struct stream_sink *sink)
 static int close_file(struct stream_sink *sink)
 {
     struct stream_file *own = CONTAINER(sink, struct stream_file, sink);
-    struct error *error = replacement_sync_and_close(own->file, sink->name);
+    struct error *error = output_file_sync_and_close(own->file, sink->name);
     int reason = error == NULL ? 0 : error->system != 0 ? error->system : EIO;
     error_free(error);
     free(sink->name);
@@ -80,7 +80,7 @@ struct error *stream_file_save(struct stream *stream, const char *path)
     if (path == NULL) return NULL;
 
     FILE *file;
-    TRY(replacement_open_growing(path, true, &file));
+    TRY(output_file_open_growing(path, true, &file));
     struct stream_file *own = mem_alloc(sizeof(*own));
     *own = (struct stream_file){{mem_strdup(path), write_event, flush, close_file},
                                 file,

@@ -1,6 +1,6 @@
 #include "base/array.h"
 #include "base/memory.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/app/plain_text.h"
 #include "tui/app/view.h"
 #include "tui/lab/controller_internal.h"
@@ -421,7 +421,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     controller_write_bookmark(controller, &text);
-    struct error *error = replacement_write(path, REPLACEMENT_PUBLIC, buf_bytes(&text));
+    struct error *error = output_file_write(path, OUTPUT_FILE_PUBLIC, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
     note_saved(controller);

@@ -2,7 +2,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/frame/notes.h"
 #include "tui/screen/screen.h"
@@ -281,7 +281,7 @@ struct error *lab_export(struct session *session, struct controller *controller,
                               [EXPORT_PICTURE] = &picture};
     for (size_t i = 0; i < EXPORT_PAGE; i++) {
         if (error == NULL && files->paths[i] != NULL)
-            error = replacement_write(files->paths[i], REPLACEMENT_PUBLIC, buf_bytes(contents[i]));
+            error = output_file_write(files->paths[i], OUTPUT_FILE_PUBLIC, buf_bytes(contents[i]));
         buf_deinit(contents[i]);
     }
 

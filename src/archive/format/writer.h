@@ -5,7 +5,7 @@
  * compressed: when the file is large or old, and at once if somebody has replaced, shortened or removed it. So no damage
  * to an open file loses a change while its writer lives.
  *
- * write/member_archive.h and write/follow.h decide what to write. One thread uses a writer, and any call may block in the
+ * write/member_archive.h and write/client_archive.h decide what to write. One thread uses a writer, and any call may block in the
  * directory. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.
  */
 #ifndef ARCHIVE_FORMAT_WRITER_H

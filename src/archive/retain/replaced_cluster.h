@@ -1,7 +1,7 @@
 /* replaced_cluster: marks the archive of a cluster that a restore has replaced, so that the new cluster may expire it.
  *
  * Equal data proves nothing, because many clusters may come from one snapshot. So `etcdutl restore` records which members
- * it replaces (member/past.h). Members that join later lack that record. The restored members therefore put a marker, the
+ * it replaces (member/marker_files.h). Members that join later lack that record. The restored members therefore put a marker, the
  * empty file restored-as-CLUSTER-STEADY, into each series of the replaced cluster and of its predecessors.
  *
  * A marker counts only while its series has not grown beyond the time STEADY. So a copy that was restored for a test

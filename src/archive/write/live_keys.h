@@ -1,6 +1,6 @@
 /* live_keys: a hash of the keys that exist at a revision. Unlike HashKV, it does not depend on compactions.
  *
- * follow.h uses it to check that a cluster still matches the archive when the shared history has been compacted.
+ * client_archive.h uses it to check that a cluster still matches the archive when the shared history has been compacted.
  */
 #ifndef ARCHIVE_WRITE_LIVE_KEYS_H
 #define ARCHIVE_WRITE_LIVE_KEYS_H

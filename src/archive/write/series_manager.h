@@ -1,5 +1,5 @@
 /* series_manager: keeps the series that is being written restorable and within its limits. Members (member_archive.h) and
- * `etcdctl backup follow` (follow.h) both use it. It reads no clock.
+ * `etcdctl backup follow` (client_archive.h) both use it. It reads no clock.
  *
  * Space: nothing is written unless a full backup still fits afterwards. Old bases and their changes are removed to make
  * room. If that is not enough for five seconds, but a new series would fit, the whole series is removed.

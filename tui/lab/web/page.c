@@ -4,7 +4,7 @@
 #include "base/embed.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/lab/installed.h"
 #include "tui/lab/web/recording.h"
 #include "tui/lab/web/scene.h"
@@ -129,7 +129,7 @@ struct error *page_write(struct session *session, struct controller *controller,
                                       {"pose", options->is_recording ? "" : page_pose_js},
                                       {"engine", options->is_recording ? page_recording_js : page_live_js}};
     lab_fill(&page, page_html, parts, sizeof(parts) / sizeof(parts[0]));
-    if (error == NULL) error = replacement_write(path, REPLACEMENT_PUBLIC, buf_bytes(&page));
+    if (error == NULL) error = output_file_write(path, OUTPUT_FILE_PUBLIC, buf_bytes(&page));
     buf_deinit(&data);
     buf_deinit(&page);
     return error;

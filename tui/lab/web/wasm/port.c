@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/parallel.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/installed.h"
 #include "tui/lab/web/browser.h"
@@ -96,7 +96,7 @@ struct error *installed_read(const char *path, struct buf *text)
     return plain_text_read(path, text);
 }
 
-struct error *replacement_write(const char *path, unsigned flags, struct bytes content)
+struct error *output_file_write(const char *path, unsigned flags, struct bytes content)
 {
     (void)flags;
     page_download(path, content.data, content.size);

@@ -1,4 +1,4 @@
-/* replacement: writes an output file atomically and durably.
+/* output_file: writes an output file atomically and durably.
  *
  * The content goes to PATH.tmp-XXXXXXXX.part, which is synced and renamed; then the folder is synced. Until
  * then, an earlier file stays as it is. Each writer has a temporary file of its own, so several may write one
@@ -7,8 +7,8 @@
  * Devices, pipes and names of open files such as /dev/stdout are written directly. What another user has planted
  * (destination.h) is neither followed nor written to, and passes nothing on: it is replaced, or the writing fails.
  */
-#ifndef FS_REPLACEMENT_H
-#define FS_REPLACEMENT_H
+#ifndef FS_OUTPUT_FILE_H
+#define FS_OUTPUT_FILE_H
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -18,14 +18,14 @@
 
 /* By default, as with fopen, a symbolic link is followed, and an existing file must be writable and keeps its
  * permissions. But a new file gets mode 0600, because nearly all that the tools write may hold a cluster's data. */
-enum replacement_flags {
-    REPLACEMENT_PRIVATE = 0,      /* the default, spelled out by callers that rely on it */
-    REPLACEMENT_PUBLIC = 1 << 0,  /* a new file follows the umask; only for files without cluster data */
-    REPLACEMENT_OF_NAME = 1 << 1, /* like rename: replace a link itself, and inherit no permissions */
-    REPLACEMENT_FIRST = 1 << 2,   /* fail with ERROR_EXISTS if the name exists at opening or closing */
+enum output_file_flags {
+    OUTPUT_FILE_PRIVATE = 0,      /* the default, spelled out by callers that rely on it */
+    OUTPUT_FILE_PUBLIC = 1 << 0,  /* a new file follows the umask; only for files without cluster data */
+    OUTPUT_FILE_OF_NAME = 1 << 1, /* like rename: replace a link itself, and inherit no permissions */
+    OUTPUT_FILE_FIRST = 1 << 2,   /* fail with ERROR_EXISTS if the name exists at opening or closing */
 };
 
-struct replacement {
+struct output_file {
     FILE *stream; /* the caller may write to it or to its descriptor; the stream's errors show at the end */
     struct destination destination;
     char *part;     /* the temporary file's path; NULL if the destination is written directly */
@@ -36,30 +36,30 @@ struct replacement {
 };
 
 /* After an error, there is nothing to close. */
-struct error *replacement_open(struct replacement *file, const char *path, unsigned flags)
+struct error *output_file_open(struct output_file *file, const char *path, unsigned flags)
     __attribute__((warn_unused_result));
 /* Appends to the file. A large file is synced in portions and dropped from the page cache, as with struct
  * fs_output. */
-struct error *replacement_put(struct replacement *file, struct bytes data)
+struct error *output_file_put(struct output_file *file, struct bytes data)
     __attribute__((warn_unused_result));
 /* Closes the file. `error` is the result of writing: if it is NULL, the new file replaces the old one.
  * Otherwise the old file stays, and `error` is returned. */
-struct error *replacement_close(struct replacement *file, struct error *error)
+struct error *output_file_close(struct output_file *file, struct error *error)
     __attribute__((warn_unused_result));
 /* Opens, writes and closes a file in one call. */
-struct error *replacement_write(const char *path, unsigned flags, struct bytes content)
+struct error *output_file_write(const char *path, unsigned flags, struct bytes content)
     __attribute__((warn_unused_result));
 /* Creates the missing folders of a path, accessible only to their owner. Errors are ignored: writing the file
  * will fail instead. */
-void replacement_make_folders(const char *path);
+void output_file_make_folders(const char *path);
 
 /* Opens a file that grows under its final name, such as a recording. A new file gets mode 0600. */
-struct error *replacement_open_growing(const char *path, bool appends, FILE **stream)
+struct error *output_file_open_growing(const char *path, bool appends, FILE **stream)
     __attribute__((warn_unused_result));
 /* Makes the content and the name of a growing file durable. Fails if any write has failed. Pipes and devices are only
  * flushed. `path` is NULL for a stream that was opened elsewhere. */
-struct error *replacement_sync(FILE *stream, const char *path) __attribute__((warn_unused_result));
-/* Calls replacement_sync, and closes the stream. */
-struct error *replacement_sync_and_close(FILE *stream, const char *path) __attribute__((warn_unused_result));
+struct error *output_file_sync(FILE *stream, const char *path) __attribute__((warn_unused_result));
+/* Calls output_file_sync, and closes the stream. */
+struct error *output_file_sync_and_close(FILE *stream, const char *path) __attribute__((warn_unused_result));
 
 #endif

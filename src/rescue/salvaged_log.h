@@ -1,15 +1,15 @@
-/* history: reads the entries of a write-ahead log that may be damaged, and merges the logs of several members.
+/* salvaged_log: reads the entries of a write-ahead log that may be damaged, and merges the logs of several members.
  *
  * Unlike a starting member, it reads on past damage. Lost entries leave gaps, and uncertain ones are marked.
  */
-#ifndef RESCUE_HISTORY_H
-#define RESCUE_HISTORY_H
+#ifndef RESCUE_SALVAGED_LOG_H
+#define RESCUE_SALVAGED_LOG_H
 
 #include "base/arena.h"
 #include "fs/content.h"
 #include "raft/raft.h"
 
-struct history_entry {
+struct salvaged_entry {
     uint64_t index, term;
     enum raft_entry_type type;
     /* False if its checksum could not be checked, or if records that are lost may have replaced it. */
@@ -18,8 +18,8 @@ struct history_entry {
 };
 
 /* Zero-initialised means empty. */
-struct history {
-    struct history_entry *items; /* sorted by index */
+struct salvaged_entries {
+    struct salvaged_entry *items; /* sorted by index */
     size_t count;
     uint64_t commit;         /* the highest index that is known as committed */
     uint64_t snapshot_index; /* the index of the newest committed snapshot */
@@ -27,8 +27,8 @@ struct history {
     uint64_t restored_index;
 };
 
-struct history_log {
-    struct history history;
+struct salvaged_log {
+    struct salvaged_entries entries;
     uint64_t member_id, cluster_id; /* 0: unknown */
     const char *fault;              /* the first damage found, or NULL */
     bool has_segments;
@@ -40,31 +40,31 @@ struct history_log {
 };
 
 /* Reads the log in `directory`, which need not exist. Strings are allocated in `arena`. Call
- * history_log_deinit even after an error. */
-struct error *history_log_read(struct fs *fs, const char *directory, struct arena *arena,
-                               struct history_log *log) __attribute__((warn_unused_result));
-void history_log_deinit(struct history_log *log);
+ * salvaged_log_deinit even after an error. */
+struct error *salvaged_log_read(struct fs *fs, const char *directory, struct arena *arena,
+                                struct salvaged_log *log) __attribute__((warn_unused_result));
+void salvaged_log_deinit(struct salvaged_log *log);
 
-/* Adds the entries that `history` lacks from another member's history. An empty history takes all entries, so merge the
+/* Adds the entries that `entries` lacks from another member's history. An empty history takes all entries, so merge the
  * most up-to-date log first. Returns false, and adds nothing, if the two have committed different entries. */
-bool history_merge(struct history *history, const struct history *other);
+bool salvaged_merge(struct salvaged_entries *entries, const struct salvaged_entries *other);
 
 /* The position of the first entry from `index` on; `count` if there is none. */
-size_t history_position(const struct history *history, uint64_t index);
+size_t salvaged_position(const struct salvaged_entries *entries, uint64_t index);
 /* Returns the entry with this index, or NULL. */
-const struct history_entry *history_find(const struct history *history, uint64_t index);
+const struct salvaged_entry *salvaged_find(const struct salvaged_entries *entries, uint64_t index);
 /* These are 0 if there are no entries. */
-uint64_t history_last_index(const struct history *history);
-uint64_t history_last_term(const struct history *history);
+uint64_t salvaged_last_index(const struct salvaged_entries *entries);
+uint64_t salvaged_last_term(const struct salvaged_entries *entries);
 /* Returns the last index that can be reached from `index` without a missing or uncertain entry. */
-uint64_t history_reach(const struct history *history, uint64_t index);
+uint64_t salvaged_reach(const struct salvaged_entries *entries, uint64_t index);
 /* Returns the first index of the unbroken run of entries that ends at `index`, or index + 1 if that entry is
  * missing. */
-uint64_t history_reach_back(const struct history *history, uint64_t index);
+uint64_t salvaged_reach_back(const struct salvaged_entries *entries, uint64_t index);
 /* Records evidence that the cluster was restored at this index. The lowest index wins, because offline edits
  * leave the same evidence later in the log. */
-void history_note_restore(struct history *history, uint64_t index);
+void salvaged_note_restore(struct salvaged_entries *entries, uint64_t index);
 /* Converts an entry for raft. The caller releases the copied data with blob_unref. */
-struct raft_entry history_raft_entry(const struct history_entry *entry);
+struct raft_entry salvaged_raft_entry(const struct salvaged_entry *entry);
 
 #endif

@@ -1,4 +1,4 @@
-#include "member/past.h"
+#include "member/marker_files.h"
 
 #include "base/buf.h"
 #include "base/error_combine.h"
@@ -64,7 +64,7 @@ static struct error *forget(const struct member *member, const char *name)
 
 /* ---- restored ---- */
 
-struct error *past_save_restore(const struct member *member, const struct past_restore *restore)
+struct error *marker_save_restore(const struct member *member, const struct restore_marker *restore)
 {
     struct buf ids = {0};
     for (size_t i = 0; i < restore->replaced_count; i++) buf_printf(&ids, " %" PRIx64, restore->replaced[i]);
@@ -73,16 +73,16 @@ struct error *past_save_restore(const struct member *member, const struct past_r
     return save(member, "restored", text);
 }
 
-struct past_restore past_read_restore(const struct member *member)
+struct restore_marker marker_read_restore(const struct member *member)
 {
-    struct past_restore restore = {0};
+    struct restore_marker restore = {0};
     struct buf content = {0};
     error_free(load(member, "restored", &content));
 
     char *at = strstr(buf_string(&content), REPLACES);
     if (at != NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(RESTORED_HEAD))) {
         restore.revision = strtoll(buf_string(&content) + strlen(RESTORED_HEAD), NULL, 10);
-        for (at += strlen(REPLACES); *at == ' ' && restore.replaced_count < PAST_REPLACED_MAX;)
+        for (at += strlen(REPLACES); *at == ' ' && restore.replaced_count < MARKER_REPLACED_MAX;)
             restore.replaced[restore.replaced_count++] = strtoull(at + 1, &at, 16);
     }
     buf_deinit(&content);
@@ -91,12 +91,12 @@ struct past_restore past_read_restore(const struct member *member)
 
 /* ---- origin ---- */
 
-struct error *past_save_origin(const struct member *member)
+struct error *marker_save_origin(const struct member *member)
 {
     return save(member, "origin", mem_printf(ORIGIN_HEAD "%" PRId64 "\n", member->recovery.origin));
 }
 
-struct error *past_read_origin(const struct member *member, int64_t *origin)
+struct error *marker_read_origin(const struct member *member, int64_t *origin)
 {
     struct buf content = {0};
     struct error *error = load(member, "origin", &content);
@@ -115,11 +115,11 @@ static bool has_only_heard_others(const struct member *member)
            log->hard_state.term > CLUSTER_FIRST_TERM && log->hard_state.vote != member->id;
 }
 
-struct error *past_load_origin(struct member *member)
+struct error *marker_load_origin(struct member *member)
 {
     struct node_recovery *recovery = &member->recovery;
     int64_t saved = NO_ORIGIN_FILE;
-    TRY(past_read_origin(member, &saved));
+    TRY(marker_read_origin(member, &saved));
     recovery->may_be_published = saved == NO_ORIGIN_FILE && has_only_heard_others(member);
 
     uint64_t last_term = raft_memory_storage_last_term(recovery->log);
@@ -159,17 +159,17 @@ static struct error *save_fence(const struct member *member, const char *until, 
                            member->cluster_id, until, reason));
 }
 
-struct error *past_raise_fence(const struct member *member)
+struct error *marker_raise_fence(const struct member *member)
 {
     return save_fence(member, UNTIL_HEALED, "it has lost its log, or the end of it");
 }
 
-struct error *past_lift_fence(const struct member *member)
+struct error *marker_lift_fence(const struct member *member)
 {
     return forget(member, "fenced");
 }
 
-struct error *past_fence(const struct member *member, const char *reason)
+struct error *marker_fence(const struct member *member, const char *reason)
 {
     struct error *result = refusal(member, reason);
     struct error *error = save_fence(member, UNTIL_REPLACED, reason);
@@ -217,7 +217,7 @@ static struct fence parse_fence(const struct member *member, const char *text)
     return (struct fence){FENCE_UNTIL_REPLACED, text};
 }
 
-struct error *past_load_fence(struct member *member, uint64_t last_term)
+struct error *marker_load_fence(struct member *member, uint64_t last_term)
 {
     struct buf content = {0};
     struct fence fence = {FENCE_NONE, NULL};
@@ -239,8 +239,8 @@ struct error *past_load_fence(struct member *member, uint64_t last_term)
 
 /* ---- starting ---- */
 
-struct error *past_begin(const struct member *member)
+struct error *marker_begin(const struct member *member)
 {
-    if (!member->recovery.is_fenced) TRY(past_lift_fence(member));
-    return member->unsaved.has_origin ? past_save_origin(member) : NULL;
+    if (!member->recovery.is_fenced) TRY(marker_lift_fence(member));
+    return member->unsaved.has_origin ? marker_save_origin(member) : NULL;
 }

@@ -1,4 +1,4 @@
-/* follow: writes a continuous archive (series.h) of any etcd since 3.4, through its API. It reads no clock and has no
+/* client_archive: writes a continuous archive (series.h) of any etcd since 3.4, through its API. It reads no clock and has no
  * connection: its owner makes the calls, and passes on what the streams bring.
  *
  *     keys          a watch shows every change, and the rows are the same as in the members' databases
@@ -14,15 +14,15 @@
  * compared. Otherwise it names the gap and begins a new series. After a failure it waits, twice as long each time.
  * series_manager.h does the rest.
  */
-#ifndef ARCHIVE_WRITE_FOLLOW_H
-#define ARCHIVE_WRITE_FOLLOW_H
+#ifndef ARCHIVE_WRITE_CLIENT_ARCHIVE_H
+#define ARCHIVE_WRITE_CLIENT_ARCHIVE_H
 
 #include "archive/write/series_manager.h"
 
 #include "rpc.pb-c.h"
 
 /* The calls to the cluster, which the owner implements. They block. ERROR_NOT_FOUND means a compacted revision. */
-struct follow_cluster {
+struct client_archive_source {
     void (*read_clocks)(void *context, int64_t *monotonic, int64_t *time);
     /* A linearizable read at `at`; 0: the newest. */
     struct error *(*poll)(void *context, int64_t at, int64_t *revision, uint64_t *cluster);
@@ -48,31 +48,31 @@ struct follow_cluster {
     void *context;
 };
 
-struct follow_config {
+struct client_archive_config {
     struct writer_config writer; /* without cluster and id */
     struct retention_policy retention;
-    struct follow_cluster cluster;
+    struct client_archive_source cluster;
     struct archive_health *health; /* borrowed */
     uint64_t seed;
     bool has_inline_trials;
 };
 
-struct follow;
+struct client_archive;
 
-struct follow *follow_new(const struct follow_config *config)
+struct client_archive *client_archive_new(const struct client_archive_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Writes what has arrived, and finishes the open file. */
-void follow_stop(struct follow *follow);
-void follow_free(struct follow *follow);
+void client_archive_stop(struct client_archive *archive);
+void client_archive_free(struct client_archive *archive);
 
-#define FOLLOW_INTERVAL (500 * MILLISECOND)
+#define CLIENT_ARCHIVE_INTERVAL (500 * MILLISECOND)
 /* Call this at every interval. It returns an error only if following could not begin. */
-struct error *follow_step(struct follow *follow) __attribute__((warn_unused_result));
+struct error *client_archive_step(struct client_archive *archive) __attribute__((warn_unused_result));
 
-void follow_take_events(struct follow *follow, const Etcdserverpb__WatchResponse *response);
-void follow_take_snapshot(struct follow *follow, struct bytes part);
+void client_archive_take_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response);
+void client_archive_take_snapshot(struct client_archive *archive, struct bytes part);
 /* These report the end of a stream. They take ownership of the error, which may be NULL. */
-void follow_end_watch(struct follow *follow, struct error *error);
-void follow_end_snapshot(struct follow *follow, struct error *error);
+void client_archive_end_watch(struct client_archive *archive, struct error *error);
+void client_archive_end_snapshot(struct client_archive *archive, struct error *error);
 
 #endif

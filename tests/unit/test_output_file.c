@@ -2,7 +2,7 @@
 #include "base/buf.h"
 #include "base/rng.h"
 #include "fs/fs.h"
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 #include "tests/unit/expect.h"
 
 #include <limits.h>
@@ -53,13 +53,13 @@ static void must_be(struct error *error, enum error_kind kind)
 static void two_writers_of_one_name_do_not_mix(void **state)
 {
     (void)state;
-    struct replacement slow;
-    must(replacement_open(&slow, "file", 0));
-    must(replacement_put(&slow, BYTES_LITERAL("slow ")));
-    must(replacement_write("file", 0, BYTES_LITERAL("quick and long")));
-    must(replacement_put(&slow, BYTES_LITERAL("one")));
+    struct output_file slow;
+    must(output_file_open(&slow, "file", 0));
+    must(output_file_put(&slow, BYTES_LITERAL("slow ")));
+    must(output_file_write("file", 0, BYTES_LITERAL("quick and long")));
+    must(output_file_put(&slow, BYTES_LITERAL("one")));
     must_hold("file", "quick and long");
-    must(replacement_close(&slow, NULL));
+    must(output_file_close(&slow, NULL));
     must_hold("file", "slow one");
     assert_int_equal(count_files(), 1);
 }
@@ -68,8 +68,8 @@ static void leftovers_are_removed_and_nothing_else(void **state)
 {
     (void)state;
     const char *names[] = {"file.part", "file.tmp-0123abcd.part", "file.20260102.part", "file2.part"};
-    for (size_t i = 0; i < 4; i++) must(replacement_write(names[i], 0, BYTES_EMPTY));
-    must(replacement_write("file", 0, BYTES_EMPTY));
+    for (size_t i = 0; i < 4; i++) must(output_file_write(names[i], 0, BYTES_EMPTY));
+    must(output_file_write("file", 0, BYTES_EMPTY));
     for (size_t i = 0; i < 4; i++) assert_int_equal(access(names[i], F_OK), i < 2 ? -1 : 0);
 }
 
@@ -77,11 +77,11 @@ static void a_write_that_fails_keeps_the_earlier_file(void **state)
 {
     (void)state;
     struct rlimit before;
-    must(replacement_write("file", 0, BYTES_LITERAL("old")));
+    must(output_file_write("file", 0, BYTES_LITERAL("old")));
     getrlimit(RLIMIT_FSIZE, &before);
     (void)signal(SIGXFSZ, SIG_IGN);
     setrlimit(RLIMIT_FSIZE, &(const struct rlimit){4, before.rlim_max});
-    struct error *error = replacement_write("file", 0, BYTES_LITERAL("too long"));
+    struct error *error = output_file_write("file", 0, BYTES_LITERAL("too long"));
     setrlimit(RLIMIT_FSIZE, &before);
     assert_non_null(error);
     error_free(error);
@@ -94,10 +94,10 @@ static void links_are_followed_or_replaced(void **state)
     (void)state;
     struct stat status;
     assert_int_equal(symlink("file", "link"), 0);
-    must(replacement_write("link", 0, BYTES_LITERAL("first")));
+    must(output_file_write("link", 0, BYTES_LITERAL("first")));
     assert_int_equal(chmod("file", 0640), 0);
-    must(replacement_write("link", REPLACEMENT_PRIVATE, BYTES_LITERAL("second")));
-    must(replacement_write("link", REPLACEMENT_OF_NAME, BYTES_LITERAL("third")));
+    must(output_file_write("link", OUTPUT_FILE_PRIVATE, BYTES_LITERAL("second")));
+    must(output_file_write("link", OUTPUT_FILE_OF_NAME, BYTES_LITERAL("third")));
     must_hold("file", "second");
     must_hold("link", "third");
     assert_int_equal(stat("file", &status), 0);
@@ -107,11 +107,11 @@ static void links_are_followed_or_replaced(void **state)
 static void a_first_file_replaces_none(void **state)
 {
     (void)state;
-    struct replacement late;
-    must(replacement_open(&late, "file", REPLACEMENT_FIRST));
-    must(replacement_write("file", REPLACEMENT_FIRST, BYTES_LITERAL("early")));
-    must_be(replacement_close(&late, NULL), ERROR_EXISTS);
-    must_be(replacement_write("file", REPLACEMENT_FIRST, BYTES_EMPTY), ERROR_EXISTS);
+    struct output_file late;
+    must(output_file_open(&late, "file", OUTPUT_FILE_FIRST));
+    must(output_file_write("file", OUTPUT_FILE_FIRST, BYTES_LITERAL("early")));
+    must_be(output_file_close(&late, NULL), ERROR_EXISTS);
+    must_be(output_file_write("file", OUTPUT_FILE_FIRST, BYTES_EMPTY), ERROR_EXISTS);
     must_hold("file", "early");
 }
 
@@ -122,7 +122,7 @@ static void a_pipe_is_written_directly(void **state)
     assert_int_equal(mkfifo("pipe", 0600), 0);
     FILE *reader = fopen("pipe", "r+e");
     assert_non_null(reader);
-    must(replacement_write("pipe", REPLACEMENT_OF_NAME, BYTES_LITERAL("text\n")));
+    must(output_file_write("pipe", OUTPUT_FILE_OF_NAME, BYTES_LITERAL("text\n")));
     assert_non_null(fgets(received, sizeof(received), reader));
     assert_string_equal(received, "text\n");
     assert_int_equal(fclose(reader), 0);
@@ -132,10 +132,10 @@ static void a_pipe_is_written_directly(void **state)
 static void a_folder_below_proc_is_a_folder(void **state)
 {
     (void)state;
-    struct replacement file;
-    must(replacement_write("/proc/self/cwd/file", REPLACEMENT_OF_NAME, BYTES_LITERAL("good")));
-    must(replacement_open(&file, "/proc/self/cwd/file", REPLACEMENT_OF_NAME));
-    must_be(replacement_close(&file, error_new(ERROR_IO, "the download fails")), ERROR_IO);
+    struct output_file file;
+    must(output_file_write("/proc/self/cwd/file", OUTPUT_FILE_OF_NAME, BYTES_LITERAL("good")));
+    must(output_file_open(&file, "/proc/self/cwd/file", OUTPUT_FILE_OF_NAME));
+    must_be(output_file_close(&file, error_new(ERROR_IO, "the download fails")), ERROR_IO);
     must_hold("file", "good");
 }
 
@@ -148,7 +148,7 @@ static void an_open_file_is_written_directly(void **state)
         FILE *opened = fopen("file", "w+e");
         assert_non_null(opened);
         (void)snprintf(name, sizeof(name), "%s/%d", folders[i], fileno(opened));
-        must(replacement_write(name, 0, bytes_from_string(name)));
+        must(output_file_write(name, 0, bytes_from_string(name)));
         assert_non_null(fgets(received, sizeof(received), opened));
         assert_string_equal(received, name);
         assert_int_equal(fclose(opened), 0);
@@ -183,9 +183,9 @@ static bool make_path(struct rng *rng, struct buf *path, const char *home)
 static struct error *grow(const char *path, bool appends)
 {
     FILE *stream;
-    TRY(replacement_open_growing(path, appends, &stream));
+    TRY(output_file_open_growing(path, appends, &stream));
     assert_true(fputs("new", stream) >= 0);
-    return replacement_sync_and_close(stream, path);
+    return output_file_sync_and_close(stream, path);
 }
 
 static void a_path_is_followed_unless_a_link_on_it_is_planted(void **state)
@@ -198,9 +198,9 @@ static void a_path_is_followed_unless_a_link_on_it_is_planted(void **state)
         rng_init(&rng, seed);
         (void)snprintf(home, sizeof(home), "%s/%d", (const char *)*state, (int)seed);
         assert_true(mkdir(home, ACCESSPERMS) == 0 && chdir(home) == 0);
-        must(replacement_write("victim", 0, BYTES_EMPTY));
+        must(output_file_write("victim", 0, BYTES_EMPTY));
         bool is_misled = make_path(&rng, &path, home);
-        error_free(seed % 3 == 0 ? replacement_write(buf_string(&path), 0, BYTES_LITERAL("new"))
+        error_free(seed % 3 == 0 ? output_file_write(buf_string(&path), 0, BYTES_LITERAL("new"))
                                  : grow(buf_string(&path), seed % 3 == 1));
         must_hold("victim", is_misled ? "" : "new");
         buf_deinit(&path);
@@ -211,13 +211,13 @@ static void a_path_is_followed_unless_a_link_on_it_is_planted(void **state)
 static void a_folder_that_is_exchanged_meanwhile_misleads_nothing(void **state)
 {
     (void)state;
-    struct replacement file;
+    struct output_file file;
     assert_true(mkdir("folder", ACCESSPERMS) == 0 && mkdir("private", ACCESSPERMS) == 0);
-    must(replacement_write("private/file", 0, BYTES_LITERAL("precious")));
-    must(replacement_open(&file, "folder/file", 0));
-    must(replacement_put(&file, BYTES_LITERAL("new")));
+    must(output_file_write("private/file", 0, BYTES_LITERAL("precious")));
+    must(output_file_open(&file, "folder/file", 0));
+    must(output_file_put(&file, BYTES_LITERAL("new")));
     assert_true(rename("folder", "moved") == 0 && symlink("private", "folder") == 0);
-    must(replacement_close(&file, NULL));
+    must(output_file_close(&file, NULL));
     must_hold("moved/file", "new");
     must_hold("private/file", "precious");
 }

@@ -1,4 +1,4 @@
-/* past: small files that keep a member from voting with data that does not match its cluster's (node/fence.c).
+/* marker_files: small files that keep a member from voting with data that does not match its cluster's (node/fence.c).
  * etcd ignores them, and each may be missing. Their first line has the version of their format.
  *
  *     member/origin    origin 1                        the revision of the data with which its cluster began: 1, or
@@ -17,50 +17,51 @@
  * A member whose log has no entry from a leader starts in any case, because it asks the others about its past again.
  * Version 1 of the fence has no line "until".
  */
-#ifndef MEMBER_PAST_H
-#define MEMBER_PAST_H
+#ifndef MEMBER_MARKER_FILES_H
+#define MEMBER_MARKER_FILES_H
 
 #include "member/member.h"
 
 /* Saves member->recovery.origin; 0 means unknown. A joining member learns the origin from its peers. It calls
  * this before creating its log, to overwrite any file left by an earlier member. */
-struct error *past_save_origin(const struct member *member) __attribute__((warn_unused_result));
+struct error *marker_save_origin(const struct member *member) __attribute__((warn_unused_result));
 /* Sets member->recovery.origin; the log and backend must be open. A founding member with no entry from a
  * leader yet uses the backend's revision. Otherwise, without member/origin, the origin is known only if the
  * log still has its first entry. Also sets recovery.may_be_published: a new member without the file began
  * under etcd or an early release. */
-struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
+struct error *marker_load_origin(struct member *member) __attribute__((warn_unused_result));
 /* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
-struct error *past_read_origin(const struct member *member, int64_t *origin)
+struct error *marker_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
 /* Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise sets
  * member->recovery.is_fenced. Its ids and recovery.snapshot_index must be known; `last_term` is that of its log. */
-struct error *past_load_fence(struct member *member, uint64_t last_term) __attribute__((warn_unused_result));
+struct error *marker_load_fence(struct member *member, uint64_t last_term)
+    __attribute__((warn_unused_result));
 /* Call this when the member starts. Saves the origin if it is unsaved, and removes a fence that does not
  * apply. */
-struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
+struct error *marker_begin(const struct member *member) __attribute__((warn_unused_result));
 
-enum { PAST_REPLACED_MAX = 64 };
+enum { MARKER_REPLACED_MAX = 64 };
 
-struct past_restore {
+struct restore_marker {
     int64_t revision;
-    uint64_t replaced[PAST_REPLACED_MAX];
+    uint64_t replaced[MARKER_REPLACED_MAX];
     size_t replaced_count;
 };
 
-struct error *past_save_restore(const struct member *member, const struct past_restore *restore)
+struct error *marker_save_restore(const struct member *member, const struct restore_marker *restore)
     __attribute__((warn_unused_result));
 /* Returns zeros if the file cannot be read. */
-struct past_restore past_read_restore(const struct member *member);
+struct restore_marker marker_read_restore(const struct member *member);
 
 /* Any thread may call the functions below. */
 
 /* These create and remove the fence of a member that must heal. Both are durable when they return. */
-struct error *past_raise_fence(const struct member *member) __attribute__((warn_unused_result));
-struct error *past_lift_fence(const struct member *member) __attribute__((warn_unused_result));
+struct error *marker_raise_fence(const struct member *member) __attribute__((warn_unused_result));
+struct error *marker_lift_fence(const struct member *member) __attribute__((warn_unused_result));
 /* Fences the member until it is replaced, and returns the ERROR_FENCED to report, with the advice. If the file cannot
  * be written, the error says that, too. */
-struct error *past_fence(const struct member *member, const char *reason)
+struct error *marker_fence(const struct member *member, const char *reason)
     __attribute__((returns_nonnull, warn_unused_result));
 
 #endif

@@ -1,4 +1,4 @@
-#include "rescue/history.h"
+#include "rescue/salvaged_log.h"
 
 #include "base/array.h"
 #include "base/search.h"
@@ -12,51 +12,51 @@
 
 static bool is_before(const void *entry, const void *index)
 {
-    return ((const struct history_entry *)entry)->index < *(const uint64_t *)index;
+    return ((const struct salvaged_entry *)entry)->index < *(const uint64_t *)index;
 }
 
-size_t history_position(const struct history *history, uint64_t index)
+size_t salvaged_position(const struct salvaged_entries *entries, uint64_t index)
 {
-    return search_lower_bound(&index, history->items, history->count, sizeof(history->items[0]), is_before);
+    return search_lower_bound(&index, entries->items, entries->count, sizeof(entries->items[0]), is_before);
 }
 
-const struct history_entry *history_find(const struct history *history, uint64_t index)
+const struct salvaged_entry *salvaged_find(const struct salvaged_entries *entries, uint64_t index)
 {
-    size_t at = history_position(history, index);
-    return at < history->count && history->items[at].index == index ? &history->items[at] : NULL;
+    size_t at = salvaged_position(entries, index);
+    return at < entries->count && entries->items[at].index == index ? &entries->items[at] : NULL;
 }
 
-uint64_t history_last_index(const struct history *history)
+uint64_t salvaged_last_index(const struct salvaged_entries *entries)
 {
-    return history->count == 0 ? 0 : history->items[history->count - 1].index;
+    return entries->count == 0 ? 0 : entries->items[entries->count - 1].index;
 }
 
-uint64_t history_last_term(const struct history *history)
+uint64_t salvaged_last_term(const struct salvaged_entries *entries)
 {
-    return history->count == 0 ? 0 : history->items[history->count - 1].term;
+    return entries->count == 0 ? 0 : entries->items[entries->count - 1].term;
 }
 
-uint64_t history_reach(const struct history *history, uint64_t index)
+uint64_t salvaged_reach(const struct salvaged_entries *entries, uint64_t index)
 {
-    for (size_t at = history_position(history, index + 1); at < history->count; at++, index++)
-        if (history->items[at].index != index + 1 || !history->items[at].is_sure) break;
+    for (size_t at = salvaged_position(entries, index + 1); at < entries->count; at++, index++)
+        if (entries->items[at].index != index + 1 || !entries->items[at].is_sure) break;
     return index;
 }
 
-uint64_t history_reach_back(const struct history *history, uint64_t index)
+uint64_t salvaged_reach_back(const struct salvaged_entries *entries, uint64_t index)
 {
-    for (size_t at = history_position(history, index + 1); at > 0 && history->items[at - 1].index == index;
+    for (size_t at = salvaged_position(entries, index + 1); at > 0 && entries->items[at - 1].index == index;
          at--)
         index--;
     return index + 1;
 }
 
-void history_note_restore(struct history *history, uint64_t index)
+void salvaged_note_restore(struct salvaged_entries *entries, uint64_t index)
 {
-    if (history->restored_index == 0 || index < history->restored_index) history->restored_index = index;
+    if (entries->restored_index == 0 || index < entries->restored_index) entries->restored_index = index;
 }
 
-struct raft_entry history_raft_entry(const struct history_entry *entry)
+struct raft_entry salvaged_raft_entry(const struct salvaged_entry *entry)
 {
     return (struct raft_entry){.type = entry->type,
                                .term = entry->term,
@@ -67,7 +67,7 @@ struct raft_entry history_raft_entry(const struct history_entry *entry)
 /* ---- reading a log ---- */
 
 struct reading {
-    struct history_log *log;
+    struct salvaged_log *log;
     struct arena *arena;
     const char *name; /* the current segment's file name */
     /* Records were lost since the last entry, when the commit index was `commit_at_fault`. */
@@ -80,7 +80,7 @@ struct reading {
 static void note_fault(struct reading *reading, const char *fault)
 {
     if (reading->log->fault == NULL) reading->log->fault = fault;
-    if (!reading->follows_fault) reading->commit_at_fault = reading->log->history.commit;
+    if (!reading->follows_fault) reading->commit_at_fault = reading->log->entries.commit;
     reading->follows_fault = true;
     reading->log->has_sound_end = false;
 }
@@ -94,60 +94,61 @@ static void on_fault(void *context, uint64_t offset)
 
 static void drop_replaced_by_snapshot(struct reading *reading)
 {
-    struct history *history = &reading->log->history;
-    if (reading->is_received) history->count = history_position(history, history->commit + 1);
+    struct salvaged_entries *entries = &reading->log->entries;
+    if (reading->is_received) entries->count = salvaged_position(entries, entries->commit + 1);
     reading->is_received = false;
 }
 
 /* Marks uncommitted entries as uncertain, because lost records may have replaced them. `term` is that of the
  * first entry after the loss. Entries of that term are safe: a leader never replaces its own. */
-static void doubt_uncommitted(struct history *history, uint64_t commit, uint64_t term)
+static void doubt_uncommitted(struct salvaged_entries *entries, uint64_t commit, uint64_t term)
 {
-    for (size_t at = history_position(history, commit + 1); at < history->count; at++)
-        if (history->items[at].term != term) history->items[at].is_sure = false;
+    for (size_t at = salvaged_position(entries, commit + 1); at < entries->count; at++)
+        if (entries->items[at].term != term) entries->items[at].is_sure = false;
 }
 
 static void take_entry(struct reading *reading, const struct wal_salvaged *record)
 {
-    struct history *history = &reading->log->history;
+    struct salvaged_entries *entries = &reading->log->entries;
     /* After damage, ignore a record that would replace a committed entry. It must be from an older copy, or
      * part of a value. */
-    const struct history_entry *known = history_find(history, record->index);
-    if (record->index == 0 || (reading->follows_fault && known != NULL && record->index <= history->commit))
+    const struct salvaged_entry *known = salvaged_find(entries, record->index);
+    if (record->index == 0 || (reading->follows_fault && known != NULL && record->index <= entries->commit))
         return;
     if (record->index == reading->snapshot_index + 1) drop_replaced_by_snapshot(reading);
-    history->count = history_position(history, record->index);
-    if (reading->follows_fault) doubt_uncommitted(history, reading->commit_at_fault, record->term);
+    entries->count = salvaged_position(entries, record->index);
+    if (reading->follows_fault) doubt_uncommitted(entries, reading->commit_at_fault, record->term);
     reading->follows_fault = false;
     reading->log->has_sound_end = true;
-    ARRAY_ADD(history->items, history->count,
-              ((struct history_entry){.index = record->index,
-                                      .term = record->term,
-                                      .type = record->entry_type,
-                                      .is_sure = record->is_checked,
-                                      .data = record->data}));
+    ARRAY_ADD(entries->items, entries->count,
+              ((struct salvaged_entry){.index = record->index,
+                                       .term = record->term,
+                                       .type = record->entry_type,
+                                       .is_sure = record->is_checked,
+                                       .data = record->data}));
 }
 
 /* Handles a HardState record. A vote in the cluster's first term reveals a restore: nothing else writes a
  * vote or a snapshot in that term. */
 static void take_state(struct reading *reading, const struct wal_salvaged *record)
 {
-    struct history *history = &reading->log->history;
-    if (record->term == CLUSTER_FIRST_TERM && record->vote != 0) history_note_restore(history, record->index);
+    struct salvaged_entries *entries = &reading->log->entries;
+    if (record->term == CLUSTER_FIRST_TERM && record->vote != 0)
+        salvaged_note_restore(entries, record->index);
     if (record->index >= reading->snapshot_index) drop_replaced_by_snapshot(reading);
-    if (record->index > history->commit) history->commit = record->index;
+    if (record->index > entries->commit) entries->commit = record->index;
 }
 
 static void take_snapshot(struct reading *reading, const struct wal_salvaged *record)
 {
-    struct history *history = &reading->log->history;
-    const struct history_entry *known = history_find(history, record->index);
-    if (record->term == CLUSTER_FIRST_TERM) history_note_restore(history, record->index);
+    struct salvaged_entries *entries = &reading->log->entries;
+    const struct salvaged_entry *known = salvaged_find(entries, record->index);
+    if (record->term == CLUSTER_FIRST_TERM) salvaged_note_restore(entries, record->index);
     reading->snapshot_index = record->index;
-    reading->is_received = record->index > history->commit && (known == NULL || known->term != record->term);
+    reading->is_received = record->index > entries->commit && (known == NULL || known->term != record->term);
 }
 
-static void take_metadata(struct history_log *log, struct bytes data)
+static void take_metadata(struct salvaged_log *log, struct bytes data)
 {
     struct wire_reader reader = wire_reader_of(data);
     struct wire_field field;
@@ -160,13 +161,13 @@ static void take_metadata(struct history_log *log, struct bytes data)
 static void on_record(void *context, const struct wal_salvaged *record)
 {
     struct reading *reading = context;
-    struct history *history = &reading->log->history;
+    struct salvaged_entries *entries = &reading->log->entries;
     if (record->type == WAL_ENTRY) take_entry(reading, record);
     if (record->type == WAL_STATE) take_state(reading, record);
     if (record->type == WAL_SNAPSHOT) take_snapshot(reading, record);
     if (record->type == WAL_METADATA && (record->is_checked || reading->log->member_id == 0))
         take_metadata(reading->log, record->data);
-    if (reading->snapshot_index <= history->commit) history->snapshot_index = reading->snapshot_index;
+    if (reading->snapshot_index <= entries->commit) entries->snapshot_index = reading->snapshot_index;
 }
 
 static struct error *read_segment(struct reading *reading, struct fs *fs, const char *path, bool *has_room)
@@ -181,13 +182,13 @@ static struct error *read_segment(struct reading *reading, struct fs *fs, const 
 static struct error *read_segments(struct reading *reading, struct fs *fs, const char *directory,
                                    char *const *names, size_t count)
 {
-    struct history_log *log = reading->log;
+    struct salvaged_log *log = reading->log;
     uint64_t expected = 0;
     bool has_room = false;
     for (size_t i = 0; i < count; i++) {
         uint64_t sequence, index;
         if (!names_parse_pair(names[i], ".wal", &sequence, &index)) continue;
-        uint64_t last = history_last_index(&log->history);
+        uint64_t last = salvaged_last_index(&log->entries);
         if (log->has_segments && sequence != expected)
             note_fault(reading, arena_printf(reading->arena, "the segment before %s is missing", names[i]));
         else if (log->has_segments && index > last + 1 && index > reading->snapshot_index + 1)
@@ -197,17 +198,17 @@ static struct error *read_segments(struct reading *reading, struct fs *fs, const
         reading->name = names[i];
         TRY(read_segment(reading, fs, arena_printf(reading->arena, "%s/%s", directory, names[i]), &has_room));
     }
-    if (!has_room || log->history.commit > history_last_index(&log->history)) log->has_sound_end = false;
+    if (!has_room || log->entries.commit > salvaged_last_index(&log->entries)) log->has_sound_end = false;
     return NULL;
 }
 
-struct error *history_log_read(struct fs *fs, const char *directory, struct arena *arena,
-                               struct history_log *log)
+struct error *salvaged_log_read(struct fs *fs, const char *directory, struct arena *arena,
+                                struct salvaged_log *log)
 {
     char **names = NULL;
     size_t count = 0;
     bool exists = false;
-    *log = (struct history_log){0};
+    *log = (struct salvaged_log){0};
     TRY(fs_exists(fs, directory, &exists));
     if (!exists) return NULL;
     TRY(fs_list(fs, directory, &names, &count));
@@ -217,53 +218,53 @@ struct error *history_log_read(struct fs *fs, const char *directory, struct aren
     return error;
 }
 
-void history_log_deinit(struct history_log *log)
+void salvaged_log_deinit(struct salvaged_log *log)
 {
     for (size_t i = 0; i < log->segments.count; i++) fs_content_close(&log->segments.items[i]);
     free(log->segments.items);
-    free(log->history.items);
-    *log = (struct history_log){0};
+    free(log->entries.items);
+    *log = (struct salvaged_log){0};
 }
 
 /* ---- merging ---- */
 
-static bool have_parted(const struct history *history, const struct history *other)
+static bool have_parted(const struct salvaged_entries *entries, const struct salvaged_entries *other)
 {
     for (size_t i = 0; i < other->count && other->items[i].index <= other->commit; i++) {
-        const struct history_entry *own = history_find(history, other->items[i].index);
+        const struct salvaged_entry *own = salvaged_find(entries, other->items[i].index);
         if (own != NULL && own->is_sure && other->items[i].is_sure && own->term != other->items[i].term)
             return true;
     }
     return false;
 }
 
-/* An entry of `other` is accepted if it is committed, or has the same term as the next entry of `history`. */
-bool history_merge(struct history *history, const struct history *other)
+/* An entry of `other` is accepted if it is committed, or has the same term as the next entry of `entries`. */
+bool salvaged_merge(struct salvaged_entries *entries, const struct salvaged_entries *other)
 {
-    if (have_parted(history, other)) return false;
-    struct history merged = *history;
+    if (have_parted(entries, other)) return false;
+    struct salvaged_entries merged = *entries;
     size_t own = 0;
     merged.items = NULL;
     merged.count = 0;
 
     for (size_t i = 0; i < other->count; i++) {
-        const struct history_entry *lent = &other->items[i];
-        for (; own < history->count && history->items[own].index < lent->index; own++)
-            ARRAY_ADD(merged.items, merged.count, history->items[own]);
-        const struct history_entry *next = own < history->count ? &history->items[own] : NULL;
+        const struct salvaged_entry *lent = &other->items[i];
+        for (; own < entries->count && entries->items[own].index < lent->index; own++)
+            ARRAY_ADD(merged.items, merged.count, entries->items[own]);
+        const struct salvaged_entry *next = own < entries->count ? &entries->items[own] : NULL;
         bool is_there = next != NULL && next->index == lent->index;
         bool is_right =
-            history->count == 0 || lent->index <= other->commit || (next != NULL && next->term == lent->term);
+            entries->count == 0 || lent->index <= other->commit || (next != NULL && next->term == lent->term);
         if (!is_right || (is_there && (next->is_sure || !lent->is_sure))) continue;
         ARRAY_ADD(merged.items, merged.count, *lent);
         own += is_there;
     }
 
-    for (; own < history->count; own++) ARRAY_ADD(merged.items, merged.count, history->items[own]);
+    for (; own < entries->count; own++) ARRAY_ADD(merged.items, merged.count, entries->items[own]);
     if (other->commit > merged.commit) merged.commit = other->commit;
     if (other->snapshot_index > merged.snapshot_index) merged.snapshot_index = other->snapshot_index;
     if (merged.restored_index == 0) merged.restored_index = other->restored_index;
-    free(history->items);
-    *history = merged;
+    free(entries->items);
+    *entries = merged;
     return true;
 }

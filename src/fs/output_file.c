@@ -1,4 +1,4 @@
-#include "fs/replacement.h"
+#include "fs/output_file.h"
 
 #include "base/cstring.h"
 #include "base/memory.h"
@@ -61,7 +61,7 @@ static void remove_leftovers(const struct destination *place)
 }
 
 /* Creates and locks a temporary file with a random name. Returns its descriptor, or -1 with errno. */
-static int create_part(struct replacement *file, mode_t mode)
+static int create_part(struct output_file *file, mode_t mode)
 {
     const struct destination *place = &file->destination;
     for (unsigned tries = 0; tries < NAMES_TRIED; tries++) {
@@ -95,11 +95,11 @@ static bool take_owner(int descriptor, const struct stat *earlier)
 }
 
 /* Opens the temporary file. With `inherits`, it gets the owner and permissions of the file that it will replace. */
-static int open_part(struct replacement *file, bool inherits)
+static int open_part(struct output_file *file, bool inherits)
 {
     const struct destination *place = &file->destination;
     const struct stat *earlier = &place->status;
-    bool is_private = inherits || (file->flags & REPLACEMENT_PUBLIC) == 0;
+    bool is_private = inherits || (file->flags & OUTPUT_FILE_PUBLIC) == 0;
     /* Use the raw system call: glibc's faccessat calls faccessat2, which older seccomp filters refuse. */
     if (inherits && syscall(SYS_faccessat, (long)place->folder, place->name, (long)W_OK) != 0) return -1;
     remove_leftovers(place);
@@ -121,7 +121,7 @@ static int open_occupant(const struct destination *place, int flags)
 
 /* Opens a device or pipe. If that is standard output, duplicates the descriptor instead: reopening would
  * truncate a file redirected with >>. */
-static int open_directly(struct replacement *file)
+static int open_directly(struct output_file *file)
 {
     const struct destination *place = &file->destination;
     struct stat found, output;
@@ -148,16 +148,16 @@ static struct error *open_stream(int descriptor, const char *path, const char *m
     return error;
 }
 
-static struct error *open_file(struct replacement *file, const char *path)
+static struct error *open_file(struct output_file *file, const char *path)
 {
     struct destination *place = &file->destination, named;
     TRY(destination_find(place, path, false));
-    if ((file->flags & REPLACEMENT_FIRST) != 0 && place->occupant != OCCUPANT_NONE)
+    if ((file->flags & OUTPUT_FILE_FIRST) != 0 && place->occupant != OCCUPANT_NONE)
         return error_system(EEXIST, "open %s", path);
 
     named = *place;
     struct error *error = destination_find(place, path, true);
-    bool is_of_name = (file->flags & REPLACEMENT_OF_NAME) != 0 && !is_direct(place);
+    bool is_of_name = (file->flags & OUTPUT_FILE_OF_NAME) != 0 && !is_direct(place);
     destination_deinit(is_of_name ? place : &named);
     if (is_of_name) {
         *place = named;
@@ -171,22 +171,22 @@ static struct error *open_file(struct replacement *file, const char *path)
                        &file->stream);
 }
 
-static void deinit(struct replacement *file)
+static void deinit(struct output_file *file)
 {
     destination_deinit(&file->destination);
     free(file->part);
-    *file = (struct replacement){0};
+    *file = (struct output_file){0};
 }
 
-struct error *replacement_open(struct replacement *file, const char *path, unsigned flags)
+struct error *output_file_open(struct output_file *file, const char *path, unsigned flags)
 {
-    *file = (struct replacement){.flags = flags};
+    *file = (struct output_file){.flags = flags};
     struct error *error = open_file(file, path);
     if (error != NULL) deinit(file);
     return error;
 }
 
-struct error *replacement_open_growing(const char *path, bool appends, FILE **stream)
+struct error *output_file_open_growing(const char *path, bool appends, FILE **stream)
 {
     struct destination place;
     *stream = NULL;
@@ -199,7 +199,7 @@ struct error *replacement_open_growing(const char *path, bool appends, FILE **st
 
 /* ---- writing ---- */
 
-struct error *replacement_put(struct replacement *file, struct bytes data)
+struct error *output_file_put(struct output_file *file, struct bytes data)
 {
     if (data.size > 0 && fwrite(data.data, 1, data.size, file->stream) != data.size)
         return error_system(errno, "write %s", file->destination.path);
@@ -237,7 +237,7 @@ static const char *name_in_errors(const char *path)
     return path != NULL ? path : "the output";
 }
 
-struct error *replacement_sync(FILE *stream, const char *path)
+struct error *output_file_sync(FILE *stream, const char *path)
 {
     bool is_file = false;
     TRY(sync_content(stream, name_in_errors(path), &is_file));
@@ -247,18 +247,18 @@ struct error *replacement_sync(FILE *stream, const char *path)
     return error;
 }
 
-struct error *replacement_sync_and_close(FILE *stream, const char *path)
+struct error *output_file_sync_and_close(FILE *stream, const char *path)
 {
-    struct error *error = replacement_sync(stream, path);
+    struct error *error = output_file_sync(stream, path);
     if (fclose(stream) != 0 && error == NULL) error = error_system(errno, "close %s", name_in_errors(path));
     return error;
 }
 
-static struct error *put_in_place(const struct replacement *file)
+static struct error *put_in_place(const struct output_file *file)
 {
     const struct destination *place = &file->destination;
     const char *part = path_base_name(file->part);
-    bool is_file, is_first = (file->flags & REPLACEMENT_FIRST) != 0;
+    bool is_file, is_first = (file->flags & OUTPUT_FILE_FIRST) != 0;
     TRY(sync_content(file->stream, place->path, &is_file));
     int result = is_first ? OPTIONAL_CALL(OPTIONAL_RENAMEAT2, renameat2(place->folder, part, place->folder,
                                                                         place->name, RENAME_NOREPLACE))
@@ -271,11 +271,11 @@ static struct error *put_in_place(const struct replacement *file)
 }
 
 /* The file is closed last, because that releases its lock. */
-struct error *replacement_close(struct replacement *file, struct error *error)
+struct error *output_file_close(struct output_file *file, struct error *error)
 {
     if (error == NULL)
         error =
-            file->part != NULL ? put_in_place(file) : replacement_sync(file->stream, file->destination.path);
+            file->part != NULL ? put_in_place(file) : output_file_sync(file->stream, file->destination.path);
     if (file->part != NULL && error != NULL)
         (void)unlinkat(file->destination.folder, path_base_name(file->part), 0);
     if (fclose(file->stream) != 0 && error == NULL)
@@ -284,14 +284,14 @@ struct error *replacement_close(struct replacement *file, struct error *error)
     return error;
 }
 
-struct error *replacement_write(const char *path, unsigned flags, struct bytes content)
+struct error *output_file_write(const char *path, unsigned flags, struct bytes content)
 {
-    struct replacement file;
-    TRY(replacement_open(&file, path, flags));
-    return replacement_close(&file, replacement_put(&file, content));
+    struct output_file file;
+    TRY(output_file_open(&file, path, flags));
+    return output_file_close(&file, output_file_put(&file, content));
 }
 
-void replacement_make_folders(const char *path)
+void output_file_make_folders(const char *path)
 {
     char *folder = mem_strdup(path);
     for (char *slash = strchr(folder + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
