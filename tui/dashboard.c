@@ -697,7 +697,7 @@ static void tell_awaited(void *context, const char *awaited)
 struct error *dashboard_once(const struct options *options, int *status)
 {
     struct examination *examination;
-    struct error *error = examine_open(&options->client, options->interval, NULL, &examination);
+    struct error *error = examine_open(&options->client, options->interval, &examination);
     if (error != NULL) return error;
     examine_model(examination)->intent = options->intent;
     host_set_metrics_endpoints(getenv(HOST_ROOT_VARIABLE), examine_model(examination));

@@ -2,7 +2,7 @@
 
 #include "base/container.h"
 #include "tools/incident/incident.h"
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 #include "tools/triage/units.h"
 #include "tui/data/recording.h"
 #include "tui/frontend.h"
@@ -176,7 +176,7 @@ static struct error *show_history(struct options *options, const struct app_hist
     struct model *empty = model_new(SECOND);
     empty->is_replayed = true;
     empty->intent = options->intent;
-    empty->wall = flights_span(history->flights).until;
+    empty->wall = recorder_data_span(history->recorders).end;
 
     struct error *error = frontend_open(&replay.frontend, options, loop, empty, &edges, draw, NULL);
     if (error == NULL) {
@@ -211,7 +211,7 @@ struct error *replay_paths(struct options *options, int *status)
     struct error *error = incident_read_files(incident, options->paths, options->path_count);
     if (error == NULL) {
         const struct timeline *timeline = incident_timeline(incident);
-        const struct app_history history = {.flights = incident_flights(incident),
+        const struct app_history history = {.recorders = incident_recorders(incident),
                                             .lacks = timeline->note_count > 0 ? timeline->notes[0] : "",
                                             .timeline = timeline,
                                             .is_of_files = true};

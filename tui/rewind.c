@@ -25,9 +25,9 @@ struct rewind {
     void (*on_change)(void *context);
     void *context;
     struct flight_fetch *fetch;
-    struct flight_span fetching, fetched;
+    struct span fetching, fetched;
     struct buf lacks;
-    struct flight_span timeline_span; /* the time that the timeline covers */
+    struct span timeline_span; /* the time that the timeline covers */
     struct timeline_job *job;
 
     /* Work that waits for a fetch to finish. */
@@ -75,26 +75,26 @@ static bool has_recorded_member(const struct model *model)
 
 static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
 {
-    struct flights *flights = rewind->history.flights;
-    const struct flight_span span = flights_span(flights);
+    struct recorder_data *recorders = rewind->history.recorders;
+    const struct span span = recorder_data_span(recorders);
     const char *lacks = rewind->history.lacks;
-    if (span.until == 0) {
+    if (span.end == 0) {
         app_message(rewind->app, MODEL_WARNING, "there is no past to go back to: %s",
                     lacks[0] != 0 ? lacks : "no flight recorder was found");
         return;
     }
 
-    bool is_early = wall < span.since;
-    if (is_early) wall = span.since + SECOND;
-    if (rewind->client == NULL && wall > span.until) wall = span.until;
-    if (step == 0) step = playback_has_seconds(flights, wall) ? SECOND : MINUTE;
-    struct model *model = playback_at(flights, wall, step, &app_model(rewind->app)->intent);
+    bool is_early = wall < span.begin;
+    if (is_early) wall = span.begin + SECOND;
+    if (rewind->client == NULL && wall > span.end) wall = span.end;
+    if (step == 0) step = playback_has_seconds(recorders, wall) ? SECOND : MINUTE;
+    struct model *model = playback_at(recorders, wall, step, &app_model(rewind->app)->intent);
     model->program = app_model(rewind->app)->program;
     adopt_serials(model, rewind->present);
 
     if (is_early)
         app_message(rewind->app, MODEL_NOTE, "the records begin only at %s",
-                    moment_brief(span.since, clock_wall()).text);
+                    moment_brief(span.begin, clock_wall()).text);
     else if (lacks[0] != 0 && rewind->shown == NULL)
         app_message(rewind->app, MODEL_WARNING, "%s", lacks);
     else if (!has_recorded_member(model))
@@ -108,10 +108,10 @@ static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
 
 static void proceed(struct rewind *rewind);
 
-static void on_lack(void *context, const struct model_member *member, enum flight_lack lack, const char *why)
+static void on_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
 {
     struct rewind *rewind = context;
-    (void)lack;
+    (void)is_partial;
     buf_printf(&rewind->lacks, "%s%s: %s", rewind->lacks.size > 0 ? "; " : "",
                model_member_label(member).text, why);
     rewind->history.lacks = buf_string(&rewind->lacks);
@@ -119,11 +119,8 @@ static void on_lack(void *context, const struct model_member *member, enum fligh
 
 static void end_fetch(struct rewind *rewind)
 {
-    const struct flight_span old = rewind->fetched, new = rewind->fetching;
-    rewind->fetched = new;
-    if (new.since <= old.until && old.since <= new.until)
-        rewind->fetched = (struct flight_span){old.since < new.since ? old.since : new.since,
-                                               old.until > new.until ? old.until : new.until};
+    const struct span old = rewind->fetched, added = rewind->fetching;
+    rewind->fetched = added.begin <= old.end && old.begin <= added.end ? span_join(old, added) : added;
     rewind->fetch = NULL;
 }
 
@@ -136,48 +133,48 @@ static void on_fetched(void *context)
 }
 
 /* Returns true if the span has been fetched. Otherwise starts to fetch it, with a margin on each side. */
-static bool ensure_fetched(struct rewind *rewind, struct flight_span span, int64_t margin)
+static bool ensure_fetched(struct rewind *rewind, struct span span, int64_t margin)
 {
-    const struct flight_span old = rewind->fetched;
-    if (rewind->client == NULL || (old.since <= span.since && span.until <= old.until)) return true;
+    const struct span old = rewind->fetched;
+    if (rewind->client == NULL || (old.begin <= span.begin && span.end <= old.end)) return true;
     if (rewind->fetch != NULL) return false;
 
     /* Fetch only the new part, unless a member failed to answer last time: then fetch the whole span again. */
-    bool goes_on = old.since <= span.since && span.since <= old.until && rewind->lacks.size == 0;
-    int64_t now = clock_wall(), until = span.until + margin < now ? span.until + margin : now;
-    rewind->fetching = (struct flight_span){goes_on ? old.until - MINUTE : span.since - margin,
-                                            until > span.until ? until : span.until};
-    if (!goes_on) rewind->fetched = (struct flight_span){0};
+    bool goes_on = old.begin <= span.begin && span.begin <= old.end && rewind->lacks.size == 0;
+    int64_t now = clock_wall(), until = span.end + margin < now ? span.end + margin : now;
+    rewind->fetching =
+        (struct span){goes_on ? old.end - MINUTE : span.begin - margin, until > span.end ? until : span.end};
+    if (!goes_on) rewind->fetched = (struct span){0};
     buf_clear(&rewind->lacks);
     rewind->history.lacks = "";
     rewind->fetch =
-        flight_fetch_start(rewind->history.flights, rewind->client, rewind->present, rewind->fetching,
+        flight_fetch_start(rewind->history.recorders, rewind->client, rewind->present, rewind->fetching,
                            &(struct flight_fetch_handler){rewind, on_lack, on_fetched});
     if (rewind->fetch == NULL) end_fetch(rewind);
     return rewind->fetch == NULL;
 }
 
-static struct flight_span chart_span(int64_t wall, int64_t step)
+static struct span chart_span(int64_t wall, int64_t step)
 {
-    return (struct flight_span){wall - RING_SIZE * step - MINUTE, wall};
+    return (struct span){wall - RING_SIZE * step - MINUTE, wall};
 }
 
 static void proceed(struct rewind *rewind)
 {
-    struct flights *flights = rewind->history.flights;
+    struct recorder_data *recorders = rewind->history.recorders;
     if (rewind->charts == CHARTS_WANTED) {
         if (!ensure_fetched(rewind, chart_span(rewind->present->begun, rewind->present->interval), MINUTE))
             return;
-        playback_fill_charts(flights, rewind->present);
+        playback_fill_charts(recorders, rewind->present);
         rewind->charts = CHARTS_FILLED;
     }
 
-    struct flight_span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
+    struct span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
     if (rewind->wall == 0 || !ensure_fetched(rewind, span, MARGIN)) return;
     /* If the requested time is before the oldest fetched record, also fetch the span in between. The user can then
      * be told where the records really begin. */
-    span.until = flights_span(flights).since;
-    if (span.until > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
+    span.end = recorder_data_span(recorders).begin;
+    if (span.end > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
     show_time(rewind, rewind->wall, rewind->step);
     rewind->wall = 0;
 }
@@ -191,7 +188,7 @@ void rewind_go(struct rewind *rewind, int64_t wall, int64_t step)
     }
 
     /* Fetch again on leaving the present, because a member that did not answer may be back. */
-    if (rewind->shown == NULL && rewind->lacks.size > 0) rewind->fetched = (struct flight_span){0};
+    if (rewind->shown == NULL && rewind->lacks.size > 0) rewind->fetched = (struct span){0};
     rewind->wall = wall > 0 ? wall : 1;
     rewind->step = step;
     app_message(rewind->app, MODEL_NOTE, "reading the members' flight recorders");
@@ -217,14 +214,14 @@ const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
                     rewind->present->generation < LEARNING_REFRESHES;
     if (rewind->client == NULL) return &rewind->history;
 
-    if (since != rewind->timeline_span.since) {
+    if (since != rewind->timeline_span.begin) {
         timeline_job_free(rewind->job);
         rewind->job = NULL;
-        rewind->timeline_span = (struct flight_span){since, clock_wall()};
+        rewind->timeline_span = (struct span){since, clock_wall()};
     }
     if (rewind->job == NULL && !is_early && ensure_fetched(rewind, rewind->timeline_span, HISTORY_LEAD_IN))
         rewind->job =
-            timeline_job_start(since, rewind->present, rewind->history.flights, rewind->history.lacks);
+            timeline_job_start(since, rewind->present, rewind->history.recorders, rewind->history.lacks);
     rewind->history.timeline = rewind->job != NULL ? timeline_job_result(rewind->job) : NULL;
     return &rewind->history;
 }
@@ -236,7 +233,7 @@ struct rewind *rewind_of_cluster(struct app *app, struct client *client, struct 
 {
     struct rewind *rewind = mem_alloc(sizeof(*rewind));
     *rewind = (struct rewind){.app = app,
-                              .history = {.flights = flights_new(), .lacks = ""},
+                              .history = {.recorders = recorder_data_new(), .lacks = ""},
                               .client = client,
                               .present = present,
                               .on_change = on_change,
@@ -248,7 +245,7 @@ struct rewind *rewind_of_files(struct app *app, const struct app_history *histor
 {
     struct rewind *rewind = mem_alloc(sizeof(*rewind));
     *rewind = (struct rewind){.app = app, .history = *history};
-    if (flights_span(history->flights).until != 0) show_time(rewind, APP_NOW, 0);
+    if (recorder_data_span(history->recorders).end != 0) show_time(rewind, APP_NOW, 0);
     return rewind;
 }
 
@@ -258,7 +255,7 @@ void rewind_free(struct rewind *rewind)
     show(rewind, NULL);
     flight_fetch_cancel(rewind->fetch);
     timeline_job_free(rewind->job);
-    if (rewind->client != NULL) flights_free(rewind->history.flights);
+    if (rewind->client != NULL) recorder_data_free(rewind->history.recorders);
     buf_deinit(&rewind->lacks);
     free(rewind);
 }

@@ -1,5 +1,5 @@
 /* rewind: shows the app an earlier state of the cluster, as a model that is built from the members' flight recorders
- * (tools/playback/flights.h). Their data comes from files, or is fetched from the cluster as needed. Times are
+ * (tools/playback/recorder_data.h). Their data comes from files, or is fetched from the cluster as needed. Times are
  * nanoseconds since 1970. */
 #ifndef TUI_REWIND_H
 #define TUI_REWIND_H

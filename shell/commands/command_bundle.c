@@ -6,7 +6,7 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
 #include "tools/host/member_log.h"
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 #include "tools/triage/report/timeline_report.h"
 
 #include <inttypes.h>
@@ -103,18 +103,18 @@ static void pack_history(struct inspection *inspection, const struct bundle *bun
     }
 
     struct incident *incident = incident_new((struct span){bundle->since, INT64_MAX}, NULL, NULL);
-    struct flights *flights = incident_flights(incident);
+    struct recorder_data *recorders = incident_recorders(incident);
     struct buf content = {0};
     incident_read_cluster(incident, inspection->examination, host);
     timeline_report_text(incident_timeline(incident), true, &content);
     tar_add(bundle->tar, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), bundle->now);
-    for (size_t i = 0; i < flights_count(flights); i++) {
+    for (size_t i = 0; i < recorder_data_count(recorders); i++) {
         char name[100];
         snprintf(name, sizeof(name), BUNDLE_FOLDER "recorders/%zu-%" PRIx64 BUNDLE_FLIGHT, i + 1,
-                 flights_member(flights, i)->id);
+                 recorder_data_member(recorders, i)->id);
         buf_clear(&content);
         struct buf binary = {0};
-        flights_export(flights, i, &binary);
+        recorder_data_export(recorders, i, &binary);
         text_base64(&content, buf_bytes(&binary));
         buf_deinit(&binary);
         tar_add(bundle->tar, name, buf_bytes(&content), bundle->now);

@@ -54,7 +54,7 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
     *inspection = (struct inspection){.postmortem.obstacle = shell->found.obstacle,
                                       .shell = shell,
                                       .program = program_of(shell, line)};
-    struct error *error = examine_open(&shell->options, INTERVAL, NULL, &inspection->examination);
+    struct error *error = examine_open(&shell->options, INTERVAL, &inspection->examination);
     if (error != NULL) return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
 
     const char *root = environment_get(shell->environment, HOST_ROOT_VARIABLE);

@@ -19,22 +19,22 @@ static double seconds_since(clock_t begun)
 
 static void measure(struct made_member *members, const char *name, int64_t length)
 {
-    const struct flight_span span = {members->entry.wall - length, members->entry.wall};
-    struct flights *flights = flights_new();
+    const struct span span = {members->entry.wall - length, members->entry.wall};
+    struct recorder_data *recorders = recorder_data_new();
     struct buf file = {0};
     size_t refreshes = 0;
-    for (size_t i = 0; i < MADE_MEMBERS; i++) made_read(&members[i], span.since, &file);
+    for (size_t i = 0; i < MADE_MEMBERS; i++) made_read(&members[i], span.begin, &file);
 
     clock_t begun = clock();
-    error_free(flights_add_file(flights, name, buf_bytes(&file)));
-    playback_run(flights, span, NULL, count, &refreshes);
+    error_free(recorder_data_add_file(recorders, name, buf_bytes(&file)));
+    playback_run(recorders, span, NULL, count, &refreshes);
     printf("%s: %.1f MB, judged %zu times in %.2f s of CPU", name, (double)file.size / 1e6, refreshes,
            seconds_since(begun));
 
     begun = clock();
-    model_free(playback_at(flights, span.until - length / 2, length > HOUR ? MINUTE : SECOND, NULL));
+    model_free(playback_at(recorders, span.end - length / 2, length > HOUR ? MINUTE : SECOND, NULL));
     printf("; going to its middle takes %.3f s\n", seconds_since(begun));
-    flights_free(flights);
+    recorder_data_free(recorders);
     buf_deinit(&file);
 }
 

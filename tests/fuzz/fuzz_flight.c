@@ -31,16 +31,16 @@ static void on_line(void *context, const struct log_line *line)
 
 static void play(struct bytes file)
 {
-    struct flights *flights = flights_new();
+    struct recorder_data *recorders = recorder_data_new();
     struct buf exported = {0};
-    error_free(flights_add_file(flights, "file", file));
-    for (size_t i = 0; i < flights_count(flights); i++) flights_export(flights, i, &exported);
-    fuzz_must(flights_add_file(flights, "exported", buf_bytes(&exported)));
+    error_free(recorder_data_add_file(recorders, "file", file));
+    for (size_t i = 0; i < recorder_data_count(recorders); i++) recorder_data_export(recorders, i, &exported);
+    fuzz_must(recorder_data_add_file(recorders, "exported", buf_bytes(&exported)));
 
-    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){.on_line = on_line});
-    playback_run(flights, (struct flight_span){0, INT64_MAX}, NULL, on_refresh, &(struct progress){0});
+    recorder_data_emit_events(recorders, &(struct log_sink){.on_line = on_line});
+    playback_run(recorders, (struct span){0, INT64_MAX}, NULL, on_refresh, &(struct progress){0});
     buf_deinit(&exported);
-    flights_free(flights);
+    recorder_data_free(recorders);
 }
 
 /* The input is protobuf fields: bytes are a record of the kind before their number, and a number moves the clock. */

@@ -10,23 +10,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void add(struct flights *flights, struct made_member *made)
+static void add(struct recorder_data *recorders, struct made_member *made)
 {
     struct buf file = {0};
     assert_true(made_read(made, 0, &file));
-    must(flights_add_file(flights, "file", buf_bytes(&file)));
+    must(recorder_data_add_file(recorders, "file", buf_bytes(&file)));
     buf_deinit(&file);
 }
 
 /* Ends the members. */
-static struct flights *flights_of(struct made_member *members, size_t count)
+static struct recorder_data *recorders_of(struct made_member *members, size_t count)
 {
-    struct flights *flights = flights_new();
+    struct recorder_data *recorders = recorder_data_new();
     for (size_t i = 0; i < count; i++) {
-        add(flights, &members[i]);
+        add(recorders, &members[i]);
         made_deinit(&members[i]);
     }
-    return flights;
+    return recorders;
 }
 
 struct story {
@@ -54,10 +54,10 @@ static bool tell(void *context, const struct model *model, int64_t step)
     return true;
 }
 
-static struct story story_of(struct flights *flights, int64_t since, int64_t until)
+static struct story story_of(struct recorder_data *recorders, int64_t since, int64_t until)
 {
     struct story story = {.first = 0};
-    playback_run(flights, (struct flight_span){since, until}, NULL, tell, &story);
+    playback_run(recorders, (struct span){since, until}, NULL, tell, &story);
     return story;
 }
 
@@ -75,10 +75,10 @@ static void on_line(void *context, const struct log_line *line)
     search->last = line->wall;
 }
 
-static struct search events_of(struct flights *flights, const char *message)
+static struct search events_of(struct recorder_data *recorders, const char *message)
 {
     struct search search = {.message = message};
-    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){&search, .on_line = on_line});
+    recorder_data_emit_events(recorders, &(struct log_sink){&search, .on_line = on_line});
     return search;
 }
 
@@ -187,23 +187,23 @@ static void each_flipped_bit_is_named_and_no_torn_end_is(void **state)
 static void format_1_is_still_read(void **state)
 {
     (void)state;
-    struct flights *flights = flights_new();
+    struct recorder_data *recorders = recorder_data_new();
     struct buf path = {0}, file = {0};
     buf_printf(&path, "%s/tests/triage/recorded/format-1.flight",
                getenv("srcdir") != NULL ? getenv("srcdir") : "..");
     must(fs_read_file(fs_real(), buf_string(&path), FLIGHT_SIZE_MAX, &file));
-    assert_true(flight_is_file(buf_bytes(&file)));
-    must(flights_add_file(flights, "file", buf_bytes(&file)));
+    assert_true(chunk_begins(buf_bytes(&file)));
+    must(recorder_data_add_file(recorders, "file", buf_bytes(&file)));
 
-    const struct story story = story_of(flights, 0, INT64_MAX);
-    struct model *model = playback_at(flights, story.first, SECOND, NULL);
+    const struct story story = story_of(recorders, 0, INT64_MAX);
+    struct model *model = playback_at(recorders, story.first, SECOND, NULL);
     assert_string_equal(story.text, "disk-hangs m2;");
     assert_int_equal((int)model->keys, 3);
     assert_in_range((int)model->put_rate, 5, 12);
     assert_in_range((int)model_scrape(model->members[0], 0)->resident, 10 << 20, 30 << 20);
-    assert_int_equal(events_of(flights, "became leader").count, 1);
+    assert_int_equal(events_of(recorders, "became leader").count, 1);
     model_free(model);
-    flights_free(flights);
+    recorder_data_free(recorders);
     buf_deinit(&path), buf_deinit(&file);
 }
 
@@ -235,24 +235,24 @@ static void a_week_fits_and_a_stall_at_its_start_is_judged(void **state)
     assert_in_range(hour.size, 100000, 3000000);
     assert_in_range(space_used(&made), 3 * hour.size, FLIGHT_SIZE_MAX);
 
-    struct flights *flights = flights_of(&made, 1);
-    assert_int_equal(flights_member(flights, 0)->span_count, 1);
-    assert_true(playback_has_seconds(flights, end - HOUR));
-    assert_false(playback_has_seconds(flights, stall + HOUR));
-    struct story story = story_of(flights, 0, stall + HOUR);
+    struct recorder_data *recorders = recorders_of(&made, 1);
+    assert_int_equal(recorder_data_member(recorders, 0)->span_count, 1);
+    assert_true(playback_has_seconds(recorders, end - HOUR));
+    assert_false(playback_has_seconds(recorders, stall + HOUR));
+    struct story story = story_of(recorders, 0, stall + HOUR);
     assert_string_equal(story.text, "disk-hangs m1;");
     assert_in_range(story.first, stall, stall + 5 * SECOND);
 
-    story = story_of(flights, end - HOUR, end);
+    story = story_of(recorders, end - HOUR, end);
     assert_string_equal(story.text, "");
     assert_in_range(story.covered, HOUR - MINUTE, HOUR + 2 * MINUTE);
     assert_in_range(story.refreshes, 60, 400);
 
-    struct model *model = playback_at(flights, stall + HOUR, MINUTE, NULL);
+    struct model *model = playback_at(recorders, stall + HOUR, MINUTE, NULL);
     assert_true(ring_max(&model->members[0]->fsync_history, RING_SIZE) >= 7);
     assert_int_equal((int)model->put_rate, MADE_PUTS);
     model_free(model);
-    flights_free(flights);
+    recorder_data_free(recorders);
     buf_deinit(&hour);
 }
 
@@ -282,10 +282,10 @@ static void a_minute_keeps_its_peak_when_troubles_have_used_up_the_space(void **
     lose_seconds(&made);
     assert_in_range(space_used(&made), 400000, 500000);
 
-    struct flights *flights = flights_of(&made, 1);
-    const struct story story = story_of(flights, stall, stall + 8 * SECOND);
+    struct recorder_data *recorders = recorders_of(&made, 1);
+    const struct story story = story_of(recorders, stall, stall + 8 * SECOND);
     assert_string_equal(story.text, "disk-hangs m1;");
-    flights_free(flights);
+    recorder_data_free(recorders);
 }
 
 static void neither_a_flood_nor_restarts_push_out_an_event(void **state)
@@ -301,10 +301,10 @@ static void neither_a_flood_nor_restarts_push_out_an_event(void **state)
         for (int i = 0; i < 100; i++) made_event(&made, flood);
     }
 
-    struct flights *flights = flights_of(&made, 1);
-    assert_int_equal(events_of(flights, "the cause").last, MADE_START);
-    assert_int_equal(events_of(flights, "flood").last, MADE_START + 50 * SECOND);
-    flights_free(flights);
+    struct recorder_data *recorders = recorders_of(&made, 1);
+    assert_int_equal(events_of(recorders, "the cause").last, MADE_START);
+    assert_int_equal(events_of(recorders, "flood").last, MADE_START + 50 * SECOND);
+    recorder_data_free(recorders);
 }
 
 static void failed_writes_lose_only_their_own_records(void **state)
@@ -323,12 +323,12 @@ static void failed_writes_lose_only_their_own_records(void **state)
     fs_sim_clear_faults(made.disk);
     made_pass(&made, 1);
 
-    struct flights *flights = flights_of(&made, 1);
-    struct model *model = playback_at(flights, MADE_START + 102 * SECOND, SECOND, NULL);
+    struct recorder_data *recorders = recorders_of(&made, 1);
+    struct model *model = playback_at(recorders, MADE_START + 102 * SECOND, SECOND, NULL);
     assert_int_equal(model->revision, 102 * MADE_PUTS);
     assert_int_equal((int)ring_max(&model->put_history, RING_SIZE), MADE_PUTS);
     model_free(model);
-    flights_free(flights);
+    recorder_data_free(recorders);
 }
 
 static void it_gives_way_on_a_volume_that_fills_up(void **state)
@@ -397,21 +397,21 @@ static void what_is_added_twice_counts_once(void **state)
 {
     (void)state;
     struct made_member made;
-    struct flights *flights = flights_new();
+    struct recorder_data *recorders = recorder_data_new();
     struct buf exported = {0};
     made_init(&made, 1);
     for (int round = 0; round < 3; round++) {
         made_run(&made, 5, 1);
         made_event(&made, "event");
-        add(flights, &made);
-        flights_export(flights, 0, &exported);
+        add(recorders, &made);
+        recorder_data_export(recorders, 0, &exported);
     }
 
-    must(flights_add_file(flights, "exported", buf_bytes(&exported)));
-    assert_int_equal(events_of(flights, "event").count, 3);
-    assert_int_equal(story_of(flights, 0, INT64_MAX).refreshes, 15);
+    must(recorder_data_add_file(recorders, "exported", buf_bytes(&exported)));
+    assert_int_equal(events_of(recorders, "event").count, 3);
+    assert_int_equal(story_of(recorders, 0, INT64_MAX).refreshes, 15);
     buf_deinit(&exported);
-    flights_free(flights);
+    recorder_data_free(recorders);
     made_deinit(&made);
 }
 
@@ -428,15 +428,15 @@ static void a_member_without_a_recorder_is_not_seen_until_the_links_tell(void **
     link->dial_error = link->send_error = arena_printf(made.arena, "connect: connection refused");
     made_run(&made, 5, 1);
 
-    struct flights *flights = flights_of(&made, 1);
-    struct model *model = playback_at(flights, MADE_START + 15 * SECOND, SECOND, NULL);
+    struct recorder_data *recorders = recorders_of(&made, 1);
+    struct model *model = playback_at(recorders, MADE_START + 15 * SECOND, SECOND, NULL);
     assert_string_equal(model_member_state(model, model->members[2]), "not seen");
     assert_int_equal(model->finding_count, 0);
     assert_int_equal(model->verdict.spare, -1);
-    const struct story story = story_of(flights, 0, INT64_MAX);
+    const struct story story = story_of(recorders, 0, INT64_MAX);
     assert_string_equal(story.text, "partition m3;member-down m3;");
     model_free(model);
-    flights_free(flights);
+    recorder_data_free(recorders);
 }
 
 static void members_with_only_minutes_do_not_lag_behind_one_with_seconds(void **state)
@@ -449,13 +449,13 @@ static void members_with_only_minutes_do_not_lag_behind_one_with_seconds(void **
         if (i > 0) lose_seconds(&members[i]);
     }
 
-    struct flights *flights = flights_of(members, MADE_MEMBERS);
-    struct model *model = playback_at(flights, MADE_START + 118 * SECOND, SECOND, NULL);
+    struct recorder_data *recorders = recorders_of(members, MADE_MEMBERS);
+    struct model *model = playback_at(recorders, MADE_START + 118 * SECOND, SECOND, NULL);
     assert_int_equal(model->members_up, MADE_MEMBERS);
     assert_int_equal((int)model->members[1]->lag, 0);
-    assert_int_equal(story_of(flights, 0, INT64_MAX).first, 0);
+    assert_int_equal(story_of(recorders, 0, INT64_MAX).first, 0);
     model_free(model);
-    flights_free(flights);
+    recorder_data_free(recorders);
 }
 
 static void a_step_of_the_clock_is_no_stall_but_a_gap_is(void **state)
@@ -473,14 +473,14 @@ static void a_step_of_the_clock_is_no_stall_but_a_gap_is(void **state)
         made.entry.clock_steps = cases[i].steps;
         made_run(&made, 30, 1);
 
-        struct flights *flights = flights_of(&made, 1);
-        struct model *model = playback_at(flights, made.entry.wall, SECOND, NULL);
+        struct recorder_data *recorders = recorders_of(&made, 1);
+        struct model *model = playback_at(recorders, made.entry.wall, SECOND, NULL);
         assert_int_equal(model->revision, 60 * MADE_PUTS);
         assert_int_equal((int)ring_max(&model->put_history, RING_SIZE), MADE_PUTS);
-        assert_int_equal(flights_member(flights, 0)->span_count, 1 + cases[i].steps);
-        assert_int_equal(story_of(flights, 0, INT64_MAX).first == 0, cases[i].steps);
+        assert_int_equal(recorder_data_member(recorders, 0)->span_count, 1 + cases[i].steps);
+        assert_int_equal(story_of(recorders, 0, INT64_MAX).first == 0, cases[i].steps);
         model_free(model);
-        flights_free(flights);
+        recorder_data_free(recorders);
     }
 }
 

@@ -14,7 +14,7 @@
 struct app_job;
 struct contexts;
 struct endpoint_hashes;
-struct flights;
+struct recorder_data;
 struct timeline;
 
 /* Where a command line runs: commands that read from a terminal get one, a transaction gets its form, and a
@@ -29,7 +29,7 @@ enum app_place { APP_HERE, APP_TERMINAL, APP_FORM, APP_WATCH };
 
 /* What is known about the past. */
 struct app_history {
-    struct flights *flights;
+    struct recorder_data *recorders;
     const char *lacks;               /* whose recorders are missing or damaged, for people; or "" */
     const struct timeline *timeline; /* NULL: it is still being read */
     bool is_of_files;

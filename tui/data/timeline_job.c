@@ -43,13 +43,13 @@ static void *run(void *job)
     return NULL;
 }
 
-struct timeline_job *timeline_job_start(int64_t since, const struct model *model, struct flights *flights,
-                                        const char *lacks)
+struct timeline_job *timeline_job_start(int64_t since, const struct model *model,
+                                        struct recorder_data *recorders, const char *lacks)
 {
     struct timeline_job *job = mem_zalloc(1, sizeof(*job));
     atomic_init(&job->owners, 2);
     job->incident = incident_new((struct span){since, INT64_MAX}, is_wanted, job);
-    incident_copy_cluster(job->incident, model, flights, lacks);
+    incident_copy_cluster(job->incident, model, recorders, lacks);
     host_init(&job->host, getenv(HOST_ROOT_VARIABLE));
 
     pthread_t thread;

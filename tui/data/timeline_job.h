@@ -8,8 +8,8 @@
 struct timeline_job;
 
 /* Starts the job with copies of its arguments. `lacks` names the members whose recorders are missing, or is "". */
-struct timeline_job *timeline_job_start(int64_t since, const struct model *model, struct flights *flights,
-                                        const char *lacks)
+struct timeline_job *timeline_job_start(int64_t since, const struct model *model,
+                                        struct recorder_data *recorders, const char *lacks)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Returns the timeline, or NULL while the job is running. */
 const struct timeline *timeline_job_result(const struct timeline_job *job);

@@ -2,7 +2,7 @@
  * each member's state around that time. */
 #include "base/duration.h"
 #include "base/moment.h"
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 #include "tools/triage/report/timeline_report.h"
 #include "tui/app/sheet.h"
 
@@ -230,7 +230,7 @@ static void choose(struct sheet *sheet, struct app *app)
     if (view->timeline == NULL || sheet->selected >= view->count) return;
     struct span span = view->timeline->episodes[view->order[sheet->selected]].cause_span;
     int64_t half = (span.end - span.begin) / 2;
-    bool has_charts = flights_count(app_history(app, view->since)->flights) > 0;
+    bool has_charts = recorder_data_count(app_history(app, view->since)->recorders) > 0;
     app_go_back(app, span.begin + (half < 30 * SECOND ? half : 30 * SECOND));
     if (has_charts) app_open(app, &view_overview);
 }

@@ -69,7 +69,7 @@ static struct run_end end_from_line(const struct run *run, enum run_end_kind kin
                             .line = line};
 }
 
-/* Returns how the run ended according to systemd's lines. If several lines match, the earliest row of signs.def
+/* Returns how the run ended according to systemd's lines. If several lines match, the earliest row of error_signatures.def
  * wins. */
 static struct run_end ask_systemd(const struct run *run, enum sign_place place)
 {

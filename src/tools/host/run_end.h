@@ -2,13 +2,13 @@
  *
  * Only the lines of that run count. The evidence is tried in this order: systemd, if it prevented or cut short the
  * run; the member's own fatal error; what the process printed outside its log format; a signal that it logged; and
- * its exit status. An error that tools/triage/signs.h cannot classify is quoted, and nothing is concluded from it.
+ * its exit status. An error that tools/triage/error_signatures.h cannot classify is quoted, and nothing is concluded from it.
  */
 #ifndef TOOLS_HOST_RUN_END_H
 #define TOOLS_HOST_RUN_END_H
 
 #include "tools/host/member_log.h"
-#include "tools/triage/signs.h"
+#include "tools/triage/error_signatures.h"
 
 enum run_end_kind {
     RUN_END_UNKNOWN, /* the log does not show the end */

@@ -28,7 +28,7 @@ enum stage { STAGE_FETCH, STAGE_HOST, STAGE_PLAYBACK, STAGES };
 struct incident {
     struct arena *arena;
     struct history *history;
-    struct flights *flights;
+    struct recorder_data *recorders;
     struct span wanted; /* widened by HISTORY_LEAD_IN */
     struct model_intent intent;
     incident_progress_fn *on_progress;
@@ -60,7 +60,7 @@ struct incident *incident_new(struct span wanted, incident_progress_fn *on_progr
     *incident =
         (struct incident){.arena = arena_new(),
                           .history = history_new(wanted),
-                          .flights = flights_new(),
+                          .recorders = recorder_data_new(),
                           .wanted = {wanted.begin > HISTORY_LEAD_IN ? wanted.begin - HISTORY_LEAD_IN : 0,
                                      wanted.end < INT64_MAX - HISTORY_LEAD_IN ? wanted.end + HISTORY_LEAD_IN
                                                                               : INT64_MAX},
@@ -73,7 +73,7 @@ struct incident *incident_new(struct span wanted, incident_progress_fn *on_progr
 void incident_free(struct incident *incident)
 {
     if (incident == NULL) return;
-    flights_free(incident->flights);
+    recorder_data_free(incident->recorders);
     history_free(incident->history);
     arena_free(incident->arena);
     free(incident);
@@ -144,7 +144,7 @@ static bool claims(void *context, const char *file, struct bytes head)
     for (size_t i = 0;
          i < sizeof(names) / sizeof(names[0]) && name != NULL && strstr(file, BUNDLE_FOLDER) != NULL; i++)
         if (fnmatch(names[i], name + 1, 0) == 0) return true;
-    return flight_is_file(head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
+    return chunk_begins(head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
 }
 
 static const char *text_in(struct incident *incident, const json_t *object, const char *name)
@@ -185,7 +185,7 @@ static void take_encoded_flight(struct incident *incident, const char *file, str
 {
     struct buf content = {0};
     if (text_parse_base64(text, &content))
-        note_error(incident, flights_add_file(incident->flights, file, buf_bytes(&content)));
+        note_error(incident, recorder_data_add_file(incident->recorders, file, buf_bytes(&content)));
     else
         history_add_summary(incident->history,
                             &(struct log_summary){.file = file, .problem = "it is not valid base64"});
@@ -195,8 +195,8 @@ static void take_encoded_flight(struct incident *incident, const char *file, str
 static void take_file(void *context, const char *file, struct bytes content)
 {
     struct incident *incident = context;
-    if (flight_is_file(content))
-        note_error(incident, flights_add_file(incident->flights, file, content));
+    if (chunk_begins(content))
+        note_error(incident, recorder_data_add_file(incident->recorders, file, content));
     else if (fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0)
         take_encoded_flight(incident, file, content);
     else if (fnmatch("*/" BUNDLE_REPORT, file, 0) == 0)
@@ -221,8 +221,8 @@ static bool skips(void *context, const char *path)
         return false;
 
     struct error *error =
-        flights_add_directory(incident->flights,
-                              arena_printf(incident->arena, "%.*s", (int)(name - 1 - path), path));
+        recorder_data_add_directory(incident->recorders,
+                                    arena_printf(incident->arena, "%.*s", (int)(name - 1 - path), path));
     if (error == NULL || error->kind == ERROR_NOT_FOUND || error->kind == ERROR_CORRUPT) {
         note_error(incident, error);
         return true;
@@ -275,28 +275,27 @@ static void copy_members(struct incident *incident, const struct model *model)
     }
 }
 
-void incident_copy_cluster(struct incident *incident, const struct model *model, struct flights *flights,
-                           const char *lacks)
+void incident_copy_cluster(struct incident *incident, const struct model *model,
+                           struct recorder_data *recorders, const char *lacks)
 {
     struct buf content = {0};
     copy_members(incident, model);
-    for (size_t i = 0; i < flights_count(flights); i++) {
+    for (size_t i = 0; i < recorder_data_count(recorders); i++) {
         buf_clear(&content);
-        flights_export(flights, i, &content);
-        note_error(incident, flights_add_file(incident->flights, flights_member(flights, i)->name,
-                                              buf_bytes(&content)));
+        recorder_data_export(recorders, i, &content);
+        note_error(incident,
+                   recorder_data_add_file(incident->recorders, recorder_data_member(recorders, i)->name,
+                                          buf_bytes(&content)));
     }
     if (lacks[0] != 0) history_add_note(incident->history, "%s", lacks);
     buf_deinit(&content);
 }
 
-static void take_lack(void *context, const struct model_member *member, enum flight_lack lack,
-                      const char *why)
+static void take_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
 {
     struct incident *incident = context;
-    if (lack == FLIGHT_PARTIAL)
-        history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
-    for (size_t i = 0; i < incident->member_count && lack != FLIGHT_PARTIAL; i++)
+    if (is_partial) history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
+    for (size_t i = 0; i < incident->member_count && !is_partial; i++)
         if (incident->members[i].subject.serial == member->serial)
             incident->members[i].lack = copy_line(incident, why);
 }
@@ -316,7 +315,7 @@ static void take_local_summary(void *context, const struct log_summary *summary)
 static bool take_recorder_file(void *context, const char *path, struct bytes content)
 {
     struct incident *incident = context;
-    note_error(incident, flights_add_file(incident->flights, path, content));
+    note_error(incident, recorder_data_add_file(incident->recorders, path, content));
     return take_progress(incident, 0, 0);
 }
 
@@ -333,7 +332,7 @@ static void read_local_recorder(struct incident *incident, const struct host_mem
 static bool read_local(struct incident *incident, const struct host *host, const struct host_member *local,
                        uint64_t id, bool needs_recorder)
 {
-    size_t recorders = flights_count(incident->flights);
+    size_t known_before = recorder_data_count(incident->recorders);
     const char *name = local->settings[HOST_NAME];
     if (needs_recorder && !local->is_untrusted && local->settings[HOST_DATA_DIR][0] != 0)
         read_local_recorder(incident, local);
@@ -350,7 +349,7 @@ static bool read_local(struct incident *incident, const struct host *host, const
     if (local->pid != 0 && !incident->is_cut[STAGE_HOST] && incident->last_line != 0 &&
         incident->last_line < incident->now)
         history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});
-    return incident->last_line != 0 || flights_count(incident->flights) > recorders;
+    return incident->last_line != 0 || recorder_data_count(incident->recorders) > known_before;
 }
 
 static void note_lack(struct incident *incident, const struct known_member *member, bool is_local)
@@ -385,7 +384,7 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
 {
     copy_members(incident, examine_model(examination));
     incident->is_cut[STAGE_FETCH] =
-        !flight_fetch_examined(incident->flights, examination, incident->wanted.begin,
+        !flight_fetch_examined(incident->recorders, examination, incident->wanted.begin,
                                incident->deadlines[STAGE_FETCH],
                                &(struct flight_fetch_handler){.context = incident, .on_lack = take_lack});
     incident_read_host(incident, host);
@@ -393,9 +392,9 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
 
 /* ---- The result ---- */
 
-struct flights *incident_flights(struct incident *incident)
+struct recorder_data *incident_recorders(struct incident *incident)
 {
-    return incident->flights;
+    return incident->recorders;
 }
 
 static bool take_model(void *context, const struct model *model, int64_t step)
@@ -407,16 +406,14 @@ static bool take_model(void *context, const struct model *model, int64_t step)
 
 const struct timeline *incident_timeline(struct incident *incident)
 {
-    struct flights *flights = incident->flights;
+    struct recorder_data *recorders = incident->recorders;
     incident->stage = STAGE_PLAYBACK;
-    for (size_t i = 0; i < flights_count(flights); i++) {
-        const struct flight_member *member = flights_member(flights, i);
+    for (size_t i = 0; i < recorder_data_count(recorders); i++) {
+        const struct flight_member *member = recorder_data_member(recorders, i);
         for (size_t k = 0; k < member->span_count; k++)
-            history_add_member(incident->history, member->id, member->name,
-                               (struct span){member->spans[k].since, member->spans[k].until});
+            history_add_member(incident->history, member->id, member->name, member->spans[k]);
     }
-    flights_emit_events(flights, 0, INT64_MAX, &(struct log_sink){.context = incident, .on_line = take_line});
-    playback_run(flights, (struct flight_span){incident->wanted.begin, incident->wanted.end},
-                 &incident->intent, take_model, incident);
+    recorder_data_emit_events(recorders, &(struct log_sink){.context = incident, .on_line = take_line});
+    playback_run(recorders, incident->wanted, &incident->intent, take_model, incident);
     return timeline_of(incident->history);
 }

@@ -8,7 +8,7 @@
 #include "tools/triage/past/timeline.h"
 
 struct examination;
-struct flights;
+struct recorder_data;
 struct host;
 struct incident;
 
@@ -41,8 +41,8 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
                            const struct host *host);
 /* These two split incident_read_cluster for a caller that has fetched the recorders itself. incident_copy_cluster
  * does not block. `lacks` says whose recorders are missing; it may be empty. */
-void incident_copy_cluster(struct incident *incident, const struct model *model, struct flights *flights,
-                           const char *lacks);
+void incident_copy_cluster(struct incident *incident, const struct model *model,
+                           struct recorder_data *recorders, const char *lacks);
 void incident_read_host(struct incident *incident, const struct host *host);
 
 /* What `diagnose` said when a bundle was made. The texts are safe to print. */
@@ -54,7 +54,7 @@ struct incident_verdict {
 /* Returns the verdict of the bundle with this index, or NULL past the last one. */
 const struct incident_verdict *incident_verdict(const struct incident *incident, size_t index);
 /* The recorders that were found. */
-struct flights *incident_flights(struct incident *incident) __attribute__((returns_nonnull));
+struct recorder_data *incident_recorders(struct incident *incident) __attribute__((returns_nonnull));
 /* Builds the timeline; call it once, after reading. The result lives as long as the incident. */
 const struct timeline *incident_timeline(struct incident *incident) __attribute__((returns_nonnull));
 

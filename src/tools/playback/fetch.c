@@ -11,9 +11,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define PIECE_TIMEOUT (10 * SECOND)
+#define PIECE_TIMEOUT   (10 * SECOND)
+#define NEEDS_ROOT_ROLE "its flight recorder needs the root role"
 
 enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* above any real recorder's size */
+
+enum lack { LACKS_ALL, LACKS_PART };
 
 struct download {
     struct flight_fetch *fetch;
@@ -24,40 +27,28 @@ struct download {
 };
 
 struct flight_fetch {
-    struct flights *flights;
+    struct recorder_data *recorders;
     struct client *client;
     const struct model *model; /* NULL once the fetch is canceled */
-    struct flight_span span;
+    struct span span;
     struct flight_fetch_handler handler;
     struct download downloads[MODEL_MEMBERS_MAX];
     size_t open;
 };
 
-static void report_lack(struct download *download, const struct model_member *member, enum flight_lack lack,
+static void report_lack(struct download *download, const struct model_member *member, enum lack lack,
                         const char *why)
 {
     const struct flight_fetch_handler *handler = &download->fetch->handler;
     if (!download->has_lack && handler->on_lack != NULL)
-        handler->on_lack(handler->context, member, lack, why);
+        handler->on_lack(handler->context, member, lack == LACKS_PART, why);
     download->has_lack = true;
 }
 
-static void report_refusal(struct download *download, const struct model_member *member)
+static const char *describe_error(const struct client_error *error)
 {
-    report_lack(download, member, FLIGHT_REFUSED, "its flight recorder needs the root role");
-}
-
-static void take_error(struct download *download, const struct model_member *member,
-                       const struct client_error *error)
-{
-    if (error->code == GRPC_UNIMPLEMENTED)
-        report_lack(download, member, FLIGHT_UNSUPPORTED, "it has no flight recorder");
-    else if (failure_is_refusal(failure_of_call(error)))
-        report_refusal(download, member);
-    else
-        report_lack(download, member,
-                    error->code == GRPC_FAILED_PRECONDITION ? FLIGHT_OFF : FLIGHT_UNREACHABLE,
-                    failure_words(error));
+    if (error->code == GRPC_UNIMPLEMENTED) return "it has no flight recorder";
+    return failure_is_refusal(failure_of_call(error)) ? NEEDS_ROOT_ROLE : failure_words(error);
 }
 
 static client_reply_fn on_reply;
@@ -70,8 +61,8 @@ static void ask(struct download *download, const struct model_member *member, ui
                                                 .is_automatic = true,
                                                 .is_probe = true,
                                                 .deadline = client_now() + PIECE_TIMEOUT};
-    request.since = fetch->span.since;
-    request.until = fetch->span.until;
+    request.since = fetch->span.begin;
+    request.until = fetch->span.end;
     request.position = position;
     fetch->open++;
     download->call =
@@ -82,14 +73,14 @@ static void take_piece(struct download *download, const struct model_member *mem
                        const Cetcdpb__FlightReadResponse *piece)
 {
     struct error *error =
-        flights_add_file(download->fetch->flights, "its answer", message_bytes(piece->chunks));
+        recorder_data_add_file(download->fetch->recorders, "its answer", message_bytes(piece->chunks));
     if (error != NULL || piece->problem[0] != 0)
-        report_lack(download, member, FLIGHT_PARTIAL, error != NULL ? error->text : piece->problem);
+        report_lack(download, member, LACKS_PART, error != NULL ? error->text : piece->problem);
     error_free(error);
 
     download->bytes += piece->chunks.len;
     if (++download->pieces > PIECES_MAX || download->bytes > BYTES_MAX)
-        report_lack(download, member, FLIGHT_PARTIAL, "it sends more than a flight recorder holds");
+        report_lack(download, member, LACKS_PART, "it sends more than a flight recorder holds");
     else if (piece->next != 0)
         ask(download, member, piece->next);
 }
@@ -101,7 +92,8 @@ static void on_reply(void *context, struct client_reply *reply)
     const struct model_member *member =
         fetch->model == NULL ? NULL : model_member_by_serial(fetch->model, download->serial);
     download->call = NULL;
-    if (member != NULL && reply->error != NULL) take_error(download, member, reply->error);
+    if (member != NULL && reply->error != NULL)
+        report_lack(download, member, LACKS_ALL, describe_error(reply->error));
     if (member != NULL && reply->error == NULL) take_piece(download, member, (const void *)reply->response);
     if (--fetch->open > 0) return;
 
@@ -115,21 +107,21 @@ static void begin(struct download *download, const struct model_member *member)
 {
     const struct model_fetch *asked = member->status.good ? &member->clients : &member->status;
     if (model_member_is_original(member))
-        report_lack(download, member, FLIGHT_UNSUPPORTED, "etcd itself has no flight recorder");
+        report_lack(download, member, LACKS_ALL, "etcd itself has no flight recorder");
     else if (asked->failures > 0 && failure_is_refusal(asked->trouble))
-        report_refusal(download, member);
+        report_lack(download, member, LACKS_ALL, NEEDS_ROOT_ROLE);
     else if (!member->status.good)
-        report_lack(download, member, FLIGHT_UNREACHABLE, "it does not answer");
+        report_lack(download, member, LACKS_ALL, "it does not answer");
     else
         ask(download, member, 0);
 }
 
-struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *client,
-                                        const struct model *model, struct flight_span span,
+struct flight_fetch *flight_fetch_start(struct recorder_data *recorders, struct client *client,
+                                        const struct model *model, struct span span,
                                         const struct flight_fetch_handler *handler)
 {
     struct flight_fetch *fetch = mem_alloc(sizeof(*fetch));
-    *fetch = (struct flight_fetch){flights, client, model, span, .handler = *handler};
+    *fetch = (struct flight_fetch){recorders, client, model, span, .handler = *handler};
     for (size_t i = 0; i < model->member_count; i++) {
         fetch->downloads[i] = (struct download){.fetch = fetch, .serial = model->members[i]->serial};
         if (!model->members[i]->is_foreign) begin(&fetch->downloads[i], model->members[i]);
@@ -149,12 +141,12 @@ void flight_fetch_cancel(struct flight_fetch *fetch)
         if (fetch->downloads[i].call != NULL) client_call_cancel(fetch->downloads[i].call);
 }
 
-bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,
+bool flight_fetch_examined(struct recorder_data *recorders, struct examination *examination, int64_t since,
                            int64_t deadline, const struct flight_fetch_handler *handler)
 {
     struct flight_fetch *fetch =
-        flight_fetch_start(flights, examine_client(examination), examine_model(examination),
-                           (struct flight_span){.since = since}, handler);
+        flight_fetch_start(recorders, examine_client(examination), examine_model(examination),
+                           (struct span){.begin = since}, handler);
     if (fetch == NULL) return true;
 
     fetch->open++; /* keeps on_reply from freeing the fetch */

@@ -1,43 +1,35 @@
-/* fetch: downloads the flight recorders of running members into a `struct flights`. All members are asked at once,
+/* fetch: downloads the flight recorders of running members into a `struct recorder_data`. All members are asked at once,
  * each piece by piece through the RPC of proto/flight.proto. */
 #ifndef TOOLS_PLAYBACK_FETCH_H
 #define TOOLS_PLAYBACK_FETCH_H
 
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 #include "tools/triage/collect/model.h"
 
 struct client;
 struct examination;
 struct flight_fetch;
 
-/* Why a member's recording is missing or incomplete. */
-enum flight_lack {
-    FLIGHT_UNSUPPORTED, /* etcd itself, an earlier release, or a proxy */
-    FLIGHT_REFUSED,     /* the user is not root */
-    FLIGHT_UNREACHABLE,
-    FLIGHT_OFF,     /* --flight-recorder=false */
-    FLIGHT_PARTIAL, /* a hung disk or a damaged file; the readable part was added */
-};
-
 /* Either function may be NULL. */
 struct flight_fetch_handler {
     void *context;
-    /* Called at most once per member. `why` is for display, and does not name the member. */
-    void (*on_lack)(void *context, const struct model_member *member, enum flight_lack lack, const char *why);
+    /* Reports that a member's recording is missing or, with `is_partial`, that only a part was readable. Called at
+     * most once per member. `why` is for display, and does not name the member. */
+    void (*on_lack)(void *context, const struct model_member *member, bool is_partial, const char *why);
     void (*on_done)(void *context); /* called after the fetch has been freed */
 };
 
 /* Asks all members of the model at once, on the client's loop. Everything but the handler is borrowed until on_done.
- * A span without `until` reaches to now. Returns NULL, without on_done, if no member can be asked. */
-struct flight_fetch *flight_fetch_start(struct flights *flights, struct client *client,
-                                        const struct model *model, struct flight_span span,
+ * A span whose end is 0 reaches to now. Returns NULL, without on_done, if no member can be asked. */
+struct flight_fetch *flight_fetch_start(struct recorder_data *recorders, struct client *client,
+                                        const struct model *model, struct span span,
                                         const struct flight_fetch_handler *handler);
 /* Nothing borrowed is used after this, and the handler is not called. NULL is allowed. */
 void flight_fetch_cancel(struct flight_fetch *fetch);
 
 /* A blocking fetch from `since` to now, for use after examine_look. At the monotonic `deadline` it returns false,
  * and keeps what has arrived. */
-bool flight_fetch_examined(struct flights *flights, struct examination *examination, int64_t since,
+bool flight_fetch_examined(struct recorder_data *recorders, struct examination *examination, int64_t since,
                            int64_t deadline, const struct flight_fetch_handler *handler);
 
 #endif

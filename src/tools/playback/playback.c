@@ -66,12 +66,13 @@ static struct model *new_model(int64_t interval, const struct model_intent *inte
     return model;
 }
 
-static struct playback playback_of(struct flights *flights, int64_t interval,
+static struct playback playback_of(struct recorder_data *recorders, int64_t interval,
                                    const struct model_intent *intent)
 {
-    struct playback playback = {.model = new_model(interval, intent), .count = flights_count(flights)};
+    struct playback playback = {.model = new_model(interval, intent),
+                                .count = recorder_data_count(recorders)};
     playback.players = mem_zalloc(playback.count, sizeof(*playback.players));
-    for (size_t i = 0; i < playback.count; i++) playback.players[i].track = flights_track(flights, i);
+    for (size_t i = 0; i < playback.count; i++) playback.players[i].track = recorder_data_track(recorders, i);
     return playback;
 }
 
@@ -316,11 +317,11 @@ static int64_t next_tick(const struct playback *playback, int64_t calm_step)
     return next;
 }
 
-static int64_t calm_step_of(struct flight_span span)
+static int64_t calm_step_of(struct span span)
 {
     static const int64_t steps[] = {5 * MINUTE, MINUTE, 10 * SECOND, 5 * SECOND};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
-        if (span.until - span.since >= CALM_STEPS * steps[i]) return steps[i];
+        if (span.end - span.begin >= CALM_STEPS * steps[i]) return steps[i];
     return SECOND;
 }
 
@@ -339,20 +340,19 @@ static int64_t covered(const struct playback *playback, int64_t most)
     return longest;
 }
 
-void playback_run(struct flights *flights, struct flight_span span, const struct model_intent *intent,
+void playback_run(struct recorder_data *recorders, struct span span, const struct model_intent *intent,
                   playback_fn *take, void *context)
 {
-    struct playback playback = playback_of(flights, SECOND, intent);
-    const struct flight_span all = flights_span(flights);
-    span = (struct flight_span){clamp_int64(span.since, all.since, TIME_MAX),
-                                clamp_int64(span.until, 0, all.until)};
-    playback.tick = span.since - LEAD_IN;
+    struct playback playback = playback_of(recorders, SECOND, intent);
+    const struct span all = recorder_data_span(recorders);
+    span = (struct span){clamp_int64(span.begin, all.begin, TIME_MAX), clamp_int64(span.end, 0, all.end)};
+    playback.tick = span.begin - LEAD_IN;
 
-    for (int64_t tick; (tick = next_tick(&playback, calm_step_of(span))) <= tick_of(span.until);) {
+    for (int64_t tick; (tick = next_tick(&playback, calm_step_of(span))) <= tick_of(span.end);) {
         int64_t step = tick - playback.tick;
         if (!advance(&playback, tick)) continue;
         model_refresh(playback.model, tick, tick);
-        if (tick >= span.since && !take(context, playback.model, covered(&playback, step))) break;
+        if (tick >= span.begin && !take(context, playback.model, covered(&playback, step))) break;
     }
     model_free(playback.model);
     free(playback.players);
@@ -360,10 +360,10 @@ void playback_run(struct flights *flights, struct flight_span span, const struct
 
 /* ---- Replaying one moment ---- */
 
-bool playback_has_seconds(struct flights *flights, int64_t wall)
+bool playback_has_seconds(struct recorder_data *recorders, int64_t wall)
 {
-    for (size_t i = 0; i < flights_count(flights); i++) {
-        const struct track *track = flights_track(flights, i);
+    for (size_t i = 0; i < recorder_data_count(recorders); i++) {
+        const struct track *track = recorder_data_track(recorders, i);
         const struct track_point *last = track_until(track, wall), *next = track_after(track, wall);
         if (last == NULL) continue;
         if (next != NULL && track_is_next(last, next)) return true;
@@ -394,10 +394,10 @@ static void show_peaks(struct model *model)
     }
 }
 
-static struct model *watch_until(struct flights *flights, int64_t last, int64_t step,
+static struct model *watch_until(struct recorder_data *recorders, int64_t last, int64_t step,
                                  const struct model_intent *intent, int judged_steps)
 {
-    struct playback playback = playback_of(flights, SECOND, intent);
+    struct playback playback = playback_of(recorders, SECOND, intent);
     for (int64_t left = RING_SIZE; left >= 0; left--) {
         int64_t tick = last - left * step;
         if (!advance(&playback, tick) && playback.model->generation == 0 && left > 0) continue;
@@ -409,10 +409,10 @@ static struct model *watch_until(struct flights *flights, int64_t last, int64_t 
     return playback.model;
 }
 
-struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
+struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t step,
                           const struct model_intent *intent)
 {
-    return watch_until(flights, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
+    return watch_until(recorders, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
                        JUDGED_STEPS);
 }
 
@@ -453,9 +453,9 @@ static void fill_model(struct model *to, const struct model *from)
     }
 }
 
-void playback_fill_charts(struct flights *flights, struct model *model)
+void playback_fill_charts(struct recorder_data *recorders, struct model *model)
 {
-    struct model *recorded = watch_until(flights, model->wall, model->interval, NULL, 0);
+    struct model *recorded = watch_until(recorders, model->wall, model->interval, NULL, 0);
     if (recorded->cluster_id == model->cluster_id) fill_model(model, recorded);
     model_free(recorded);
 }

@@ -1,14 +1,14 @@
-/* playback: replays the samples of flight recorders (flights.h) into triage's model, as the answers that a collector
+/* playback: replays the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a collector
  * would have got then. So the judge and every view work on the past as they do on the present.
  *
  * A member without a sample counts as down or as hanging only if its own recorder or the others' links show that.
- * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the flights are of several clusters,
+ * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the recorders are of several clusters,
  * each moment shows the one of which most members have samples. Times are nanoseconds since 1970.
  */
 #ifndef TOOLS_PLAYBACK_PLAYBACK_H
 #define TOOLS_PLAYBACK_PLAYBACK_H
 
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 #include "tools/triage/collect/model.h"
 
 /* Receives the model as diagnosed at model->wall, which covers the `step` nanoseconds before. The model is valid
@@ -17,17 +17,17 @@ typedef bool playback_fn(void *context, const struct model *model, int64_t step)
 
 /* Replays a span: second by second around a problem, and in longer steps while there is none or it stays the same.
  * Times for which no member has a sample are skipped. `intent` may be NULL. */
-void playback_run(struct flights *flights, struct flight_span span, const struct model_intent *intent,
+void playback_run(struct recorder_data *recorders, struct span span, const struct model_intent *intent,
                   playback_fn *take, void *context);
 
 /* Returns a new model, as if it had been watching the cluster until `wall`. Its charts are full, with one value per
  * `step`. If `step` exceeds ten seconds, the latency charts show each step's peak. */
-struct model *playback_at(struct flights *flights, int64_t wall, int64_t step,
+struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t step,
                           const struct model_intent *intent)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Fills a live model's charts with the recorded values and elections from before it started. */
-void playback_fill_charts(struct flights *flights, struct model *model);
+void playback_fill_charts(struct recorder_data *recorders, struct model *model);
 /* Whether there are samples of each second at this time, and not only of each minute. */
-bool playback_has_seconds(struct flights *flights, int64_t wall);
+bool playback_has_seconds(struct recorder_data *recorders, int64_t wall);
 
 #endif

@@ -97,9 +97,9 @@ static void find_spans(struct track *track)
 {
     track->member.span_count = 0;
     for (size_t i = 0; i < track->point_count; i++) {
-        struct flight_span span = {.since = track->points[i].record.wall};
+        struct span span = {.begin = track->points[i].record.wall};
         while (i + 1 < track->point_count && track_continues(&track->points[i], &track->points[i + 1])) i++;
-        span.until = track->points[i].record.wall;
+        span.end = track->points[i].record.wall;
         ARRAY_ADD(track->spans, track->member.span_count, span);
     }
     track->member.spans = track->spans;

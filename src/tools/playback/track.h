@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "flight/chunk.h"
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 
 #include "flight.pb-c.h"
 
@@ -30,7 +30,7 @@ struct track {
     bool is_indexed;
     struct track_point *points; /* sorted by time, with distinct times */
     size_t point_count;
-    struct flight_span *spans; /* the storage of member.spans */
+    struct span *spans; /* the storage of member.spans */
 
     /* The last sample that was decoded. */
     struct track_cursor {
@@ -58,7 +58,8 @@ bool track_continues(const struct track_point *earlier, const struct track_point
  * next call. Samples are stored as deltas, so moving forward is cheap. */
 const Cetcdpb__FlightSample *track_sample(struct track *track, const struct track_point *point);
 
-/* Returns a member's track, with its index built. Defined in flights.c. */
-struct track *flights_track(struct flights *flights, size_t index) __attribute__((returns_nonnull));
+/* Returns a member's track, with its index built. Defined in recorder_data.c. */
+struct track *recorder_data_track(struct recorder_data *recorders, size_t index)
+    __attribute__((returns_nonnull));
 
 #endif

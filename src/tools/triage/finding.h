@@ -3,7 +3,7 @@
 #ifndef TOOLS_TRIAGE_FINDING_H
 #define TOOLS_TRIAGE_FINDING_H
 
-#include "tools/triage/signs.h"
+#include "tools/triage/error_signatures.h"
 
 #include <stddef.h>
 #include <stdint.h>

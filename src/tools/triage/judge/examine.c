@@ -30,11 +30,10 @@ static void on_round(void *context)
 }
 
 struct error *examine_open(const struct client_options *options, int64_t interval,
-                           const struct collect_handler *handler, struct examination **result)
+                           struct examination **result)
 {
     struct examination *examination = mem_zalloc(1, sizeof(*examination));
-    struct collect_handler own = handler != NULL ? *handler : (struct collect_handler){0};
-    own.on_round = on_round;
+    const struct collect_handler handler = {.on_round = on_round};
     examination->loop = loop_new();
     examination->interval = interval;
 
@@ -56,7 +55,8 @@ struct error *examine_open(const struct client_options *options, int64_t interva
     for (size_t i = 0; i < options->endpoint_count; i++)
         model_add_endpoint(examination->model, options->endpoints[i]);
 
-    examination->collector = collector_new(examination->loop, examination->client, examination->model, &own);
+    examination->collector =
+        collector_new(examination->loop, examination->client, examination->model, &handler);
     *result = examination;
     return NULL;
 }

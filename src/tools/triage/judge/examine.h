@@ -8,11 +8,9 @@
 
 struct examination;
 
-/* Borrows options and handler for the lifetime of the examination. handler may be NULL; its on_round is never
- * called. */
+/* Borrows the options for the lifetime of the examination. */
 struct error *examine_open(const struct client_options *options, int64_t interval,
-                           const struct collect_handler *handler, struct examination **examination)
-    __attribute__((warn_unused_result));
+                           struct examination **examination) __attribute__((warn_unused_result));
 /* NULL is allowed. */
 void examine_close(struct examination *examination);
 

@@ -5,7 +5,7 @@
 #define TOOLS_TRIAGE_PAST_EVENT_H
 
 #include "tools/logs/log_line.h"
-#include "tools/triage/signs.h"
+#include "tools/triage/error_signatures.h"
 
 enum event_kind {
     EVENT_NONE,

@@ -11,13 +11,10 @@
 #define TOOLS_TRIAGE_PAST_HISTORY_H
 
 #include "tools/logs/log_line.h"
+#include "tools/triage/time_span.h"
 
 struct history;
 struct model;
-
-struct span {
-    int64_t begin, end;
-};
 
 /* The timeline will include only what overlaps `wanted`. 0 and INT64_MAX leave its ends open. */
 struct history *history_new(struct span wanted) __attribute__((returns_nonnull, warn_unused_result));

@@ -5,7 +5,6 @@
 
 #include "base/array.h"
 #include "base/duration.h"
-#include "base/number.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/past/attribution.h"
 #include "tools/triage/past/history.h"
@@ -88,22 +87,6 @@ struct history {
     size_t *ongoing; /* the indexes of the recorded facts that the next model may extend */
     size_t ongoing_count;
 };
-
-static inline int64_t span_length(struct span span)
-{
-    return span.end - span.begin;
-}
-
-/* Returns the length of the overlap, which is negative if the spans are apart. */
-static inline int64_t span_overlap(struct span a, struct span b)
-{
-    return min_int64(a.end, b.end) - max_int64(a.begin, b.begin);
-}
-
-static inline struct span span_join(struct span a, struct span b)
-{
-    return (struct span){min_int64(a.begin, b.begin), max_int64(a.end, b.end)};
-}
 
 static inline struct span span_of(const struct event *event)
 {

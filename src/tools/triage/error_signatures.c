@@ -1,4 +1,4 @@
-#include "tools/triage/signs.h"
+#include "tools/triage/error_signatures.h"
 
 #include "base/buf.h"
 
@@ -9,7 +9,7 @@
 static const struct sign_entry entries[SIGNS] = {
     {"", 0, CETCDPB__RESOURCE__UNSPECIFIED, 0, "", "", ""},
 #define SIGN(name, places, resource, ...) {#name, places, CETCDPB__RESOURCE__##resource, __VA_ARGS__},
-#include "tools/triage/signs.def"
+#include "tools/triage/error_signatures.def"
 #undef SIGN
 };
 

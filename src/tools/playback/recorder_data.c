@@ -1,4 +1,4 @@
-#include "tools/playback/flights.h"
+#include "tools/playback/recorder_data.h"
 
 #include "api/message.h"
 #include "base/array.h"
@@ -16,33 +16,28 @@
 
 enum { TRACKS_MAX = 64 };
 
-struct flights {
+struct recorder_data {
     struct arena *arena; /* holds the decoded heads of the chunks */
     struct track tracks[TRACKS_MAX];
     size_t count;
 };
 
-struct flights *flights_new(void)
+struct recorder_data *recorder_data_new(void)
 {
-    struct flights *flights = mem_zalloc(1, sizeof(*flights));
-    flights->arena = arena_new();
-    return flights;
+    struct recorder_data *recorders = mem_zalloc(1, sizeof(*recorders));
+    recorders->arena = arena_new();
+    return recorders;
 }
 
-void flights_free(struct flights *flights)
+void recorder_data_free(struct recorder_data *recorders)
 {
-    if (flights == NULL) return;
-    for (size_t i = 0; i < flights->count; i++) track_deinit(&flights->tracks[i]);
-    arena_free(flights->arena);
-    free(flights);
+    if (recorders == NULL) return;
+    for (size_t i = 0; i < recorders->count; i++) track_deinit(&recorders->tracks[i]);
+    arena_free(recorders->arena);
+    free(recorders);
 }
 
 /* ---- Adding ---- */
-
-bool flight_is_file(struct bytes head)
-{
-    return chunk_begins(head);
-}
 
 /* Decodes the first record of a chunk, which names the member. Returns NULL if it is malformed. */
 static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct arena *arena)
@@ -60,44 +55,39 @@ static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct ar
     return head;
 }
 
-static struct error *add_chunk(struct flights *flights, const char *name, const struct chunk *chunk)
+static struct error *add_chunk(struct recorder_data *recorders, const char *name, const struct chunk *chunk)
 {
-    const Cetcdpb__FlightHead *head = read_head(chunk, flights->arena);
+    const Cetcdpb__FlightHead *head = read_head(chunk, recorders->arena);
     if (head == NULL) return error_new(ERROR_CORRUPT, "%s has a chunk that names no member", name);
 
-    struct track *track = flights->tracks, *end = track + flights->count;
+    struct track *track = recorders->tracks, *end = track + recorders->count;
     while (track < end &&
            (track->member.id != head->member_id || track->member.cluster_id != head->cluster_id))
         track++;
-    if (track == flights->tracks + TRACKS_MAX)
+    if (track == recorders->tracks + TRACKS_MAX)
         return error_new(ERROR_LIMIT, "%s is left out: give the recorders of at most %d members", name,
                          TRACKS_MAX);
 
-    flights->count += track == end;
+    recorders->count += track == end;
     track->member.id = head->member_id;
     track->member.cluster_id = head->cluster_id;
     track_add(track, chunk, head);
     return NULL;
 }
 
-static void keep_first(struct error **first, struct error *error)
-{
-    *first = error_first(*first, error);
-}
-
-struct error *flights_add_file(struct flights *flights, const char *name, struct bytes content)
+struct error *recorder_data_add_file(struct recorder_data *recorders, const char *name, struct bytes content)
 {
     struct chunk_scan scan = {.name = name, .file = content};
     for (struct chunk chunk; chunk_next(&scan, &chunk);)
-        keep_first(&scan.error, add_chunk(flights, name, &chunk));
+        scan.error = error_first(scan.error, add_chunk(recorders, name, &chunk));
     return scan.error;
 }
 
-static struct error *add_path(struct flights *flights, const char *path)
+static struct error *add_path(struct recorder_data *recorders, const char *path)
 {
     struct buf content = {0};
     struct error *error = fs_read_file(fs_real(), path, FLIGHT_SIZE_MAX, &content);
-    if (error == NULL) error = flights_add_file(flights, path, buf_bytes(&content));
+    if (error == NULL) error = recorder_data_add_file(recorders, path, buf_bytes(&content));
     buf_deinit(&content);
     if (!error_is(error, ERROR_NOT_FOUND)) return error;
 
@@ -105,61 +95,61 @@ static struct error *add_path(struct flights *flights, const char *path)
     return NULL;
 }
 
-struct error *flights_add_directory(struct flights *flights, const char *data_directory)
+struct error *recorder_data_add_directory(struct recorder_data *recorders, const char *data_directory)
 {
-    const char *folder = arena_printf(flights->arena, "%s/member/" FLIGHT_FOLDER, data_directory);
+    const char *folder = arena_printf(recorders->arena, "%s/member/" FLIGHT_FOLDER, data_directory);
     char **names;
     size_t count;
     TRY(fs_list(fs_real(), folder, &names, &count));
 
     struct error *error = count > 0 ? NULL : error_new(ERROR_NOT_FOUND, "%s is empty", folder);
     for (size_t i = 0; i < count; i++)
-        keep_first(&error, add_path(flights, arena_printf(flights->arena, "%s/%s", folder, names[i])));
+        error = error_first(error,
+                            add_path(recorders, arena_printf(recorders->arena, "%s/%s", folder, names[i])));
     fs_names_free(names, count);
     return error;
 }
 
 /* ---- Members ---- */
 
-size_t flights_count(const struct flights *flights)
+size_t recorder_data_count(const struct recorder_data *recorders)
 {
-    return flights->count;
+    return recorders->count;
 }
 
-struct track *flights_track(struct flights *flights, size_t index)
+struct track *recorder_data_track(struct recorder_data *recorders, size_t index)
 {
-    assert(index < flights->count);
-    track_index(&flights->tracks[index]);
-    return &flights->tracks[index];
+    assert(index < recorders->count);
+    track_index(&recorders->tracks[index]);
+    return &recorders->tracks[index];
 }
 
-const struct flight_member *flights_member(struct flights *flights, size_t index)
+const struct flight_member *recorder_data_member(struct recorder_data *recorders, size_t index)
 {
-    return &flights_track(flights, index)->member;
+    return &recorder_data_track(recorders, index)->member;
 }
 
-struct flight_span flights_span(struct flights *flights)
+struct span recorder_data_span(struct recorder_data *recorders)
 {
-    struct flight_span all = {0};
-    for (size_t i = 0; i < flights->count; i++) {
-        const struct flight_member *member = flights_member(flights, i);
+    struct span all = {0};
+    for (size_t i = 0; i < recorders->count; i++) {
+        const struct flight_member *member = recorder_data_member(recorders, i);
         if (member->span_count == 0) continue;
-        int64_t since = member->spans[0].since, until = member->spans[member->span_count - 1].until;
-        if (all.until == 0 || since < all.since) all.since = since;
-        if (until > all.until) all.until = until;
+        const struct span own = {member->spans[0].begin, member->spans[member->span_count - 1].end};
+        all = all.end == 0 ? own : span_join(all, own);
     }
     return all;
 }
 
-void flights_export(struct flights *flights, size_t index, struct buf *out)
+void recorder_data_export(struct recorder_data *recorders, size_t index, struct buf *out)
 {
-    const struct track *track = flights_track(flights, index);
+    const struct track *track = recorder_data_track(recorders, index);
     for (size_t i = 0; i < track->chunk_count; i++) buf_append_bytes(out, track->chunks[i].chunk.data);
 }
 
 /* ---- Events ---- */
 
-/* Sorts events by time. Those within one microsecond keep their order in the chunk. */
+/* Sorts events by time. Events within one microsecond keep their order in the chunk. */
 static int compare_events(const void *one, const void *other)
 {
     const struct chunk_record *a = one, *b = other;
@@ -188,15 +178,14 @@ static void emit_event(const struct flight_member *member, const struct chunk_re
                   });
 }
 
-static void emit_events_of(const struct track *track, struct flight_span span, const struct log_sink *sink)
+static void emit_events_of(const struct track *track, const struct log_sink *sink)
 {
     struct chunk_record *events = NULL;
     size_t count = 0;
     for (size_t i = 0; i < track->chunk_count; i++) {
         struct chunk_reader reader = chunk_reader_of(track->chunks[i].chunk.data);
         for (struct chunk_record record; chunk_read(&reader, &record);)
-            if (record.kind == CHUNK_EVENT && record.wall >= span.since && record.wall <= span.until)
-                ARRAY_ADD(events, count, record);
+            if (record.kind == CHUNK_EVENT) ARRAY_ADD(events, count, record);
     }
 
     struct arena *arena = arena_new();
@@ -209,8 +198,7 @@ static void emit_events_of(const struct track *track, struct flight_span span, c
     free(events);
 }
 
-void flights_emit_events(struct flights *flights, int64_t since, int64_t until, const struct log_sink *sink)
+void recorder_data_emit_events(struct recorder_data *recorders, const struct log_sink *sink)
 {
-    for (size_t i = 0; i < flights->count; i++)
-        emit_events_of(flights_track(flights, i), (struct flight_span){since, until}, sink);
+    for (size_t i = 0; i < recorders->count; i++) emit_events_of(recorder_data_track(recorders, i), sink);
 }

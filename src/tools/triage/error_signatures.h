@@ -1,8 +1,8 @@
-/* signs: classifies error texts and log messages. Errors of the system, etcd and systemd reach triage only as text.
- * signs.def matches such a text against patterns and gives it a class, called its sign, with a meaning and a remedy.
- * All other code decides by signs, never by text. Any thread. */
-#ifndef TOOLS_TRIAGE_SIGNS_H
-#define TOOLS_TRIAGE_SIGNS_H
+/* error_signatures: classifies error texts and log messages. Errors of the system, etcd and systemd reach triage only
+ * as text. error_signatures.def lists the known errors, each with its patterns, its meaning and its remedy. The code
+ * and the JSON reports call such a signature a "sign". All other code decides by signs, never by text. Any thread. */
+#ifndef TOOLS_TRIAGE_ERROR_SIGNATURES_H
+#define TOOLS_TRIAGE_ERROR_SIGNATURES_H
 
 #include "conditions.pb-c.h"
 
@@ -37,7 +37,7 @@ enum effect {
 enum sign {
     SIGN_NONE,
 #define SIGN(name, ...) SIGN_##name,
-#include "tools/triage/signs.def"
+#include "tools/triage/error_signatures.def"
 #undef SIGN
     SIGNS
 };
@@ -50,7 +50,7 @@ struct sign_entry {
     const char *patterns, *meaning, *remedy;
 };
 
-/* Returns the sign's row of signs.def. The texts of SIGN_NONE are empty. */
+/* Returns the sign's row of error_signatures.def. The texts of SIGN_NONE are empty. */
 const struct sign_entry *sign_entry(enum sign sign) __attribute__((returns_nonnull));
 /* Classifies a text. `places` is a set of enum sign_place. Safe with any text. */
 enum sign sign_of(unsigned places, const char *text);
