@@ -16,7 +16,7 @@
 enum {
     PENDING_KEEP = 8 << 20, /* a larger buffer is freed after use */
     IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
-    FILLED_FRACTION = 4,    /* the same for a log that is already in a filled segment */
+    FILLED_FRACTION = 4,    /* a filled segment is used up to this fraction before the next one is filled */
     LARGE_SYNC = 256 << 10, /* bytes; beside so many, a commit of the file system's journal costs little */
     BLOCK = 4096,           /* of usual file systems */
 };
@@ -216,17 +216,24 @@ static struct wal_spare *new_spare(struct wal *wal)
 /* Filling doubles the bytes that go to the disk. That pays only for small syncs, and if the segment will be used. */
 static bool is_worth_filling(const struct wal *wal)
 {
-    if (wal->usual_sync >= LARGE_SYNC) return false;
-    if (wal->is_filled) return wal->offset >= segment_size(wal) / FILLED_FRACTION;
-    return wal->written >= segment_size(wal) / IDLE_FRACTION;
+    return wal->usual_sync < LARGE_SYNC &&
+           (!wal->is_filled || wal->offset >= segment_size(wal) / FILLED_FRACTION);
 }
 
+static bool has_filled_next(const struct wal *wal)
+{
+    return wal->next != NULL && wal->next->has_zeros;
+}
+
+/* The next segment is allocated early, so that the log has room if the disk becomes full. It may be filled later. */
 struct wal_spare *wal_begin_next(struct wal *wal)
 {
-    if (!is_worth_filling(wal) || wal->next != NULL || wal->is_next_begun || wal->is_next_missed ||
-        wal->failure != NULL)
-        return NULL;
-    struct wal_spare *spare = new_spare(wal);
+    bool is_idle = wal->written < segment_size(wal) / IDLE_FRACTION;
+    if (is_idle || wal->is_next_begun || wal->is_next_missed || wal->failure != NULL) return NULL;
+    if (has_filled_next(wal) || (wal->next != NULL && !is_worth_filling(wal))) return NULL;
+    struct wal_spare *spare = wal->next != NULL ? wal->next : new_spare(wal);
+    spare->has_zeros = is_worth_filling(wal);
+    wal->next = NULL;
     wal->is_next_begun = true;
     return spare;
 }
@@ -251,6 +258,7 @@ struct error *wal_prepare(struct wal *wal)
     TRY(check_usable(wal));
     if (wal->next != NULL) return NULL;
     struct wal_spare *spare = new_spare(wal);
+    spare->has_zeros = true;
     wal_spare_make(spare, NULL);
     struct error *error = spare->error;
     spare->error = NULL;
@@ -300,7 +308,7 @@ static struct error *cut(struct wal *wal)
 {
     TRY(write_and_sync(wal));
     TRY(fs_file_truncate(tail_of(wal)->file, wal->offset));
-    wal->is_filled = wal->next != NULL;
+    wal->is_filled = has_filled_next(wal);
     wal->is_next_missed = false;
     if (wal->next == NULL) TRY(make_next(wal));
     struct wal_segment next = {.sequence = tail_of(wal)->sequence + 1,
@@ -327,7 +335,7 @@ static struct error *write_if_large(struct wal *wal)
 {
     /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is
      * one. */
-    bool is_better = !wal->is_filled && wal->next != NULL;
+    bool is_better = !wal->is_filled && has_filled_next(wal);
     if (is_better || wal_offset(wal) >= segment_size(wal)) return cut(wal);
     return wal->pending.size >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
 }

@@ -60,10 +60,10 @@ static void remove_file(struct wal_spare *spare)
 
 void wal_spare_make(struct wal_spare *spare, const atomic_bool *give_up)
 {
-    spare->error = check_space(spare);
-    if (spare->error == NULL)
+    if (spare->file == NULL) spare->error = check_space(spare);
+    if (spare->file == NULL && spare->error == NULL)
         spare->error = wal_make_segment(spare->fs, spare->path, spare->size, &spare->file);
-    if (spare->error == NULL) spare->error = fill(spare, give_up);
+    if (spare->error == NULL && spare->has_zeros) spare->error = fill(spare, give_up);
     if (spare->error != NULL) remove_file(spare);
 }
 

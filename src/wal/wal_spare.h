@@ -19,6 +19,7 @@ struct wal_spare {
     struct fs *fs;
     char *path;
     uint64_t size;
+    bool has_zeros;       /* wal_spare_make fills the segment; otherwise it only allocates it */
     struct fs_file *file; /* the segment; NULL before wal_spare_make, or if that failed */
     struct error *error;  /* why wal_spare_make failed */
     /* An optional callback, called after every 256 KiB while the segment is filled. It may sleep, to leave disk
@@ -30,7 +31,8 @@ struct wal_spare {
 /* Creates, locks and allocates a segment. The file is removed after a failure. */
 struct error *wal_make_segment(struct fs *fs, const char *path, uint64_t size, struct fs_file **file)
     __attribute__((warn_unused_result));
-/* Makes and fills the segment. May be called on any thread. Stops soon after *give_up becomes true (NULL:
+/* Makes the segment, or fills one that was only allocated. May be called on any thread.
+ * Stops soon after *give_up becomes true (NULL:
  * never). Sets `file` or `error`, which is ERROR_NO_SPACE if the disk is nearly full. */
 void wal_spare_make(struct wal_spare *spare, const atomic_bool *give_up);
 /* Closes and removes the file. Accepts NULL. */

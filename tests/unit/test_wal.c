@@ -577,6 +577,16 @@ static void segments_are_named_by_sequence_and_first_index(void **state)
     fs_sim_free(sim);
 }
 
+static void expect_next_is_only_allocated(struct wal *wal)
+{
+    struct wal_spare *spare = wal_begin_next(wal);
+    assert_non_null(spare);
+    wal_spare_make(spare, NULL);
+    assert_true(spare->file != NULL && !spare->has_zeros);
+    wal_take_next(wal, spare);
+    assert_null(wal_begin_next(wal));
+}
+
 /* Follows the steps of the engine. wal_spare_make runs on another thread there. */
 static void the_log_moves_to_a_segment_that_was_filled_ahead(void **state)
 {
@@ -599,7 +609,7 @@ static void the_log_moves_to_a_segment_that_was_filled_ahead(void **state)
     wal_take_next(wal, spare);
     save(wal, term, 1, 3, BYTES_LITERAL("three"));
     assert_int_equal(wal_sequence(wal), 1);
-    assert_null(wal_begin_next(wal)); /* the new segment is nearly empty */
+    expect_next_is_only_allocated(wal); /* the new segment is nearly empty */
     static const uint8_t quarter[1 << 14];
     save(wal, term, 1, 4, bytes_of(quarter, sizeof(quarter)));
     must(wal_sync(wal));
@@ -760,13 +770,16 @@ static void no_segment_is_filled_while_the_syncs_are_large(void **state)
         save(wal, (struct raft_hard_state){.term = 1}, 1, index,
              bytes_of(large, index <= 8 ? sizeof(large) : 1));
         must(wal_sync(wal));
-        if (index == 8) assert_null(wal_begin_next(wal));
+        if (index == 8) expect_next_is_only_allocated(wal);
     }
 
     struct wal_spare *spare = wal_begin_next(wal);
     assert_non_null(spare);
     wal_spare_make(spare, NULL);
     wal_take_next(wal, spare);
+    assert_int_equal(wal_sequence(wal), 0);
+    save(wal, (struct raft_hard_state){.term = 1}, 1, 17, BYTES_LITERAL("small"));
+    assert_int_equal(wal_sequence(wal), 1);
     must(wal_close(wal));
     fs_sim_free(sim);
 }
