@@ -188,11 +188,16 @@ void *service_decode(struct grpc_call *call, const void *descriptor, struct byte
     return service_decode_into(call, grpc_call_arena(call), descriptor, message);
 }
 
+static struct bytes keep_message(void *call, struct bytes message)
+{
+    return grpc_call_keep_message(call, message);
+}
+
 void *service_decode_canonical(struct grpc_call *call, const void *descriptor, struct bytes *message)
 {
     struct error *error = NULL;
-    *message = grpc_call_keep_message(call, *message);
-    void *decoded = message_borrow_request(descriptor, message, grpc_call_arena(call), &error);
+    const struct message_lender lender = {keep_message, call};
+    void *decoded = message_borrow_request(descriptor, message, lender, grpc_call_arena(call), &error);
     if (decoded == NULL) fail_decoding(call, error);
     return decoded;
 }

@@ -46,8 +46,8 @@ static struct bytes rewrite(const ProtobufCMessageDescriptor *descriptor, struct
 }
 
 static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
-                                struct arena *arena, const struct canonical_limits *limits, bool borrows,
-                                struct error **error)
+                                struct arena *arena, const struct canonical_limits *limits,
+                                const struct message_lender *lender, struct error **error)
 {
     struct canonical_verdict verdict;
     struct error *failure = canonical_check(descriptor, *bytes, limits, &verdict);
@@ -55,9 +55,12 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, st
     if (failure == NULL) {
         static const uint8_t nothing[1];
         ProtobufCAllocator allocator = allocator_of(arena);
-        if (verdict.is_noncanonical) *bytes = rewrite(descriptor, *bytes, NULL, arena);
+        if (verdict.is_noncanonical)
+            *bytes = rewrite(descriptor, *bytes, NULL, arena);
+        else if (lender != NULL && lender->keep != NULL)
+            *bytes = lender->keep(lender->context, *bytes);
         struct bytes safe = verdict.has_zero_byte ? rewrite(descriptor, *bytes, MESSAGE_ZERO, arena) : *bytes;
-        message = borrows && borrow_can_decode(descriptor)
+        message = lender != NULL && borrow_can_decode(descriptor)
                       ? borrow_decode(descriptor, safe, arena)
                       : protobuf_c_message_unpack(descriptor, &allocator, safe.size,
                                                   safe.size > 0 ? safe.data : nothing);
@@ -76,13 +79,13 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *descriptor, st
 ProtobufCMessage *message_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
                                  struct arena *arena, struct error **error)
 {
-    return unpack(descriptor, &bytes, arena, &server_limits, false, error);
+    return unpack(descriptor, &bytes, arena, &server_limits, NULL, error);
 }
 
 ProtobufCMessage *message_borrow(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
                                  struct arena *arena, struct error **error)
 {
-    return unpack(descriptor, &bytes, arena, &server_limits, true, error);
+    return unpack(descriptor, &bytes, arena, &server_limits, &(const struct message_lender){0}, error);
 }
 
 static struct canonical_limits request_limits(const ProtobufCMessageDescriptor *descriptor)
@@ -98,14 +101,15 @@ ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descr
                                          struct arena *arena, struct error **error)
 {
     const struct canonical_limits limits = request_limits(descriptor);
-    return unpack(descriptor, bytes, arena, &limits, false, error);
+    return unpack(descriptor, bytes, arena, &limits, NULL, error);
 }
 
 ProtobufCMessage *message_borrow_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
-                                         struct arena *arena, struct error **error)
+                                         struct message_lender lender, struct arena *arena,
+                                         struct error **error)
 {
     const struct canonical_limits limits = request_limits(descriptor);
-    return unpack(descriptor, bytes, arena, &limits, true, error);
+    return unpack(descriptor, bytes, arena, &limits, &lender, error);
 }
 
 void message_pack(struct buf *out, const ProtobufCMessage *message)

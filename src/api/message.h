@@ -45,14 +45,21 @@ ProtobufCMessage *message_unpack(const ProtobufCMessageDescriptor *descriptor, s
 ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
                                          struct arena *arena, struct error **error)
     __attribute__((warn_unused_result));
-/* Like the two functions above, but the result may point into `bytes`, which must therefore outlive it. This saves a
+/* Like message_unpack, but the result may point into `bytes`, which must therefore outlive it. This saves a
  * copy of each value. */
 ProtobufCMessage *message_borrow(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
                                  struct arena *arena, struct error **error)
     __attribute__((warn_unused_result));
+/* The owner of short-lived input. `keep` returns the same bytes in memory that lasts; NULL: they last already. */
+struct message_lender {
+    struct bytes (*keep)(void *context, struct bytes bytes);
+    void *context;
+};
+/* Like message_unpack_request, but the result may point into the new *bytes. The lender is asked to keep the input only
+ * if that is valid and canonical. */
 ProtobufCMessage *message_borrow_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
-                                         struct arena *arena, struct error **error)
-    __attribute__((warn_unused_result));
+                                         struct message_lender lender, struct arena *arena,
+                                         struct error **error) __attribute__((warn_unused_result));
 /* Only makes the check of message_unpack. */
 struct error *message_check(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes)
     __attribute__((warn_unused_result));

@@ -141,8 +141,8 @@ static uint8_t kind_of_step(uint8_t choice)
 static void ask(uint8_t choice, struct bytes raw, struct connection *connection)
 {
     size_t row = kind_of_step(choice);
-    const void *message =
-        message_borrow_request(api_method(methods[row].method)->request, &raw, world.arena, NULL);
+    const void *message = message_borrow_request(api_method(methods[row].method)->request, &raw,
+                                                 (struct message_lender){0}, world.arena, NULL);
     if (message == NULL) return;
     struct node_request *request = arena_alloc(world.arena, sizeof(*request));
     *request = (struct node_request){

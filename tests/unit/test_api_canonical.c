@@ -12,6 +12,12 @@
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
 
+static struct bytes note_kept(void *is_kept, struct bytes bytes)
+{
+    *(bool *)is_kept = true;
+    return bytes;
+}
+
 /* `sent` must decode to `canonical`, and be copied only if it differs from that. */
 static void expect_canonical(const ProtobufCMessageDescriptor *descriptor, struct bytes sent,
                              struct bytes canonical)
@@ -27,7 +33,11 @@ static void expect_canonical(const ProtobufCMessageDescriptor *descriptor, struc
     assert_true(bytes_equal(buf_bytes(&packed), canonical));
 
     buf_clear(&packed);
-    message_pack(&packed, message_borrow_request(descriptor, &sent, arena, NULL));
+    bool is_kept = false;
+    bytes = sent;
+    message_pack(&packed, message_borrow_request(descriptor, &bytes,
+                                                 (struct message_lender){note_kept, &is_kept}, arena, NULL));
+    assert_int_equal(is_kept, bytes_equal(sent, canonical));
     assert_true(bytes_equal(buf_bytes(&packed), canonical));
     buf_deinit(&packed);
     arena_free(arena);
