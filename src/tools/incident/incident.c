@@ -1,5 +1,7 @@
 #include "tools/incident/incident.h"
 
+#include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/moment.h"
@@ -38,7 +40,7 @@ struct incident {
 
     enum stage stage;
     int64_t deadlines[STAGES]; /* monotonic */
-    bool is_cut[STAGES];
+    bool is_cut[STAGES];       /* the stage ran out of time */
 
     /* The members of the running cluster, copied from its model. */
     struct known_member {
@@ -61,9 +63,8 @@ struct incident *incident_new(struct span wanted, incident_progress_fn *on_progr
         (struct incident){.arena = arena_new(),
                           .history = history_new(wanted),
                           .recorders = recorder_data_new(),
-                          .wanted = {wanted.begin > HISTORY_LEAD_IN ? wanted.begin - HISTORY_LEAD_IN : 0,
-                                     wanted.end < INT64_MAX - HISTORY_LEAD_IN ? wanted.end + HISTORY_LEAD_IN
-                                                                              : INT64_MAX},
+                          .wanted = {max_int64(wanted.begin, HISTORY_LEAD_IN) - HISTORY_LEAD_IN,
+                                     min_int64(wanted.end, INT64_MAX - HISTORY_LEAD_IN) + HISTORY_LEAD_IN},
                           .deadlines = {INT64_MAX, INT64_MAX, INT64_MAX},
                           .on_progress = on_progress,
                           .context = context};
@@ -140,10 +141,8 @@ static bool claims(void *context, const char *file, struct bytes head)
     (void)context;
     static const char *const names[] = {"report.*",     "timeline.txt", "facts.t??", "metrics.txt",
                                         "version.json", "health.json",  "vars.json"};
-    const char *name = strrchr(file, '/');
-    for (size_t i = 0;
-         i < sizeof(names) / sizeof(names[0]) && name != NULL && strstr(file, BUNDLE_FOLDER) != NULL; i++)
-        if (fnmatch(names[i], name + 1, 0) == 0) return true;
+    for (size_t i = 0; i < ARRAY_COUNT(names) && strstr(file, BUNDLE_FOLDER) != NULL; i++)
+        if (fnmatch(names[i], path_base_name(file), 0) == 0) return true;
     return chunk_begins(head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
 }
 
@@ -263,13 +262,12 @@ static void copy_members(struct incident *incident, const struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         double uptime = model_uptime(model, member);
+        int64_t started = uptime >= 0 && uptime < 1e9 ? model->wall - (int64_t)(uptime * 1e9) : 0;
         incident->members[i] =
             (struct known_member){.subject = postmortem_subject_of(model, member),
                                   .id = member->has_id ? member->id : 0,
                                   .label = copy_line(incident, model_member_label(member).text),
-                                  .started = uptime >= 0 && uptime < 1e9
-                                                 ? model->wall - (int64_t)(uptime * 1e9)
-                                                 : 0};
+                                  .started = started};
         if (member->has_id)
             history_add_member(incident->history, member->id, member->name, (struct span){0, 0});
     }

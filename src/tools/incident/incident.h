@@ -12,8 +12,9 @@ struct recorder_data;
 struct host;
 struct incident;
 
-/* The top folder of a support bundle, and the report in it that incident_read_files reads. */
+/* The top folder of a support bundle. */
 #define BUNDLE_FOLDER "etcd-bundle/"
+/* The file in a bundle that holds the diagnosis. */
 #define BUNDLE_REPORT "report.json"
 /* The suffix of a flight recorder's file. All files of a bundle are text, so that it is safe to print any of them. */
 #define BUNDLE_FLIGHT ".flight.base64"
@@ -39,10 +40,11 @@ struct error *incident_read_files(struct incident *incident, const char *const *
  * read becomes a note of the timeline. */
 void incident_read_cluster(struct incident *incident, struct examination *examination,
                            const struct host *host);
-/* These two split incident_read_cluster for a caller that has fetched the recorders itself. incident_copy_cluster
- * does not block. `lacks` says whose recorders are missing; it may be empty. */
+/* The first half of incident_read_cluster, for a caller that has fetched the recorders itself. It does not block.
+ * `lacks` says whose recorders are missing; it may be empty. */
 void incident_copy_cluster(struct incident *incident, const struct model *model,
                            struct recorder_data *recorders, const char *lacks);
+/* The second half of incident_read_cluster: reads the files of the members on this host. */
 void incident_read_host(struct incident *incident, const struct host *host);
 
 /* What `diagnose` said when a bundle was made. The texts are safe to print. */

@@ -1,5 +1,6 @@
 #include "tools/playback/playback.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -22,23 +23,23 @@ enum {
     JUDGED_STEPS = 20,   /* playback_at diagnoses the last steps; the others only fill charts */
 };
 
-/* What a member's own recorder says about a tick. */
+/* The state of a member at a tick, according to its own recording. From STALLED on, its process is running. */
 enum presence {
-    ABSENT,
+    ABSENT,  /* the recording does not cover the tick */
     STOPPED, /* the member was between two runs */
-    STALLED, /* the next sample came late */
-    HELD,    /* the previous sample is still valid */
-    SAMPLED,
+    STALLED, /* the process stood still: its next sample is overdue */
+    HELD,    /* this second has no sample, so the previous sample stands in */
+    SAMPLED, /* the member took a sample in the last second */
 };
 
-/* The position of the playback in one member's track. */
+/* A cursor in one member's recording. look_up moves it to the tick, which is the time being replayed. */
 struct player {
     struct track *track;
     enum presence presence;
-    const struct track_point *point;     /* the last point at or before the tick */
-    const struct track_point *given;     /* the point that the model last received */
-    const Cetcdpb__FlightSample *sample; /* the sample at `point`; NULL if it is unusable */
-    bool goes_on;                        /* a later sample shows that the process has lived on */
+    const struct track_point *point;     /* locates the member's newest sample up to the tick */
+    const struct track_point *last_fed;  /* the last `point` fed to the model, to avoid feeding it twice */
+    const Cetcdpb__FlightSample *sample; /* `point` decoded; NULL if damaged, stale or from start-up */
+    bool keeps_running;                  /* the recording has a later sample from the same process */
 };
 
 struct playback {
@@ -82,21 +83,21 @@ static void look_up(struct player *player, int64_t tick)
 {
     const struct track_point *last = track_until(player->track, tick),
                              *next = track_after(player->track, tick);
-    *player = (struct player){.track = player->track, .given = player->given, .point = last};
+    *player = (struct player){.track = player->track, .last_fed = player->last_fed, .point = last};
     if (last == NULL) return;
 
     int64_t age = tick - last->record.wall;
-    player->goes_on = next != NULL && track_continues(last, next);
+    player->keeps_running = next != NULL && track_continues(last, next);
     if (age < SECOND)
         player->presence = SAMPLED;
-    else if (player->goes_on)
+    else if (player->keeps_running)
         player->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : HELD;
     else if (next != NULL && next->record.number == 0)
         player->presence = STOPPED;
     else
         player->presence = age < OVERDUE ? HELD : ABSENT;
 
-    if (player->goes_on || age < LEAD_IN) player->sample = track_sample(player->track, last);
+    if (player->keeps_running || age < LEAD_IN) player->sample = track_sample(player->track, last);
     if (player->presence < STALLED) return;
     const Cetcdpb__Report *report = player->sample == NULL ? NULL : player->sample->report;
     if (report == NULL || sample_to_model_is_starting(report)) {
@@ -113,6 +114,7 @@ static size_t count_present(const struct playback *playback, uint64_t cluster_id
     return count;
 }
 
+/* Follows the cluster that has the most running members. Switching to another cluster starts a new model. */
 static void choose_cluster(struct playback *playback)
 {
     struct model *old = playback->model;
@@ -157,7 +159,8 @@ static struct player *player_of(const struct playback *playback, const struct mo
 
 /* What the recorded members' connections show about another member. */
 struct peer_view {
-    bool is_reached, is_new;
+    bool is_reached;
+    bool is_new;                  /* the member was just added, and may not have started yet */
     struct model_failure failure; /* `why` is NULL if the connections prove no failure */
 };
 
@@ -170,7 +173,7 @@ static struct peer_view peer_view_of(const struct playback *playback, const stru
         const struct model_member *peer = model_member_by_id(playback->model, player->track->member.id);
         if (player->presence < HELD || peer == NULL || peer == member) continue;
         const Cetcdpb__Report *report = player->sample->report;
-        if (report->is_stopping || (player->presence == HELD && !player->goes_on)) continue;
+        if (report->is_stopping || (player->presence == HELD && !player->keeps_running)) continue;
 
         const struct link link = link_of(playback->model, peer, member);
         view.is_reached |= link_carries(link.state);
@@ -200,7 +203,7 @@ static struct model_failure failure_of(const struct playback *playback, struct m
         return (struct model_failure){MODEL_REFUSED, "it is stopping"};
     if (presence >= HELD && !player->sample->report->is_serving)
         return (struct model_failure){MODEL_HANGS, WORDS_WAITS};
-    if (presence >= HELD && player->goes_on) return (struct model_failure){0};
+    if (presence >= HELD && player->keeps_running) return (struct model_failure){0};
 
     const struct peer_view view = peer_view_of(playback, member);
     /* Without the member's own recorder, a dead host looks the same as a cut link. */
@@ -221,16 +224,15 @@ static void give_reports(struct playback *playback, struct model_member *member)
 {
     const struct player *player = player_of(playback, member);
     if (player == NULL || player->sample == NULL) return;
-    const struct answers answers = {playback->model, member, player->point, player->sample};
+    const struct member_sample from = {playback->model, member, player->point, player->sample};
     int64_t wall = player->point->record.wall;
     if (player->presence < HELD) {
-        sample_to_model_give_reports(&answers, playback->tick, playback->tick - wall);
+        sample_to_model_reports(&from, playback->tick, playback->tick - wall);
         return;
     }
 
     /* Backdate a reused report, so that it does not override newer ones that the peers have received. */
-    sample_to_model_give_reports(&answers, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND,
-                                 0);
+    sample_to_model_reports(&from, playback->tick - wall < OVERDUE ? wall : playback->tick - SECOND, 0);
     member->report = member->last_report;
 }
 
@@ -247,22 +249,22 @@ static void give_answers(struct playback *playback, struct model_member *member,
     }
 
     /* A reused sample takes its indexes from `ahead`, or its member would seem to lag. */
-    const struct answers answers = {model, member, player->point, player->sample};
+    const struct member_sample from = {model, member, player->point, player->sample};
     bool is_held = player->presence == HELD;
     if (player->sample->node_wait * MILLISECOND >= OVERDUE)
         model_fail_status(model, member->serial,
                           (struct model_failure){MODEL_HANGS, "it is busy with one long step"});
     else
-        sample_to_model_give_status(&answers, (is_held ? ahead : player->sample)->status,
-                                    is_held ? playback->tick : player->point->record.wall);
+        sample_to_model_status(&from, (is_held ? ahead : player->sample)->status,
+                               is_held ? playback->tick : player->point->record.wall);
 
     /* Drop the earlier scrapes if the clock has jumped, since rates across the jump would be wrong. */
-    if (player->given != NULL &&
-        player->given->chunk->head->clock_steps != player->point->chunk->head->clock_steps)
+    if (player->last_fed != NULL &&
+        player->last_fed->chunk->head->clock_steps != player->point->chunk->head->clock_steps)
         member->scrape_count = 0;
-    if (player->point != player->given || member->scrape_count == 0) sample_to_model_give_metrics(&answers);
+    if (player->point != player->last_fed || member->scrape_count == 0) sample_to_model_metrics(&from);
     member->metrics.answered = playback->tick;
-    player->given = player->point;
+    player->last_fed = player->point;
 }
 
 /* Moves the model to this tick. Returns whether any member has a sample. */
@@ -281,7 +283,7 @@ static bool advance(struct playback *playback, int64_t tick)
 
     for (size_t i = 0; i < model->member_count; i++) give_reports(playback, model->members[i]);
     for (size_t i = 0; i < model->member_count; i++) give_answers(playback, model->members[i], ahead);
-    sample_to_model_give_traffic(model);
+    sample_to_model_traffic(model);
     return ahead != NULL;
 }
 
@@ -320,7 +322,7 @@ static int64_t next_tick(const struct playback *playback, int64_t calm_step)
 static int64_t calm_step_of(struct span span)
 {
     static const int64_t steps[] = {5 * MINUTE, MINUTE, 10 * SECOND, 5 * SECOND};
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++)
         if (span.end - span.begin >= CALM_STEPS * steps[i]) return steps[i];
     return SECOND;
 }

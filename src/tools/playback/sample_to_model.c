@@ -14,42 +14,42 @@ bool sample_to_model_is_starting(const Cetcdpb__Report *report)
     return !report->is_serving && report->uptime < STARTING_MS && report->last_words[0] == 0;
 }
 
-void sample_to_model_give_reports(const struct answers *answers, int64_t now, int64_t age)
+void sample_to_model_reports(const struct member_sample *from, int64_t now, int64_t age)
 {
     struct arena *arena = arena_new();
     Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
-    response.report = (void *)message_copy(&answers->sample->report->base, arena);
+    response.report = (void *)message_copy(&from->sample->report->base, arena);
     response.report->age = (uint32_t)(age / MILLISECOND);
     sample_flip_ages(response.report, 1);
 
-    const Cetcdpb__FlightSample *sample = answers->sample;
+    const Cetcdpb__FlightSample *sample = from->sample;
     response.others = arena_alloc(arena, sample->n_others * sizeof(void *));
-    for (size_t i = 0; i < sample->n_others && now == answers->point->record.wall; i++)
+    for (size_t i = 0; i < sample->n_others && now == from->point->record.wall; i++)
         if (!sample_to_model_is_starting(sample->others[i]))
             response.others[response.n_others++] = sample->others[i];
 
-    model_apply_conditions(answers->model, answers->member->serial, &response, now);
+    model_apply_conditions(from->model, from->member->serial, &response, now);
     arena_free(arena);
 }
 
-void sample_to_model_give_status(const struct answers *answers, const Etcdserverpb__StatusResponse *progress,
-                                 int64_t now)
+void sample_to_model_status(const struct member_sample *from, const Etcdserverpb__StatusResponse *progress,
+                            int64_t now)
 {
-    const Cetcdpb__FlightSample *sample = answers->sample;
-    struct model *model = answers->model;
+    const Cetcdpb__FlightSample *sample = from->sample;
+    struct model *model = from->model;
     Etcdserverpb__StatusResponse status = *sample->status;
     Etcdserverpb__ResponseHeader header = *progress->header;
-    header.member_id = answers->member->id;
+    header.member_id = from->member->id;
     header.cluster_id = model->cluster_id;
     status.header = &header;
     status.raftindex = progress->raftindex;
     status.raftappliedindex = progress->raftappliedindex;
-    model_apply_status(model, answers->member->serial, &status, sample->late * MILLISECOND, now);
+    model_apply_status(model, from->member->serial, &status, sample->late * MILLISECOND, now);
     /* Gauges are not read atomically, so only two distinct samples prove that index and revision match. */
-    answers->member->is_at_rest &= now == answers->point->record.wall;
+    from->member->is_at_rest &= now == from->point->record.wall;
 
     if (sample->lists != NULL && sample->lists->clients != NULL)
-        clients_apply(model, answers->member->serial, sample->lists->clients, now);
+        clients_apply(model, from->member->serial, sample->lists->clients, now);
     model_apply_leases(model, &(Etcdserverpb__LeaseLeasesResponse)ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT,
                        now);
     model->leases = (double)sample_number(sample, SAMPLE_LEASES);
@@ -148,9 +148,9 @@ static void read_peers(struct scrape *scrape, const Cetcdpb__FlightSample *sampl
     }
 }
 
-static void give_read(const struct answers *answers)
+static void give_read(const struct member_sample *from)
 {
-    struct model_member *member = answers->member;
+    struct model_member *member = from->member;
     if (member->scrape_count < 2 || member->is_learner) return;
     const struct scrape *now = model_scrape(member, 0), *before = model_scrape(member, 1);
     double took = histogram_quantile(&before->range, &now->range, 0.75);
@@ -163,17 +163,17 @@ static void give_read(const struct answers *answers)
         if (before->has_leader == 0) experience_forget(&member->experience);
         return;
     }
-    model_apply_read(answers->model, member->serial, failure, (int64_t)(fmax(0, fmin(took, 1e3)) * 1e9),
+    model_apply_read(from->model, member->serial, failure, (int64_t)(fmax(0, fmin(took, 1e3)) * 1e9),
                      now->at);
     member->experience.asked = member->experience.refused = 0; /* the member never served this read */
 }
 
-void sample_to_model_give_metrics(const struct answers *answers)
+void sample_to_model_metrics(const struct member_sample *from)
 {
-    const Cetcdpb__FlightSample *sample = answers->sample;
+    const Cetcdpb__FlightSample *sample = from->sample;
     struct scrape scrape;
-    read_gauges(&scrape, sample->lists, answers->point->record.wall);
-    scrape.started = (double)answers->point->chunk->head->started / 1e9;
+    read_gauges(&scrape, sample->lists, from->point->record.wall);
+    scrape.started = (double)from->point->chunk->head->started / 1e9;
     read_numbers(&scrape, sample);
     read_calls(&scrape, sample);
     read_peers(&scrape, sample);
@@ -183,17 +183,17 @@ void sample_to_model_give_metrics(const struct answers *answers)
     read_histogram(&scrape.write, sample->writes);
 
     /* Drop scrapes that are too old or from another run: the window should cover ten seconds of one process. */
-    struct model_member *member = answers->member;
+    struct model_member *member = from->member;
     while (member->scrape_count > 1 &&
            scrape.at - model_scrape(member, member->scrape_count - 2)->at >= MODEL_WINDOW * SECOND)
         member->scrape_count--;
     if (model_scrape(member, 0)->started != scrape.started) member->scrape_count = 0;
 
-    model_apply_metrics(answers->model, member->serial, &scrape);
-    give_read(answers);
+    model_apply_metrics(from->model, member->serial, &scrape);
+    give_read(from);
 }
 
-void sample_to_model_give_traffic(struct model *model)
+void sample_to_model_traffic(struct model *model)
 {
     const Cetcdpb__ClientListResponse *clients = model->clients.now;
     struct traffic *traffic = &model->traffic;

@@ -7,7 +7,7 @@
 #include "tools/triage/collect/model.h"
 
 /* A sample, and the model's member that recorded it. */
-struct answers {
+struct member_sample {
     struct model *model;
     struct model_member *member;
     const struct track_point *point;
@@ -18,13 +18,13 @@ struct answers {
 bool sample_to_model_is_starting(const Cetcdpb__Report *report);
 
 /* Applies the member's report and those that it had from its peers. The sample is `age` nanoseconds old at `now`. */
-void sample_to_model_give_reports(const struct answers *answers, int64_t now, int64_t age);
+void sample_to_model_reports(const struct member_sample *from, int64_t now, int64_t age);
 /* Applies the member's status. `progress` is the status from which the indexes and the revision are taken. */
-void sample_to_model_give_status(const struct answers *answers, const Etcdserverpb__StatusResponse *progress,
-                                 int64_t now);
+void sample_to_model_status(const struct member_sample *from, const Etcdserverpb__StatusResponse *progress,
+                            int64_t now);
 /* Applies the metrics; call it once per sample. A recorder makes no test reads, so the clients' reads stand in. */
-void sample_to_model_give_metrics(const struct answers *answers);
+void sample_to_model_metrics(const struct member_sample *from);
 /* Derives the most written prefixes from the client accounting at the last refresh. A live collector uses a watch. */
-void sample_to_model_give_traffic(struct model *model);
+void sample_to_model_traffic(struct model *model);
 
 #endif

@@ -44,6 +44,7 @@ void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__Fl
 
 /* ---- The index ---- */
 
+/* Orders chunks by the run of the process, and then by how often its wall clock had been stepped. */
 static int compare_clocks(const struct track_chunk *a, const struct track_chunk *b)
 {
     int order = compare_int64(a->head->started, b->head->started);
@@ -57,7 +58,8 @@ static int compare_chunks(const void *one, const void *other)
     return order != 0 ? order : compare_int64(a->chunk.until, b->chunk.until);
 }
 
-/* Sorts the preferred points last. A thinned chunk lists fewer clients, so it loses a tie. */
+/* Sorts points for order_points, which keeps the last point of each time. A chunk that the recorder has thinned out
+ * lists fewer clients, so its point sorts before an equal one from a full chunk. */
 static int compare_points(const void *one, const void *other)
 {
     const struct track_point *a = one, *b = other;
@@ -81,6 +83,7 @@ static void find_points(struct track *track)
     }
 }
 
+/* Sorts the points by time. Drops duplicates, and points whose time was recorded again after a clock step. */
 static void order_points(struct track *track)
 {
     struct track_point *points = track->points;

@@ -12,7 +12,7 @@
 struct track_chunk {
     struct chunk chunk; /* owns its data */
     const Cetcdpb__FlightHead *head;
-    int64_t clock_until; /* the time of the last record with the same run and clock */
+    int64_t clock_until; /* the last recorded time before the next restart or clock step */
 };
 
 /* The position of one sample in a track. */
@@ -21,7 +21,7 @@ struct track_point {
     const struct track_chunk *chunk;
 };
 
-/* All zeros is empty. */
+/* One member's recording. A zeroed struct is an empty track. */
 struct track {
     struct flight_member member;
     struct track_chunk *chunks;
@@ -47,8 +47,9 @@ void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__Fl
 /* Builds the points and spans. If the clock was set back and a period was recorded twice, the later pass wins. */
 void track_index(struct track *track);
 
-/* track_until returns the last point at or before `wall`, track_after the first point after it; NULL if none. */
+/* Returns the last point at or before `wall`, or NULL. */
 const struct track_point *track_until(const struct track *track, int64_t wall);
+/* Returns the first point after `wall`, or NULL. */
 const struct track_point *track_after(const struct track *track, int64_t wall);
 /* Whether `later` is the very next sample that the member took after `earlier`. */
 bool track_is_next(const struct track_point *earlier, const struct track_point *later);

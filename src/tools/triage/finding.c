@@ -1,5 +1,7 @@
 #include "tools/triage/finding.h"
 
+#include "base/array.h"
+
 const char *model_health_name(enum model_health health)
 {
     static const char *const names[] = {"UNKNOWN", "HEALTHY", "DEGRADED", "CRITICAL"};
@@ -19,5 +21,5 @@ const char *finding_resource_name(Cetcdpb__Resource resource)
                                         "clock",     "names",  "certificates",
                                         "settings",  "data",   "process",
                                         "clients"};
-    return (size_t)resource < sizeof(names) / sizeof(names[0]) ? names[resource] : "";
+    return (size_t)resource < ARRAY_COUNT(names) ? names[resource] : "";
 }

@@ -50,8 +50,9 @@ void collector_learn_access(struct collector *collector);
 /* Checks any reply for a refusal that suggests changed permissions. `is_of_keys` marks the reply to a Range. */
 void collector_note_refusal(struct collector *collector, const struct client_reply *reply, bool is_of_keys);
 
-/* The test reads are postponed between these two calls, but only briefly. */
+/* Postpones the test reads while the permissions are being queried, but only briefly. */
 void collector_hold_reads(struct collector *collector);
+/* Lets the postponed test reads go ahead. */
 void collector_release_reads(struct collector *collector);
 
 #endif

@@ -8,11 +8,11 @@
 #include <math.h>
 #include <string.h>
 
-#define TRAFFIC_KEPT (30 * SECOND) /* while there are writes, two samples fall into this time */
+#define TRAFFIC_KEPT (30 * SECOND) /* how long a sample of written keys stays valid */
 
 /* An answer counts as fresh for two intervals plus the time that a slow answer may take. */
 enum { FRESH_SLACK_SECONDS = 2 };
-/* The first members to answer name the others, which answer one refresh later, and rates need one more. */
+/* A new model needs two more refreshes: one to ask the members found in the member list, and one to get rates. */
 enum { START_REFRESHES = 2 };
 enum { YOUNG_SECONDS = 5, DISK_HANGS_SECONDS = 3 };
 enum { TYPICAL_LEAST = 3, LOOKS_LEAST = 4, GROWTH_LEAST_SECONDS = 60, GROWTH_STEPS_LEAST = 3 };
@@ -120,10 +120,9 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->fsync = member->commit = member->range = member->fsync_typical = NAN;
     member->sent_rate = member->grant_rate = NAN;
     member->has_metrics = member->scrape_count > 0 && model_is_fresh(model, &member->metrics);
-    if (!member->has_metrics) return;
+    if (!member->has_metrics || member->scrape_count < 2) return;
 
     const struct scrape *now = model_scrape(member, 0);
-    if (member->scrape_count < 2) return;
     const struct scrape *last = model_scrape(member, 1),
                         *first = model_scrape(member, member->scrape_count - 1);
     int64_t span = now->at - last->at;
@@ -215,6 +214,7 @@ static void derive_recent_growth(struct model_member *member)
         if (more > 0) oldest = age;
     }
     if (steps < GROWTH_STEPS_LEAST) return;
+
     const struct scrape *first = model_scrape(member, oldest), *now = model_scrape(member, 0);
     double growth = scrape_rate(first->db_size, now->db_size, now->at - first->at);
     if (isnan(growth) || growth <= 2 * member->growth) return;
@@ -271,6 +271,7 @@ static void derive_member(struct model *model, struct model_member *member)
     if (model_find(model, member->intruder) != NULL) member->intruder = 0;
     member->is_up = member->is_fresh;
     member->trouble = trouble_of(member);
+
     derive_metrics(model, member);
     derive_waits(member);
     double quota = (double)member->quota;
@@ -279,6 +280,7 @@ static void derive_member(struct model *model, struct model_member *member)
     derive_growth(model, member);
     derive_report(model, member);
     derive_experience(model, member);
+
     ring_push(&member->fsync_history, member->fsync);
     ring_push(&member->commit_history, member->commit);
     ring_push(&member->round_trip_history, member->is_fresh ? (double)member->round_trip / 1e9 : NAN);
@@ -305,8 +307,7 @@ static bool is_leader_hidden(const struct model *model)
     size_t voters = 0, may_run = 0, leaderless = 0;
     for (size_t i = 0; i < model->member_count && model->leader == 0; i++) {
         const struct model_member *member = model->members[i];
-        if (member->is_learner || member->is_foreign || (!member->listed && model->member_list.answered != 0))
-            continue;
+        if (!model_member_is_voter(model, member)) continue;
         bool tells = member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0);
         voters++;
         leaderless += tells;
@@ -337,6 +338,7 @@ static void derive_leader(struct model *model)
     struct model_label new_label = {"?"}, old_label = {"none"};
     if (new != NULL) new_label = model_member_label(new);
     if (old != NULL) old_label = model_member_label(old);
+
     model->last_leader = leader;
     if (leader == 0) {
         model_add_event(model, MODEL_ALERT, "leader %s lost", old_label.text)->is_election = true;
@@ -462,9 +464,11 @@ static void derive_alarms(struct model *model)
             best = model->members[i];
     model->alarms_are_known = best != NULL;
     if (best == NULL) return;
+
     memcpy(before, model->alarms, sizeof(before));
     memcpy(model->alarms, best->alarms, sizeof(best->alarms));
     model->alarm_count = best->alarm_count;
+
     for (size_t i = 0; i < model->alarm_count; i++)
         if (!has_alarm(before, before_count, model->alarms[i]))
             add_alarm_event(model, model->alarms[i], were_known ? "raised" : "is active");

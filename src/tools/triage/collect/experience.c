@@ -120,6 +120,7 @@ static void derive_writes(struct experience *experience, const struct scrape *co
     experience->writes_are_slow = slow >= BAD_LEAST &&
                                   slow >= BAD_SHARE * histogram_observed(&first->write, &now->write) &&
                                   histogram_above(&recent->write, &now->write, EXPERIENCE_SLOW) > 0;
+
     size_t waiting = 0;
     while (waiting < count && scrapes[waiting]->proposals_pending > 0 &&
            scrapes[waiting]->proposals_applied == now->proposals_applied)
@@ -160,6 +161,7 @@ static struct calls count_calls(const struct scrape *first, const struct scrape 
         most = more;
         calls.code = (enum grpc_code)code;
     }
+
     calls.failed = fmax(0, calls.failed - (now->own_failures - first->own_failures));
     calls.all = fmax(calls.failed, calls.all - (now->own_reads - first->own_reads));
     calls.often_fail = calls.failed > 0 &&
@@ -185,6 +187,7 @@ static void derive_calls(struct experience *experience, const struct scrape *con
                        earlier = count_calls(scrape_before(scrapes, count, WINDOW), first);
     bool is_denied = blames_client(calls.code);
     bool goes_on = earlier.often_fail && earlier.failed >= FAILED_LEAST;
+
     experience->calls = calls.all;
     experience->failed_code = calls.code;
     if (!(calls.all > 0)) return;
@@ -223,21 +226,18 @@ bool experience_has_waits(const struct experience *experience)
 
 static void describe_reads(struct buf *out, const struct experience *experience, const char *member)
 {
+    const struct unit_text failed =
+        units_percent((double)experience->reads_failed / (double)experience->reads);
     if (experience->reads_failed == experience->reads) {
         buf_printf(out, "reads at %s fail", member);
-        return;
+    } else if (experience->read_worst <= EXPERIENCE_SLOW) {
+        buf_printf(out, "%s of reads at %s fail", failed.text, member);
+    } else {
+        bool is_typical = experience->read_typical > EXPERIENCE_SLOW;
+        buf_printf(out, "reads at %s take %s%s", member, is_typical ? "" : "up to ",
+                   units_seconds(is_typical ? experience->read_typical : experience->read_worst).text);
+        if (experience->reads_failed > 0) buf_printf(out, " and %s fail", failed.text);
     }
-    if (experience->read_worst <= EXPERIENCE_SLOW) {
-        buf_printf(out, "%s of reads at %s fail",
-                   units_percent((double)experience->reads_failed / (double)experience->reads).text, member);
-        return;
-    }
-    bool is_typical = experience->read_typical > EXPERIENCE_SLOW;
-    buf_printf(out, "reads at %s take %s%s", member, is_typical ? "" : "up to ",
-               units_seconds(is_typical ? experience->read_typical : experience->read_worst).text);
-    if (experience->reads_failed > 0)
-        buf_printf(out, " and %s fail",
-                   units_percent((double)experience->reads_failed / (double)experience->reads).text);
 }
 
 void experience_describe(struct buf *out, const struct experience *experience, const char *member)
@@ -256,6 +256,7 @@ void experience_describe(struct buf *out, const struct experience *experience, c
         else
             buf_printf(out, "take up to %s", units_seconds(experience->write_p99).text);
     }
+
     if (!experience->calls_fail) return;
     bool is_first = out->size == start;
     buf_printf(out, "%s%s of calls%s%s fail with %s", is_first ? "" : ", ",

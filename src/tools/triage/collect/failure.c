@@ -1,5 +1,7 @@
 #include "tools/triage/collect/failure.h"
 
+#include "base/array.h"
+
 #include <string.h>
 
 static enum model_trouble of_kind(enum error_kind kind)
@@ -58,7 +60,7 @@ enum model_trouble failure_of_words(const char *text)
         {"dial tcp", MODEL_UNREACHABLE}, /* timeout, no route */
         {"deadline exceeded", MODEL_HANGS},
     };
-    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
         if (strstr(text, signs[i].part) != NULL) return signs[i].trouble;
     return MODEL_OTHER_TROUBLE;
 }

@@ -13,9 +13,9 @@
 #define BREAKS_APART    1000  /* ms; both streams of a link break at once */
 
 enum {
-    LOST_LEAST = 4,
-    BREAKS_MANY = 3
-}; /* one long cut breaks connections twice, at its start and at its end */
+    LOST_LEAST = 4,  /* packets */
+    BREAKS_MANY = 3, /* one long cut breaks connections twice, at its start and at its end */
+};
 
 bool link_carries(enum link_state state)
 {

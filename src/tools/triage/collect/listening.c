@@ -2,22 +2,21 @@
 
 #include <string.h>
 
-struct place {
+struct url_parts {
     struct bytes scheme, host, port;
 };
 
 /* Splits a URL. All parts are empty if it is not a network address. */
-static struct place place_of(struct bytes url)
+static struct url_parts split_url(struct bytes url)
 {
     const uint8_t *sign = bytes_find(url, BYTES_LITERAL("://")), *end = url.data + url.size;
     const uint8_t *host = sign == NULL ? url.data : sign + 3,
                   *colon = memrchr(host, ':', (size_t)(end - host));
     if (colon == NULL || bytes_starts_with(url, BYTES_LITERAL("unix")))
-        return (struct place){.port = BYTES_EMPTY};
+        return (struct url_parts){.port = BYTES_EMPTY};
     if (end[-1] == '/') end--;
-    return (struct place){bytes_of(url.data, (size_t)(host - url.data)),
-                          bytes_of(host, (size_t)(colon - host)),
-                          bytes_of(colon + 1, (size_t)(end - colon - 1))};
+    return (struct url_parts){bytes_between(url.data, host), bytes_between(host, colon),
+                              bytes_between(colon + 1, end)};
 }
 
 static bool is_loopback(struct bytes host)
@@ -28,12 +27,10 @@ static bool is_loopback(struct bytes host)
 
 static bool is_ipv4(struct bytes host)
 {
-    for (size_t i = 0; i < host.size; i++)
-        if (host.data[i] != '.' && (host.data[i] < '0' || host.data[i] > '9')) return false;
-    return true;
+    return bytes_trim_start(host, "0123456789.").size == 0;
 }
 
-static enum model_answer takes(struct place listener, struct place called)
+static enum model_answer accepts(struct url_parts listener, struct url_parts called)
 {
     if (listener.port.size == 0 || !bytes_equal(listener.port, called.port)) return MODEL_NO;
     if (called.scheme.size > 0 && !bytes_equal(listener.scheme, called.scheme)) return MODEL_NO;
@@ -46,11 +43,10 @@ static enum model_answer takes(struct place listener, struct place called)
 
 enum model_answer listening_at(const char *listeners, const char *url)
 {
-    const struct place called = place_of(bytes_from_string(url));
+    const struct url_parts called = split_url(bytes_from_string(url));
     enum model_answer best = listeners[0] == 0 || called.port.size == 0 ? MODEL_NOT_KNOWN : MODEL_NO;
-    for (size_t size; *listeners != 0 && called.port.size > 0; listeners += size + (listeners[size] != 0)) {
-        size = strcspn(listeners, ",");
-        enum model_answer answer = takes(place_of(bytes_of(listeners, size)), called);
+    for (struct bytes rest = bytes_from_string(listeners); rest.size > 0 && called.port.size > 0;) {
+        enum model_answer answer = accepts(split_url(bytes_split(&rest, ',')), called);
         if (answer == MODEL_YES) return answer;
         if (answer == MODEL_NOT_KNOWN) best = answer;
     }
@@ -59,11 +55,11 @@ enum model_answer listening_at(const char *listeners, const char *url)
 
 bool listening_same_host(const char *a, const char *b)
 {
-    const struct place one = place_of(bytes_from_string(a)), other = place_of(bytes_from_string(b));
+    const struct url_parts one = split_url(bytes_from_string(a)), other = split_url(bytes_from_string(b));
     return one.host.size > 0 && bytes_equal(one.host, other.host);
 }
 
 bool listening_is_loopback(const char *url)
 {
-    return is_loopback(place_of(bytes_from_string(url)).host);
+    return is_loopback(split_url(bytes_from_string(url)).host);
 }

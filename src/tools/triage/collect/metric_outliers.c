@@ -102,7 +102,7 @@ void metric_outliers_history_add(struct series_history *history, const struct se
 
 /* ---- Outliers ---- */
 
-/* Metrics of failures and waits weigh double. Those that only describe a role or the runtime are ignored. */
+/* Metrics of failures and waits weigh double. Metrics that only describe a role or the runtime are ignored. */
 static double weight_of(const char *name)
 {
     static const char *const telling[] = {"fail", "slow", "pending", "seconds", "disconnected", NULL};
@@ -110,10 +110,10 @@ static double weight_of(const char *name)
     return string_contains_any(name, idle) ? 0 : string_contains_any(name, telling) ? 2 : 1;
 }
 
-size_t metric_outliers_outliers(const struct series_levels *levels, const struct series_levels *const *usual,
-                                size_t usual_count, struct series_outlier *outliers, size_t wanted)
+struct series_outlier metric_outliers_find(const struct series_levels *levels,
+                                           const struct series_levels *const *usual, size_t usual_count)
 {
-    size_t count = 0;
+    struct series_outlier best = {.name = NULL};
     for (size_t i = 0; i < names.count && levels->at != 0; i++) {
         struct series_outlier found = {.name = names.rows[i].text,
                                        .unit = names.rows[i].kind == COUNTER ? "/s" : "",
@@ -128,13 +128,9 @@ size_t metric_outliers_outliers(const struct series_levels *levels, const struct
             found.usual = other;
         }
 
-        if (!(found.score >= SCORE_LEAST) || weight_of(found.name) == 0) continue;
+        if (!(found.score >= SCORE_LEAST)) continue;
         found.score *= weight_of(found.name);
-
-        size_t at = count < wanted ? count++ : wanted;
-        for (; at > 0 && outliers[at - 1].score < found.score; at--)
-            if (at < wanted) outliers[at] = outliers[at - 1];
-        if (at < wanted) outliers[at] = found;
+        if (found.score > best.score) best = found;
     }
-    return count;
+    return best;
 }

@@ -48,9 +48,8 @@ struct series_outlier {
     double score; /* how unusual the level is, from 0 to 2 */
 };
 
-/* Finds the metrics that differ most from the nearest of the `usual` levels, most unusual first. Returns their
- * number, at most `wanted`. */
-size_t metric_outliers_outliers(const struct series_levels *levels, const struct series_levels *const *usual,
-                                size_t usual_count, struct series_outlier *outliers, size_t wanted);
+/* Returns the metric that differs most from the nearest of the `usual` levels. Its name is NULL if none stands out. */
+struct series_outlier metric_outliers_find(const struct series_levels *levels,
+                                           const struct series_levels *const *usual, size_t usual_count);
 
 #endif

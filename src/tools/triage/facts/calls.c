@@ -55,6 +55,7 @@ static void gather_symptoms(const struct gathering *on)
                       : 0;
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
     if (is_only_far(on)) return;
+
     if (experience_has_waits(experience))
         ADD_FACT(on, SLOW, .text = describe(on));
     else if (experience->is_bad)
@@ -62,6 +63,7 @@ static void gather_symptoms(const struct gathering *on)
     else if (mean > CALLS_SLOW)
         ADD_FACT(on, SLOW,
                  .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
+
     if (experience->is_doubtful)
         ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
     else if (experience->is_bad || HAS(on, SLOW))
@@ -125,23 +127,22 @@ static void gather_time(const struct gathering *on)
 
     /* Waits for the disk or the quorum are no client's fault. */
     bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
-    facts_add(on->facts,
-              (struct fact){.kind = kinds[wait],
-                            .subject = on->subject,
-                            .value = waits->of[wait] / all,
-                            .client = has_user ? gather_heaviest(on, waits_user(NULL, wait).measure)
-                                               : (struct fact_client){0}});
+    ADD_FACT_OF_KIND(on, kinds[wait], .value = waits->of[wait] / all,
+                     .client = has_user ? gather_heaviest(on, waits_user(NULL, wait).measure)
+                                        : (struct fact_client){0});
 }
 
 /* Finds the metric that differs most from the other members', or else from a minute ago. */
 static void gather_outlier(const struct gathering *on)
 {
     const struct series_levels *usual[MODEL_MEMBERS_MAX] = {&on->member->levels.earlier};
-    struct series_outlier outlier;
     size_t count = 0;
     EACH_MEMBER (each, on)
         if (each != on && each->now != NULL) usual[count++] = &each->member->levels.now;
-    if (metric_outliers_outliers(&on->member->levels.now, usual, count > 0 ? count : 1, &outlier, 1) > 0)
+
+    struct series_outlier outlier =
+        metric_outliers_find(&on->member->levels.now, usual, count > 0 ? count : 1);
+    if (outlier.name != NULL)
         ADD_FACT(on, OUTLIER,
                  .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
                               LABEL(on->member), outlier.usual, outlier.unit,
@@ -152,8 +153,8 @@ static void gather_outlier(const struct gathering *on)
 void gather_shared_slowness(const struct gathering *on)
 {
     const struct gathering *leader = gather_by_id(on, on->model->leader);
-    uint64_t slow = facts_having(on->facts, F_SLOW);
-    size_t count = (size_t)__builtin_popcountll(slow);
+    uint64_t slow = MEMBERS_WITH(on, SLOW);
+    size_t count = (size_t)mask_count(slow);
     if (!gather_has_symptoms(on)) return;
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
@@ -161,7 +162,6 @@ void gather_shared_slowness(const struct gathering *on)
         gather_outlier(each);
     }
     if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
-        (HAS(leader, CANNOT_READ) || facts_having(on->facts, F_CANNOT_READ) == 0))
-        ADD_FACT(leader, ALL_SLOW, .others = slow,
-                 .text = facts_own(on->facts, leader->subject, F_SLOW)->text);
+        (HAS(leader, CANNOT_READ) || MEMBERS_WITH(on, CANNOT_READ) == 0))
+        ADD_FACT(leader, ALL_SLOW, .others = slow, .text = FACT_OF(leader, SLOW)->text);
 }

@@ -24,6 +24,17 @@ static inline uint64_t facts_bit(size_t subject)
     return subject < FACTS_CLUSTER ? UINT64_C(1) << subject : 0;
 }
 
+static inline int mask_count(uint64_t members)
+{
+    return __builtin_popcountll(members);
+}
+
+/* Returns the lowest index in a set of members, which must not be empty. */
+static inline size_t mask_first(uint64_t members)
+{
+    return (size_t)__builtin_ctzll(members);
+}
+
 /* How far a fact is from the root cause. A cause explains only facts of later layers, so that no two findings can
  * explain each other. */
 enum layer {
@@ -62,14 +73,14 @@ enum layer {
 enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
 
 enum fact_trait {
-    OF_CLUSTER = 1 << 3,  /* its subject is always the cluster */
-    UNSOUND = 1 << 0,     /* such a member cannot be counted on if others fail */
+    OF_CLUSTER = 1 << 3,  /* the fact's subject is always the cluster */
+    UNSOUND = 1 << 0,     /* a member with this fact cannot be counted on if others fail */
     CONFIRMS = 1 << 1,    /* the fact shows where calls spend their time, so its cause ranks first */
     IN_TRANSIT = 1 << 2,  /* the fact is about the link to `others`, so either end can explain it */
     FALLS = 1 << 4,       /* a lower value is worse */
                           /* The remaining traits are for the facts of past.def. */
-    CALLS_FAIL = 1 << 8,  /* clients of its subject fail while it lasts */
-    MEMBER_DOWN = 1 << 9, /* its subject does not run */
+    CALLS_FAIL = 1 << 8,  /* the subject's clients fail while the fact holds */
+    MEMBER_DOWN = 1 << 9, /* the fact's subject is not running */
     BY_LINES = 1 << 10,   /* each line of the log is one occurrence */
 };
 
@@ -98,7 +109,7 @@ struct fact {
     enum sign sign;   /* the class of the error in `text` */
     uint64_t others;  /* the set of other members that the fact concerns */
     int degree;       /* adjusts the severity: -1 for mild, 1 for grave */
-    double age;       /* seconds for which it is known to have held */
+    double age;       /* seconds for which the fact is known to have held */
     /* The responsible client: its name, such as "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
     struct fact_client {
         const char *name, *id, *requests;
@@ -108,7 +119,7 @@ struct fact {
 struct facts;
 
 const struct fact_type *fact_type(enum fact_kind kind) __attribute__((returns_nonnull));
-/* F_NONE if there is no such kind. */
+/* Returns the kind with this name, or F_NONE. */
 enum fact_kind fact_kind_named(struct bytes name);
 
 /* The facts and their texts live as long as the arena. */
@@ -117,11 +128,11 @@ struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
  * is cut in the middle, since an error ends with its cause. The caller may change the result's numbers and
  * `sign`. */
 struct fact *facts_add(struct facts *facts, struct fact fact) __attribute__((returns_nonnull));
-/* The subject's own fact; NULL: there is none. */
+/* Returns the subject's own fact, or NULL. No subject has a fact of the kind F_NONE. */
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind);
 /* Returns the subject's own fact, or else the cluster's, or else NULL. */
 const struct fact *facts_get(const struct facts *facts, size_t subject, enum fact_kind kind);
-/* The members that have such a fact. */
+/* Returns the set of members that have a fact of this kind. */
 uint64_t facts_having(const struct facts *facts, enum fact_kind kind);
 /* One more than the highest index of a member. */
 size_t facts_member_count(const struct facts *facts);

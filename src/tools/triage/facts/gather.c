@@ -18,6 +18,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
                                   .facts = facts_new(arena),
                                   .arena = arena,
                                   .subject = FACTS_CLUSTER,
+                                  .wall = (double)model->wall / 1e9,
                                   .all = all,
                                   .cluster = cluster};
 
@@ -27,15 +28,16 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
         all[i].subject = i;
         all[i].member = member;
         all[i].report = member->report;
+        all[i].report_age = (double)(model->now - member->reported) / 1e9;
         if (!member->has_metrics || member->is_foreign) continue;
         all[i].now = model_scrape(member, 0);
         all[i].first = model_scrape(member, member->scrape_count - 1);
     }
 
-    for (size_t k = 0; k < sizeof(of_members) / sizeof(of_members[0]); k++)
+    for (size_t k = 0; k < ARRAY_COUNT(of_members); k++)
         EACH_MEMBER (each, cluster)
             if (!each->member->is_foreign || of_members[k] == gather_identity) of_members[k](each);
-    for (size_t k = 0; k < sizeof(of_cluster) / sizeof(of_cluster[0]); k++) of_cluster[k](cluster);
+    for (size_t k = 0; k < ARRAY_COUNT(of_cluster); k++) of_cluster[k](cluster);
     return cluster->facts;
 }
 
@@ -109,7 +111,7 @@ const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign si
 
 bool gather_has_symptoms(const struct gathering *on)
 {
-    return (facts_having(on->facts, F_SLOW) | facts_having(on->facts, F_FAILING)) != 0;
+    return (MEMBERS_WITH(on, SLOW) | MEMBERS_WITH(on, FAILING)) != 0;
 }
 
 bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
@@ -136,4 +138,10 @@ struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, doub
     }
     tally.share = fmin(1, tally.seconds / (tally.count >= FULL && covered > 0 ? covered : window));
     return tally;
+}
+
+struct tally gather_stalls(const struct gathering *on, double window, double least)
+{
+    if (on->report == NULL) return (struct tally){.count = 0};
+    return gather_tally(on->report->stalls, on->report->n_stalls, window, least);
 }

@@ -4,6 +4,7 @@
 #define TOOLS_TRIAGE_FACTS_GATHER_INTERNAL_H
 
 #include "accounting/measure.h"
+#include "base/array.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/gather.h"
 #include "tools/triage/units.h"
@@ -16,9 +17,15 @@
 #define LABEL(member) model_member_label(member).text
 #define TEXT(...)     arena_printf(on->arena, __VA_ARGS__)
 /* Adds a fact about a subject: ADD_FACT(on, DISK_SLOW, .value = 0.15). */
-#define ADD_FACT(about, name, ...)                                                                           \
-    facts_add((about)->facts, (struct fact){.kind = F_##name, .subject = (about)->subject, __VA_ARGS__})
-#define HAS(about, name) (facts_own((about)->facts, (about)->subject, F_##name) != NULL)
+#define ADD_FACT(about, name, ...) ADD_FACT_OF_KIND(about, F_##name, __VA_ARGS__)
+/* Like ADD_FACT, for a kind that is chosen at run time. Both copy the fact's texts. */
+#define ADD_FACT_OF_KIND(about, which, ...)                                                                  \
+    facts_add((about)->facts, (struct fact){.kind = (which), .subject = (about)->subject, __VA_ARGS__})
+/* The subject's own fact of this kind, or NULL. */
+#define FACT_OF(about, name) facts_own((about)->facts, (about)->subject, F_##name)
+#define HAS(about, name)     (facts_own((about)->facts, (about)->subject, F_##name) != NULL)
+/* The set of all members that have this fact. */
+#define MEMBERS_WITH(on, name) facts_having((on)->facts, F_##name)
 /* Loops over all members; `each` is the struct gathering of the current one. */
 #define EACH_MEMBER(each, on)                                                                                \
     for (const struct gathering *each = (on)->all; each < (on)->all + (on)->model->member_count; each++)
@@ -32,10 +39,12 @@ struct gathering {
     struct facts *facts;
     struct arena *arena;
     size_t subject;
+    double wall; /* the time of the refresh, in seconds since 1970 */
     const struct gathering *all, *cluster;
-    /* The remaining fields are NULL if the subject is the cluster. */
+    /* The remaining fields are zero if the subject is the cluster. */
     const struct model_member *member;
     const Cetcdpb__Report *report;    /* NULL if there is no current one */
+    double report_age;                /* seconds since the member's last report was made */
     const struct scrape *now, *first; /* the newest and the oldest metrics; NULL if there are none */
 };
 
@@ -74,19 +83,21 @@ struct tally {
 };
 /* Counts the occurrences that took at least `least` seconds. */
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least);
+/* Counts the times that the member's process stood still for at least `least` seconds. All zeros without a report. */
+struct tally gather_stalls(const struct gathering *on, double window, double least);
 
 /* The member list as a value of --initial-cluster. A member that has never started is called `unnamed`. NULL: no list. */
 const char *gather_initial_cluster(const struct gathering *on, const char *unnamed);
 
 typedef void gather_fn(const struct gathering *on);
-gather_fn gather_identity, gather_membership; /* membership.c: who the members are */
-gather_fn gather_reachability, gather_access; /* reachability.c: whether they answer us */
-gather_fn gather_replication, gather_links;   /* network.c: whether they reach each other */
-gather_fn gather_process, gather_settings; /* process.c: what a process lacks, and how its runs have ended */
-gather_fn gather_log, gather_slow_periods; /* log.c: what they have logged */
-gather_fn gather_disk, gather_data;        /* storage.c: disks, space, hashes and backups */
-gather_fn gather_experience, gather_shared_slowness; /* calls.c: how calls fare, and where their time goes */
-gather_fn gather_member_load, gather_client_load;    /* load.c: what clients do */
-gather_fn gather_survey, gather_host;                /* host.c: what this host shows */
+gather_fn gather_identity, gather_membership;        /* membership.c: who the members are */
+gather_fn gather_reachability, gather_access;        /* reachability.c: whether members answer us */
+gather_fn gather_replication, gather_links;          /* network.c: whether members reach each other */
+gather_fn gather_process, gather_settings;           /* process.c: resources, restarts and flags */
+gather_fn gather_log, gather_slow_periods;           /* log.c: the members' recent warnings */
+gather_fn gather_disk, gather_data;                  /* storage.c: disks, space, hashes and backups */
+gather_fn gather_experience, gather_shared_slowness; /* calls.c: latency and failures of calls */
+gather_fn gather_member_load, gather_client_load;    /* load.c: the load that clients cause */
+gather_fn gather_survey, gather_host;                /* host.c: the members on this host */
 
 #endif

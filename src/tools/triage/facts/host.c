@@ -5,26 +5,21 @@
 
 #include <string.h>
 
-static double seconds_left(const struct gathering *on, const struct model_certificate *row)
-{
-    return (double)row->ends - (double)on->model->wall / 1e9;
-}
-
 static const char *describe(const struct gathering *on, const struct model_certificate *row)
 {
     static const char *const roles[CERTIFICATE_ROLES] = {"the CA", "the server certificate",
                                                          "the peer certificate",
                                                          "the API server's client certificate",
                                                          "a client certificate"};
-    static const char *const faults[CERTIFICATE_STATES] = {[CERTIFICATE_NOT_YET_VALID] = "is not valid yet",
-                                                           [CERTIFICATE_WRONG_KEY] = "has no matching key",
-                                                           [CERTIFICATE_WRONG_ISSUER] =
-                                                               "is not from the trusted CA",
-                                                           [CERTIFICATE_WRONG_USE] =
-                                                               "was issued for another use",
-                                                           [CERTIFICATE_DAMAGED] = "is damaged",
-                                                           [CERTIFICATE_MISSING] = "is missing"};
-    const char *age = gather_age(on, fabs(seconds_left(on, row)));
+    static const char *const faults[CERTIFICATE_STATES] = {
+        [CERTIFICATE_NOT_YET_VALID] = "is not valid yet",
+        [CERTIFICATE_WRONG_KEY] = "has no matching key",
+        [CERTIFICATE_WRONG_ISSUER] = "is not from the trusted CA",
+        [CERTIFICATE_WRONG_USE] = "was issued for another use",
+        [CERTIFICATE_DAMAGED] = "is damaged",
+        [CERTIFICATE_MISSING] = "is missing",
+    };
+    const char *age = gather_age(on, fabs((double)row->ends - on->wall));
 
     if (row->state == CERTIFICATE_EXPIRED) return TEXT("%s expired %s ago", roles[row->role], age);
     if (row->state == CERTIFICATE_ENDS_SOON) return TEXT("%s expires in %s", roles[row->role], age);
@@ -65,7 +60,7 @@ static bool gather_faults(const struct gathering *on)
         count++;
         if (is_worse(row, worst)) worst = row;
         if (row->state == CERTIFICATE_NOT_YET_VALID)
-            ADD_FACT(on, HOST_CERTS_EARLY, .value = (double)row->begins - (double)on->model->wall / 1e9);
+            ADD_FACT(on, HOST_CERTS_EARLY, .value = (double)row->begins - on->wall);
     }
     if (worst == NULL) return false;
 
@@ -74,12 +69,12 @@ static bool gather_faults(const struct gathering *on)
     ADD_FACT(on, HOST_CERT_FILES, .text = files);
     if (worst->state == CERTIFICATE_ENDS_SOON) {
         ADD_FACT(on, HOST_CERTS_END, .text = text,
-                 .degree = seconds_left(on, worst) < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS);
+                 .degree = (double)worst->ends - on->wall < CERTIFICATE_AT_ONCE_DAYS * DAY_SECONDS);
         return true;
     }
 
     ADD_FACT(on, HOST_CERTS_BAD, .text = text, .degree = worst->role == CERTIFICATE_OF_CLIENT ? -1 : 0,
-             .others = facts_having(on->facts, F_TLS_FAILS) | facts_having(on->facts, F_TLS_EXPIRED));
+             .others = MEMBERS_WITH(on, TLS_FAILS) | MEMBERS_WITH(on, TLS_EXPIRED));
     if (worst->role <= CERTIFICATE_OF_PEER) ADD_FACT(on, HOST_CERTS_OWN, .sign = sign_of_fault(worst));
     return true;
 }
@@ -89,8 +84,8 @@ static bool gather_faults(const struct gathering *on)
 static void gather_unused(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
-    const struct fact *started = facts_own(on->facts, on->subject, F_HOST_STARTED);
-    const struct fact *refusal = facts_own(on->facts, on->subject, F_TLS_EXPIRED);
+    const struct fact *started = FACT_OF(on, HOST_STARTED);
+    const struct fact *refusal = FACT_OF(on, TLS_EXPIRED);
     if (started == NULL) return;
 
     bool may_keep_ca =
@@ -114,9 +109,7 @@ static void copy_fact(const struct gathering *from, enum fact_kind kind, const s
                       enum fact_kind as)
 {
     const struct fact *fact = facts_own(from->facts, from->subject, kind);
-    if (fact != NULL)
-        facts_add(to->facts,
-                  (struct fact){.kind = as, .subject = to->subject, .text = fact->text, .sign = fact->sign});
+    if (fact != NULL) ADD_FACT_OF_KIND(to, as, .text = fact->text, .sign = fact->sign);
 }
 
 /* Offers this host's renewal commands for the other members, assuming that one installer set up all hosts. */
@@ -135,7 +128,7 @@ static void gather_other_hosts(const struct gathering *on)
  * client URL, so it may differ from the one found by endpoint. */
 static const struct gathering *listed_row(const struct gathering *on)
 {
-    const struct fact *url = facts_own(on->facts, on->subject, F_HOST_PEER_URL);
+    const struct fact *url = FACT_OF(on, HOST_PEER_URL);
     EACH_MEMBER (each, on)
         if (url != NULL && each->member->listed && model_same_endpoint(each->member->peer_url, url->text))
             return each;
@@ -150,26 +143,25 @@ static void gather_replacement(const struct gathering *on)
                                            F_HOST_SET_ASIDE, F_HOST_START,   F_HOST_DATA_ALONE};
     enum { LIST_MAX = 250 }; /* a fact with a longer text may be shortened */
     const struct gathering *listed = listed_row(on);
-    uint64_t serving = facts_having(on->facts, F_VOTER) & facts_having(on->facts, F_ANSWERS) &
-                       ~(facts_having(on->facts, F_KNOWS_NO_LEADER) | facts_having(on->facts, F_CANNOT_READ));
+    uint64_t serving = MEMBERS_WITH(on, VOTER) & MEMBERS_WITH(on, ANSWERS) &
+                       ~(MEMBERS_WITH(on, KNOWS_NO_LEADER) | MEMBERS_WITH(on, CANNOT_READ));
     if (listed == NULL || serving == 0 || !HAS(on, HOST_REPLACE) || on->member->is_up ||
         HAS(listed, HOST_PROCESS))
         return;
 
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) copy_fact(on, steps[i], listed, steps[i]);
-    ADD_FACT(listed, REPLACE_AT, .text = LABEL(on->all[__builtin_ctzll(serving)].member));
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) copy_fact(on, steps[i], listed, steps[i]);
+    ADD_FACT(listed, REPLACE_AT, .text = LABEL(on->all[mask_first(serving)].member));
 
-    const struct fact *error = facts_own(on->facts, listed->subject, F_HOST_ERROR);
+    const struct fact *error = FACT_OF(listed, HOST_ERROR);
     if (error != NULL && sign_entry(error->sign)->resource == CETCDPB__RESOURCE__DATA)
         copy_fact(listed, F_HOST_ERROR, listed, F_HOST_DATA_BAD);
     bool has_other_fault = error != NULL && !HAS(listed, HOST_DATA_BAD) && error->sign != SIGN_REMOVED;
     if (!HAS(listed, UNSTARTED) || !HAS(listed, LEARNER) || has_other_fault) return;
 
-    const struct fact *name = facts_own(on->facts, on->subject, F_HOST_NAME);
+    const struct fact *name = FACT_OF(on, HOST_NAME);
     const char *list = name == NULL ? NULL : gather_initial_cluster(on, name->text);
     copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
-    if (list != NULL && strlen(list) <= LIST_MAX &&
-        facts_having(on->facts, F_UNSTARTED) == facts_bit(listed->subject))
+    if (list != NULL && strlen(list) <= LIST_MAX && MEMBERS_WITH(on, UNSTARTED) == facts_bit(listed->subject))
         ADD_FACT(listed, INITIAL_CLUSTER, .text = list);
     ADD_FACT(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
 }
@@ -195,7 +187,7 @@ void gather_survey(const struct gathering *on)
 void gather_host(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
-        const struct fact *refusal = facts_own(on->facts, each->subject, F_TLS_EXPIRED);
+        const struct fact *refusal = FACT_OF(each, TLS_EXPIRED);
         if (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED)
             ADD_FACT(each, SERVES_EXPIRED, .sign = refusal->sign);
         if (host_report_of(each) == NULL) continue;

@@ -2,6 +2,7 @@
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
 #include "accounting/summary.h"
+#include "base/cstring.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define BLAMED_SHARE     0.4   /* a client with this share of a measure is named */
@@ -73,8 +74,7 @@ static struct fact_client client_of(const struct gathering *on, const Cetcdpb__C
         if (!(measure_of(client->requests[i]->load, id) > measure_of(client->load, id) / 4)) continue;
         struct buf kind = {0};
         summary_write_kind(&kind, client->requests[i], "*");
-        named.requests = gather_join(on, named.requests, ", ", buf_string(&kind));
-        buf_deinit(&kind);
+        named.requests = gather_join(on, named.requests, ", ", arena_take_text(on->arena, &kind));
     }
     return named;
 }
@@ -118,7 +118,7 @@ static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, con
     return most;
 }
 
-static void state_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
+static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
 {
     if (refusal != NULL)
         ADD_FACT(on, REFUSAL, .text = TEXT("%s is refused with \"%s\"", refusal->method, refusal->error),
@@ -138,8 +138,9 @@ static void gather_refusals(const struct gathering *on)
                  .text =
                      TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
                           LABEL(on->member), grpc_code_name(code)));
-        state_refusal(on, commonest_refusal(on, NULL, code));
+        add_refusal(on, commonest_refusal(on, NULL, code));
     }
+
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
     for (size_t i = 0; on->report != NULL && i < on->report->n_refusals; i++) {
         const Cetcdpb__Refusal *refusal = on->report->refusals[i];
@@ -154,7 +155,7 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
     double errors = measure_of(kind->load, MEASURE_ERRORS),
            share = errors / measure_of(kind->load, MEASURE_CALLS);
     /* Ignore two normal kinds of failure: tools retry membership changes, and health checks accept a denied read. */
-    if (kind->load->total->errors < SEVERAL || strncmp(kind->method, "Member", strlen("Member")) == 0 ||
+    if (kind->load->total->errors < SEVERAL || string_starts_with(kind->method, "Member") ||
         (kind->exact_key && strcmp(kind->prefix, "health") == 0))
         return false;
     if (errors >= ERRORS_HIGH && share >= 0.4) return true;
@@ -185,12 +186,11 @@ static void gather_watchers(const struct gathering *on)
     size_t steps = watchers_grow(on->member);
     const struct scrape *now = on->now, *first = model_scrape(on->member, steps);
     if (steps >= STEPS_LEAST && now->watchers >= WATCHERS_MANY)
-        ADD_FACT(
-            on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
-            .text = TEXT("%s",
-                         units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text));
+        ADD_FACT(on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
+                 .text = units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text);
     else if (steps > 0)
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+
     /* Slow watchers must be many or persist, since etcd takes a moment to send a new watcher its history. */
     if (on->model->clients.now == NULL && (now->slow_watchers >= SLOW_WATCHERS_MANY ||
                                            (now->slow_watchers > 0 && on->first->slow_watchers > 0 &&
@@ -212,8 +212,7 @@ static void gather_heavy_load(const struct gathering *on)
     if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
         ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
-        ADD_FACT(on, FAN_OUT, .value = on->member->event_rate,
-                 .text = TEXT("%s", units_count(on->now->watchers).text),
+        ADD_FACT(on, FAN_OUT, .value = on->member->event_rate, .text = units_count(on->now->watchers).text,
                  .client = gather_heaviest(on, MEASURE_WATCHERS));
 
     if (RATE(on, received) >= RECEIVED_HIGH)
@@ -232,11 +231,13 @@ void gather_member_load(const struct gathering *on)
     gather_refusals(on);
     if (on->now == NULL) return;
     gather_watchers(on);
-    bool hurts = facts_having(on->facts, F_SLOW) != 0,
+
+    bool hurts = MEMBERS_WITH(on, SLOW) != 0,
          is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
     double logins = RATE(on, methods[SCRAPE_LOGIN].handled),
            waiting = fmin(scrape_open(on->now, SCRAPE_LOGIN), scrape_open(on->first, SCRAPE_LOGIN));
     if (hurts) gather_heavy_load(on);
+
     if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
         ADD_FACT(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
                  .client = gather_heaviest(on, MEASURE_ADMISSION));
@@ -244,7 +245,7 @@ void gather_member_load(const struct gathering *on)
              member->waits.connections >= member->waits.calls / 4 &&
              (is_strained || member->waits.connections >= 4 * CONNECTIONS_MANY))
         ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
-                 .text = TEXT("%s", units_count(member->waits.calls).text),
+                 .text = units_count(member->waits.calls).text,
                  .client = gather_heaviest(on, MEASURE_CONNECTIONS));
 }
 
@@ -252,7 +253,7 @@ void gather_member_load(const struct gathering *on)
 
 /* Whether the client's slow watchers fail to catch up. A watcher that asked for old revisions also lags, but its
  * backlog shrinks. */
-static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client *client)
+static bool keeps_lagging(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
     EACH_CLIENT (before, clients->before)
         if (strcmp((*before)->id, client->id) == 0)
@@ -279,11 +280,10 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind)) {
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
                      .client = client_of(on, client, MEASURE_ERRORS));
-            state_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
+            add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
 
-        bool is_read =
-            strncmp(kind->method, "Range", strlen("Range")) == 0 || strcmp(kind->method, "Txn") == 0;
+        bool is_read = string_starts_with(kind->method, "Range") || strcmp(kind->method, "Txn") == 0;
         if (!is_read ||
             measure_of(kind->load, MEASURE_OUT) < measure_of(kind->load, MEASURE_CALLS) * READ_LARGE)
             continue;
@@ -311,9 +311,9 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
         blame(on, client, MEASURE_GRANTS,
               (struct fact){.kind = F_LEASE_GRANTS,
                             .value = measure_of(load, MEASURE_GRANTS),
-                            .text = TEXT("%s", units_count((double)load->leases).text)});
+                            .text = units_count((double)load->leases).text});
 
-    if (is_losing(clients, client))
+    if (keeps_lagging(clients, client))
         blame(on, client, MEASURE_BACKLOG,
               (struct fact){.kind = F_WATCHERS_SLOW,
                             .value = (double)load->slow_watchers,
@@ -353,10 +353,9 @@ static void gather_sums(const struct gathering *on)
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
         sent += each->member->sent_rate;
-        answers += fmax(0, scrape_rate(each->first->ranges - each->first->own_reads,
-                                       fmax(each->now->ranges - each->now->own_reads,
-                                            each->first->ranges - each->first->own_reads),
-                                       each->now->at - each->first->at));
+        double before = each->first->ranges - each->first->own_reads;
+        double after = fmax(each->now->ranges - each->now->own_reads, before);
+        answers += fmax(0, scrape_rate(before, after, each->now->at - each->first->at));
         grants = fmax(grants, each->member->grant_rate);
         expiries = fmax(expiries, RATE(each, leases_expired));
         if (sender == NULL || each->member->sent_rate > sender->member->sent_rate) sender = each;
@@ -364,13 +363,13 @@ static void gather_sums(const struct gathering *on)
 
     double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
     if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
-        facts_having(on->facts, F_LARGE_READS) == 0 && !HAS(on, LARGE_READS))
+        MEMBERS_WITH(on, LARGE_READS) == 0 && !HAS(on, LARGE_READS))
         ADD_FACT(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
                  .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
                               units_bytes(sent / answers).text));
 
-    if (grants > GRANTS_MANY && facts_having(on->facts, F_LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
-        ADD_FACT(on, LEASE_GRANTS, .value = grants, .text = TEXT("%s", units_count(on->model->leases).text));
+    if (grants > GRANTS_MANY && MEMBERS_WITH(on, LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
+        ADD_FACT(on, LEASE_GRANTS, .value = grants, .text = units_count(on->model->leases).text);
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
 }
@@ -387,6 +386,7 @@ static void gather_compactions(const struct gathering *on)
         if (each->now->methods[SCRAPE_COMPACT].succeeded >= 5)
             usual += each->now->methods[SCRAPE_COMPACT].succeeded / model_uptime(on->model, each->member);
     }
+
     double rate = seen >= 2 ? seen / seconds : seen >= 1 ? usual : 0;
     if (rate >= COMPACTIONS_HIGH)
         ADD_FACT(on, COMPACTS_OFTEN, .value = 1 / rate, .client = gather_heaviest(on, MEASURE_COMPACTIONS),
@@ -439,7 +439,7 @@ static void gather_hot_key(const struct gathering *on)
     ADD_FACT(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
              .client = gather_heaviest(on, MEASURE_IN));
     ADD_FACT(on, HOT_KEY_RATE, .value = key->bytes / seconds,
-             .text = TEXT("%s", units_count(key->writes / seconds).text));
+             .text = units_count(key->writes / seconds).text);
 }
 
 void gather_client_load(const struct gathering *on)
@@ -451,6 +451,7 @@ void gather_client_load(const struct gathering *on)
          (double)now->load->total->lease_grants - (double)before->load->total->lease_grants >
              GRANTS_HIGH / 4.0))
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+
     gather_compactions(on);
     gather_locks(on);
     EACH_CLIENT (each, now) gather_client(on, *each);

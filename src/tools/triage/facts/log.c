@@ -98,9 +98,9 @@ static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Cond
 /* Whether a TLS rejection is outdated, because the certificates were renewed after it. */
 static bool predates_renewal(const struct gathering *on, enum sign sign, double age)
 {
-    const struct fact *renewed = facts_own(on->facts, on->subject, F_HOST_RENEWED);
+    const struct fact *renewed = FACT_OF(on, HOST_RENEWED);
     return (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER) && renewed != NULL &&
-           (double)on->model->wall / 1e9 - age < renewed->value;
+           on->wall - age < renewed->value;
 }
 
 void gather_log(const struct gathering *on)
@@ -114,7 +114,7 @@ void gather_log(const struct gathering *on)
         enum fact_kind kind = condition->n_recent == 0 ? F_NONE : kind_of(condition, sign);
         if (kind == F_NONE) continue;
         const struct fact *known = facts_own(on->facts, on->subject, kind);
-        double age = (double)(on->model->now - member->reported) / 1e9 + condition->recent[0]->age / 1e3;
+        double age = on->report_age + condition->recent[0]->age / 1e3;
         if (predates_renewal(on, sign, age)) continue;
 
         /* A certificate error proves a real client, since a port scanner presents no certificate. */
@@ -123,14 +123,10 @@ void gather_log(const struct gathering *on)
         if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
                                                                                 : is_of_storage(known->sign)))
             continue;
-        facts_add(on->facts,
-                  (struct fact){.kind = kind,
-                                .subject = on->subject,
-                                .value = age,
-                                .sign = sign,
-                                .others = facts_bit(gather_by_id(on, condition->peer)->subject),
-                                .text = TEXT("%s%s%s", condition->message,
-                                             condition->detail[0] != 0 ? ": " : "", condition->detail)});
+        ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign,
+                         .others = facts_bit(gather_by_id(on, condition->peer)->subject),
+                         .text = TEXT("%s%s%s", condition->message, condition->detail[0] != 0 ? ": " : "",
+                                      condition->detail));
     }
     if (member->is_up && member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = member->errors);
 }
@@ -156,7 +152,7 @@ struct period {
 
 static struct period period_of(const struct gathering *on, const Cetcdpb__Occurrence *occurrence)
 {
-    double ended = (double)(on->model->now - on->member->reported) / 1e9 + occurrence->age / 1e3;
+    double ended = on->report_age + occurrence->age / 1e3;
     return (struct period){ended + fmax(occurrence->span, occurrence->took) / 1e3, ended,
                            occurrence->took / 1e3, facts_bit(on->subject)};
 }
@@ -267,9 +263,8 @@ void gather_slow_periods(const struct gathering *on)
                                  units_seconds(periods[i].began - periods[i].ended).text));
     }
 
-    const struct gathering *at =
-        __builtin_popcountll(all.members) == 1 ? &on->all[__builtin_ctzll(all.members)] : on;
-    for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]) && names == NULL; k++) {
+    const struct gathering *at = mask_count(all.members) == 1 ? &on->all[mask_first(all.members)] : on;
+    for (size_t k = 0; k < ARRAY_COUNT(signs) && names == NULL; k++) {
         EACH_MEMBER (each, on) {
             if (signs[k] == SIGN_NONE || !coincides(each, signs[k], periods, count)) continue;
             at = names == NULL ? each : on;

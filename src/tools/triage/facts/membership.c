@@ -15,7 +15,7 @@ enum { LEARNER_CLOSE = 1000 };
 /* Reports expiring certificates. cetcd members also report those that clients never see: peer certificates and CAs. */
 static void gather_certificates(const struct gathering *on)
 {
-    double left = on->now->certificate_ends - (double)on->model->wall / 1e9, days = on->now->file_days;
+    double left = on->now->certificate_ends - on->wall, days = on->now->file_days;
     if (days < CERTIFICATE_SOON_DAYS && !(left < (days + 2) * DAY_SECONDS))
         ADD_FACT(on, CERTIFICATE_ENDS,
                  .text = days < 0 ? TEXT("has expired: %s", on->now->expiring_file)
@@ -94,7 +94,7 @@ static void gather_foreign_members(const struct gathering *on)
     }
 
     if (model_is_successor(model) && model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_NEWS)
-        ADD_FACT(on, SUCCESSOR, .text = TEXT("%s", units_clock(model->renewed).text));
+        ADD_FACT(on, SUCCESSOR, .text = units_clock(model->renewed).text);
 
     for (size_t i = 0; i < model->alias_count; i++) {
         const struct model_member *member = model_member_by_id(model, model->aliases[i].id);
@@ -137,9 +137,8 @@ static void gather_split(const struct gathering *on)
     }
     if (sides[0] == 0 || sides[1] == 0) return;
 
-    int counts[2] = {__builtin_popcountll(sides[0]), __builtin_popcountll(sides[1])},
-        fewer = counts[1] < counts[0];
-    ADD_FACT(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[__builtin_ctzll(sides[fewer])] : on, SPLIT,
+    int counts[2] = {mask_count(sides[0]), mask_count(sides[1])}, fewer = counts[1] < counts[0];
+    ADD_FACT(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[mask_first(sides[fewer])] : on, SPLIT,
              .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
 }
 

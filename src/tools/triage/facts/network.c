@@ -4,6 +4,7 @@
 #include "tools/triage/facts/gather_internal.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Times are in seconds. */
 enum { CONNECTING = 3, STARTING = 30, LAG_HIGH = 5000, ELECTIONS_MANY = 4, ELECTIONS_WINDOW = 600 };
@@ -34,8 +35,7 @@ static void gather_snapshots(const struct gathering *on, const struct gathering 
     const struct scrape_peer *peer = sender->now == NULL ? NULL : scrape_peer(sender->now, on->member->id);
     const Cetcdpb__Condition *failure = gather_logged(sender, SIGN_SNAPSHOT_FAILS, 10);
     if (peer != NULL && peer->snapshots > 0)
-        ADD_FACT(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size,
-                 .text = TEXT("%s", LABEL(sender->member)));
+        ADD_FACT(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size, .text = LABEL(sender->member));
     if (failure == NULL || (sender != on && failure->peer != on->member->id)) return;
     size_t count = gather_tally(failure->recent, failure->n_recent, STARTING, 0).count;
     if (count >= 3)
@@ -52,6 +52,7 @@ void gather_replication(const struct gathering *on)
     if (member->lag > LAG_HIGH) ADD_FACT(on, BEHIND, .value = member->lag, .degree = degree);
     if (RATE(on, heartbeat_failures) > 0)
         ADD_FACT(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
+
     if (!member->listed) return;
     EACH_MEMBER (each, on) gather_snapshots(on, each);
     /* A member serves, and gets its name, only when it has caught up. */
@@ -66,6 +67,7 @@ void gather_replication(const struct gathering *on)
     /* Keep watching an isolated etcd: only its next vote requests show which of its links still work. */
     if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
         ADD_FACT(on, AWAIT_ANSWER, .value = LINKS_WATCH_SECONDS + 1);
+
     double nearest = NAN;
     EACH_MEMBER (each, on) {
         struct link link = link_of(model, member, each->member);
@@ -74,6 +76,7 @@ void gather_replication(const struct gathering *on)
             model_uptime(model, member) < CONNECTING + 1 && link.state != LINK_WHOLE)
             ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
+
     /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. */
     const char *timeout = gather_setting(on, "election-timeout");
     if (timeout != NULL && strtod(timeout, NULL) / 1e3 < 3 * nearest &&
@@ -109,6 +112,7 @@ static bool answers(const struct gathering *on)
     return model_member_is_witness(on->member) || HAS(on, KNOWS_NO_LEADER);
 }
 
+/* Whether the member has been running long enough to have connected to its peers. */
 static bool is_settled(const struct gathering *on)
 {
     if (on->member->is_unseen && on->report == NULL) return on->member->client_url[0] != 0;
@@ -142,7 +146,7 @@ static enum fact_kind fault_of(const struct complaint *there, const struct compl
     if (!is_settled(a) || !is_settled(b)) return F_NONE;
     if (one == CETCDPB__RESOURCE__NAMES || other == CETCDPB__RESOURCE__NAMES) return F_PEERS_NAME;
 
-    enum link_state worst = there->link.state > back->link.state ? there->link.state : back->link.state;
+    enum link_state worst = MAX(there->link.state, back->link.state);
     if (worst != LINK_CUT)
         return worst == LINK_ONE_WAY ? F_LINK_ONE_WAY
                : worst == LINK_LOSSY ? F_LINK_LOSSY
@@ -226,6 +230,7 @@ static const char *describe(const struct gathering *on, const struct complaint *
                         : TEXT("%s to %s: %s", LABEL(said->by->member), LABEL(said->about->member), what);
 }
 
+/* Rates how informative a complaint is, to choose the one that the finding quotes. */
 static int weight_of(const struct complaint *said)
 {
     bool is_vague =
@@ -246,8 +251,9 @@ static const char *new_peer_urls(const struct gathering *on)
                : NULL;
 }
 
-static void state_fault(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault,
-                        uint64_t links)
+/* Adds the facts that blame a member for a fault on its links to the members in `links`. */
+static void add_link_fault(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault,
+                           uint64_t links)
 {
     const struct complaint *best = NULL, *other = NULL;
     bool is_dialed = true, is_told = on->report != NULL;
@@ -268,11 +274,7 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
     }
     if (best == NULL) return;
 
-    facts_add(on->facts, (struct fact){.kind = fault,
-                                       .subject = on->subject,
-                                       .others = links,
-                                       .sign = best->sign,
-                                       .text = describe(on, best)});
+    ADD_FACT_OF_KIND(on, fault, .others = links, .sign = best->sign, .text = describe(on, best));
     ADD_FACT(on, LINK_BACK, .text = describe(on, other));
     if (is_dialed) ADD_FACT(on, DIALS_NOBODY);
     if (!is_told) ADD_FACT(on, LINKS_UNTOLD);
@@ -283,10 +285,11 @@ static void state_fault(const struct mesh *mesh, const struct gathering *on, enu
  * have the fault, all members get it. */
 static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault, uint64_t *left)
 {
-    bool is_everywhere = __builtin_popcountll(*left) > 2;
+    bool is_everywhere = mask_count(*left) > 2;
     EACH_MEMBER (each, on)
         if ((*left & facts_bit(each->subject)) != 0)
             is_everywhere &= (faulty_links(mesh, each, fault, *left) | facts_bit(each->subject)) == *left;
+
     for (uint64_t all = *left;;) {
         const struct gathering *worst = NULL;
         uint64_t among = is_everywhere ? all : *left;
@@ -299,7 +302,7 @@ static void blame(const struct mesh *mesh, const struct gathering *on, enum fact
             most = suspicion(mesh, each, among);
         }
         if (worst == NULL) return;
-        state_fault(mesh, worst, fault, faulty_links(mesh, worst, fault, among));
+        add_link_fault(mesh, worst, fault, faulty_links(mesh, worst, fault, among));
         *left &= ~facts_bit(worst->subject);
     }
 }
@@ -309,7 +312,7 @@ static void gather_mesh(const struct gathering *on)
 {
     size_t size = on->model->member_count;
     struct mesh mesh = {size, arena_zalloc(on->arena, (size * size + 1) * sizeof(struct edge))};
-    uint64_t left = facts_having(on->facts, F_LISTED);
+    uint64_t left = MEMBERS_WITH(on, LISTED);
     EACH_MEMBER (a, on)
         EACH_MEMBER (b, on) edge_of(&mesh, a, b)->said = complaint_of(a, b);
 
@@ -317,8 +320,7 @@ static void gather_mesh(const struct gathering *on)
         uint64_t unsound = 0, unknown = 0;
         EACH_MEMBER (b, on) {
             struct edge *there = edge_of(&mesh, a, b), *back = edge_of(&mesh, b, a);
-            enum link_state worst = there->said.link.state > back->said.link.state ? there->said.link.state
-                                                                                   : back->said.link.state;
+            enum link_state worst = MAX(there->said.link.state, back->said.link.state);
             double round_trip = fmax(there->said.link.round_trip, back->said.link.round_trip);
             if (a == b || (worst == LINK_SLOW && (gather_is_far_on_purpose(a, round_trip) ||
                                                   gather_is_far_on_purpose(b, round_trip))))
@@ -349,7 +351,7 @@ static double count_recent(const struct model *model, const int64_t ring[MODEL_E
 /* Counts the member's recent restarts. Each may have caused an election, as in a rolling restart. */
 static double count_restarts(const struct gathering *on)
 {
-    double count = 0, now = (double)on->model->wall / 1e9;
+    double count = 0, now = on->wall;
     const Cetcdpb__Report *report = on->report;
     for (size_t k = 0; report != NULL && k < report->n_runs; k++)
         count += now - (double)(k == 0 ? report->started : report->runs[k - 1]->started) < ELECTIONS_WINDOW;
@@ -377,6 +379,7 @@ static void gather_elections(const struct gathering *on)
         count = fmin(each->now->leader_changes, elsewhere) - 1;
         seconds = uptime;
     }
+
     if (count - restarts < ELECTIONS_MANY) return;
     ADD_FACT(on, LEADER_FLAPS, .value = count, .text = TEXT("%.0f min", ceil(seconds / 60)));
     moves = fmax(moves, count_recent(model, model->moves, model->move_count));
@@ -389,7 +392,7 @@ void gather_links(const struct gathering *on)
     gather_mesh(on);
     gather_elections(on);
     EACH_MEMBER (each, on)
-        if (each->member->listed && facts_having(on->facts, F_MOVED) != 0)
+        if (each->member->listed && MEMBERS_WITH(on, MOVED) != 0)
             list =
                 gather_join(on, list, ",",
                             TEXT("%s=%s", LABEL(each->member),

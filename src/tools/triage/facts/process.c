@@ -35,15 +35,15 @@ static enum sign sign_of_end(const char *words)
 
 /* Reports the fatal error that the member sent to its peers. If its ports are open, the error is normally outdated
  * and is ignored. */
-static void gather_last_words(const struct gathering *on, const char *words, double age)
+static void gather_last_words(const struct gathering *on, const char *words)
 {
-    const struct fact *dead = facts_own(on->facts, on->subject, F_DEAD);
+    const struct fact *dead = FACT_OF(on, DEAD);
     enum sign sign = sign_of_end(words);
     bool is_closed = !HAS(on, HANGS) && !HAS(on, UNREACHABLE),
          is_locked_out = HAS(on, HANGS) && sign == SIGN_LOCKED;
     if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
         return;
-    ADD_FACT(on, LAST_WORDS, .value = age, .age = age, .text = words, .sign = sign);
+    ADD_FACT(on, LAST_WORDS, .value = on->report_age, .age = on->report_age, .text = words, .sign = sign);
     if ((sign_entry(sign)->effects & NO_START) == 0) ADD_FACT(on, START_HINT, .text = "start it again");
     const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
     if (list != NULL) ADD_FACT(on, INITIAL_CLUSTER, .text = list);
@@ -52,19 +52,18 @@ static void gather_last_words(const struct gathering *on, const char *words, dou
 /* Gathers facts from the last report that a silent member sent to its peers. */
 static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
 {
-    double age = (double)(on->model->now - on->member->reported) / 1e9;
     if (last->last_words[0] != 0) {
-        gather_last_words(on, last->last_words, age);
+        gather_last_words(on, last->last_words);
         return;
     }
-    if (last->is_stopping) ADD_FACT(on, STOPPING, .value = age);
+    if (last->is_stopping) ADD_FACT(on, STOPPING, .value = on->report_age);
     if (!HAS(on, DOWN)) return;
     if (last->log_wait >= LOG_WAIT_LONG_MS)
         ADD_FACT(on, ENDED_ON_DISK, .value = last->log_wait / 1e3);
     else if (!last->is_stopping && lacks_memory(last))
         ADD_FACT(on, ENDED_AT_LIMIT, .value = (double)last->memory_used,
-                 .text = TEXT("%s", units_bytes((double)last->memory_limit).text));
-    if (!last->is_stopping) ADD_FACT(on, ENDED_SILENTLY, .value = age);
+                 .text = units_bytes((double)last->memory_limit).text);
+    if (!last->is_stopping) ADD_FACT(on, ENDED_SILENTLY, .value = on->report_age);
 }
 
 struct restarts {
@@ -97,7 +96,7 @@ static struct restarts seen_restarts(const struct gathering *on)
         if (each->member->start_count > 0)
             oldest = fmin(oldest, each->member->starts[each->member->start_count - 1]);
     for (size_t i = 0; i < member->start_count; i++) {
-        double age = (double)on->model->wall / 1e9 - member->starts[i];
+        double age = on->wall - member->starts[i];
         if (age > RESTARTS_RAPID || (i + 1 == member->start_count && member->starts[i] < oldest + 3)) break;
         restarts.rapid++;
         restarts.span = age;
@@ -115,12 +114,11 @@ static void gather_restarts(const struct gathering *on)
     const struct model_member *member = on->member;
     const Cetcdpb__Report *report = member->last_report;
     const Cetcdpb__Run *run =
-        report != NULL && report->n_runs > 0 && (size_t)report->runs[0]->end < sizeof(ends) / sizeof(ends[0])
+        report != NULL && report->n_runs > 0 && (size_t)report->runs[0]->end < ARRAY_COUNT(ends)
             ? report->runs[0]
             : NULL;
-    double uptime = report == NULL
-                        ? model_uptime(on->model, member)
-                        : (double)report->uptime / 1e3 + (double)(on->model->now - member->reported) / 1e9;
+    double uptime =
+        report == NULL ? model_uptime(on->model, member) : (double)report->uptime / 1e3 + on->report_age;
 
     const struct restarts restarts = report != NULL ? told_restarts(report, uptime) : seen_restarts(on);
     double count = (double)(restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid);
@@ -165,28 +163,25 @@ static void gather_descriptors(const struct gathering *on)
                  .text = TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
 }
 
-static struct tally stalls_of(const struct gathering *on, double window, double least)
-{
-    return on->report == NULL ? (struct tally){.count = 0}
-                              : gather_tally(on->report->stalls, on->report->n_stalls, window, least);
-}
-
 static bool is_starved(const struct gathering *on)
 {
     const struct model_member *member = on->member;
-    const struct tally stalls = stalls_of(on, STALLS_WINDOW, 0);
-    double others = 0, longest = stalls_of(on, FREEZES_WINDOW, 0).longest;
+    const struct tally stalls = gather_stalls(on, STALLS_WINDOW, 0);
+    double others = 0, longest = gather_stalls(on, FREEZES_WINDOW, 0).longest;
     if (HAS(on, THROTTLED) && !member->disk_hangs && (stalls.count >= 2 || HAS(on, SLOW))) return true;
+
     /* Stalls cannot explain a sync or a read that takes much longer than the longest stall. */
     if (model_log_wait(member) > 2 * longest || member->fsync_typical > longest ||
         member->experience.read_typical > 4 * longest)
         return false;
-    if (stalls_of(on, FREEZES_WINDOW, 1).count >= 2 && stalls_of(on, FREEZES_WINDOW / 2.0, 1).count > 0)
+    if (gather_stalls(on, FREEZES_WINDOW, 1).count >= 2 &&
+        gather_stalls(on, FREEZES_WINDOW / 2.0, 1).count > 0)
         return true;
+
     /* A single stall is not starvation: it is over once the member answers. */
     if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
     EACH_MEMBER (each, on)
-        if (each != on) others = fmax(others, stalls_of(each, STALLS_WINDOW, 0).share);
+        if (each != on) others = fmax(others, gather_stalls(each, STALLS_WINDOW, 0).share);
     return stalls.share >= STALLED_SHARE ||
            (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others &&
             !(member->fsync > 2 * stalls.longest) && gather_has_symptoms(on));
@@ -206,11 +201,10 @@ void gather_process(const struct gathering *on)
 
     if (report == NULL) {
         /* The original etcd shows stalls only indirectly: a slow Status with little CPU use, and late heartbeats. */
-        const struct fact *status = facts_own(on->facts, on->subject, F_STATUS_SLOW);
+        const struct fact *status = FACT_OF(on, STATUS_SLOW);
         if (status != NULL && HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) &&
             !(member->fsync_typical > status->value / 4))
-            ADD_FACT(on, HELD_UP, .value = status->value,
-                     .text = TEXT("%s", units_percent(RATE(on, cpu)).text));
+            ADD_FACT(on, HELD_UP, .value = status->value, .text = units_percent(RATE(on, cpu)).text);
         return;
     }
 
@@ -224,8 +218,8 @@ void gather_process(const struct gathering *on)
     if (report->throttled_percent >= THROTTLED_PERCENT)
         ADD_FACT(on, THROTTLED, .value = report->throttled_percent / 100.0);
     if (is_starved(on))
-        ADD_FACT(on, STARVED, .value = stalls_of(on, FREEZES_WINDOW, 0).longest,
-                 .text = TEXT("%s", units_percent(stalls_of(on, STALLS_WINDOW, 0).share).text));
+        ADD_FACT(on, STARVED, .value = gather_stalls(on, FREEZES_WINDOW, 0).longest,
+                 .text = units_percent(gather_stalls(on, STALLS_WINDOW, 0).share).text);
 }
 
 /* ---- Settings ---- */
@@ -255,12 +249,11 @@ void gather_settings(const struct gathering *on)
         for (size_t k = 0; each->report != NULL && k < each->report->n_settings; k++) {
             const Cetcdpb__Setting *setting = each->report->settings[k];
             const char *usual = usual_value(on, setting->name);
-            bool differs = strcmp(usual, setting->value) != 0;
             if (strcmp(setting->name, "unsafe-no-fsync") == 0) {
                 if (strcmp(setting->value, "true") == 0) ADD_FACT(each, SYNCS_OFF);
                 continue;
             }
-            if (!differs) continue;
+            if (strcmp(usual, setting->value) == 0) continue;
             if (values == NULL) ADD_FACT(each, SETTING_DIFFERS, .text = setting->name);
             if (strcmp(setting->name, "election-timeout") == 0 ||
                 strcmp(setting->name, "heartbeat-interval") == 0)
@@ -274,7 +267,7 @@ void gather_settings(const struct gathering *on)
 
     /* Raise the severity if only some members have fsync off, which suggests a forgotten setting. Test clusters turn
      * it off on all members. */
-    if ((size_t)__builtin_popcountll(facts_having(on->facts, F_SYNCS_OFF)) >= on->model->voters_up) return;
+    if ((size_t)mask_count(MEMBERS_WITH(on, SYNCS_OFF)) >= on->model->voters_up) return;
     EACH_MEMBER (each, on)
         if (HAS(each, SYNCS_OFF)) ADD_FACT(each, SYNCS_OFF, .degree = 1);
 }

@@ -1,4 +1,5 @@
 /* Gathers facts on whether a member answers, and if not, what its address, its peers and this host show. */
+#include "base/cstring.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
@@ -104,10 +105,8 @@ static void gather_advertised(const struct gathering *on, const struct model_fet
 static void gather_tls(const struct gathering *on, const struct model_fetch *fetch)
 {
     const Cetcdpb__Condition *reason = gather_logged(on, SIGN_REJECTS_CLIENT, 5);
-    facts_add(on->facts, (struct fact){.kind = fetch->trouble == MODEL_EXPIRED ? F_TLS_EXPIRED : F_TLS_FAILS,
-                                       .subject = on->subject,
-                                       .text = fetch->why,
-                                       .sign = fetch->sign});
+    ADD_FACT_OF_KIND(on, fetch->trouble == MODEL_EXPIRED ? F_TLS_EXPIRED : F_TLS_FAILS, .text = fetch->why,
+                     .sign = fetch->sign);
     if (fetch->sign != SIGN_NONE) ADD_FACT(on, TLS_NAMED, .text = fetch->why, .sign = fetch->sign);
     if (on->member->is_up) ADD_FACT(on, OLD_CLIENTS_ONLY);
     if (reason != NULL && sign_of(AT_PEER, fetch->why) == SIGN_PEER_ALERT)
@@ -128,8 +127,7 @@ static void gather_new_connections(const struct gathering *on)
     const struct model_fetch *page = &member->metrics;
     enum model_trouble trouble = page->asked && !page->good ? page->trouble : MODEL_ANSWERS;
     int late = __builtin_popcount(member->late_pages);
-    bool has_stood_still =
-        on->report != NULL && gather_tally(on->report->stalls, on->report->n_stalls, 15, 0.5).count > 0;
+    bool has_stood_still = gather_stalls(on, 15, 0.5).count > 0;
     if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
     if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
@@ -210,10 +208,11 @@ static void gather_peer_view(const struct gathering *on, const struct peer_view 
     if (member->is_connected && member->trouble != MODEL_HANGS) ADD_FACT(on, CONNECTED);
     if (said->is_lost && !said->is_reached) ADD_FACT(on, DEAD, .text = said->error);
     if (said->host_is_silent == MODEL_YES) ADD_FACT(on, HOST_SILENT);
+
     if (member->trouble == MODEL_HANGS && said->host_is_silent == MODEL_NO && member->last_report != NULL &&
         !member->metrics.good && !HAS(on, RUNS) &&
         on->model->now - member->reported > MODEL_REPORT_LATE * INT64_C(1000000) + on->model->own_delay)
-        ADD_FACT(on, FROZEN, .value = (double)(on->model->now - member->reported) / 1e9);
+        ADD_FACT(on, FROZEN, .value = on->report_age);
 }
 
 static void gather_silence(const struct gathering *on)
@@ -266,11 +265,9 @@ static void take_postmortem(const struct gathering *on, const char *local)
     facts_read(on->facts, bytes_from_string(local), on->subject);
     for (char *rest = TEXT("%s", local); rest != NULL;) {
         const char *line = strsep(&rest, "\n");
-        for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++)
-            if (strncmp(line, sentences[i].label, strlen(sentences[i].label)) == 0)
-                facts_add(on->facts, (struct fact){.kind = sentences[i].kind,
-                                                   .subject = on->subject,
-                                                   .text = line + strlen(sentences[i].label)});
+        for (size_t i = 0; i < ARRAY_COUNT(sentences); i++)
+            if (string_starts_with(line, sentences[i].label))
+                ADD_FACT_OF_KIND(on, sentences[i].kind, .text = line + strlen(sentences[i].label));
     }
 }
 
@@ -318,8 +315,7 @@ static void gather_login(const struct gathering *on, const struct model_fetch *f
 static void gather_logins(const struct gathering *on)
 {
     const struct model *model = on->model;
-    uint64_t slow = facts_having(on->facts, F_LOGIN_SLOW),
-             leaderless = facts_having(on->facts, F_KNOWS_NO_LEADER);
+    uint64_t slow = MEMBERS_WITH(on, LOGIN_SLOW), leaderless = MEMBERS_WITH(on, KNOWS_NO_LEADER);
     if (model->members_up > 0) gather_login(on, &model->key_read, "reading keys", 0);
     if (!model->key_read.good && model->key_read.trouble == MODEL_FORBIDDEN) ADD_FACT(on, LACKS_ROOT);
     EACH_MEMBER (each, on) {
@@ -362,7 +358,7 @@ static const struct gathering *possible_owner(const struct gathering *on)
 /* Reports the user's endpoints that are silent and belong to no known member. */
 static void gather_strays(const struct gathering *on)
 {
-    uint64_t strays = 0, voters = facts_having(on->facts, F_VOTER);
+    uint64_t strays = 0, voters = MEMBERS_WITH(on, VOTER);
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         enum model_trouble trouble = member->trouble;
@@ -392,7 +388,7 @@ static void gather_strays(const struct gathering *on)
         bool is_forced = gather_setting(each, "force-new-cluster") != NULL;
         if (is_forced) ADD_FACT(each, FORCED);
         if (strays != 0 && (is_forced || (voters == facts_bit(each->subject) && each->member->listed &&
-                                          __builtin_popcountll(strays) > 1)))
+                                          mask_count(strays) > 1)))
             ADD_FACT(each, ALONE, .others = strays);
     }
 }
@@ -438,5 +434,5 @@ void gather_access(const struct gathering *on)
     }
 
     /* A status fits into one packet, and metrics do not. If only metrics hang, at all members, suspect our side. */
-    if (!has_page && __builtin_popcountll(pageless) > 1) ADD_FACT(on, NO_LARGE_ANSWER, .others = pageless);
+    if (!has_page && mask_count(pageless) > 1) ADD_FACT(on, NO_LARGE_ANSWER, .others = pageless);
 }

@@ -38,10 +38,12 @@ static double seconds_without_sync(const struct gathering *on)
     if (!HAS(on, ORIGINAL) || on->now == NULL || leader->now == NULL ||
         (member->is_up && !member->experience.is_bad))
         return 0;
+
     for (size_t age = 1; age < member->scrape_count &&
                          histogram_observed(&model_scrape(member, age)->fsync, &on->now->fsync) == 0;
          age++)
         since = model_scrape(member, age);
+
     const struct scrape_peer *last = scrape_peer(on->now, leader->member->id),
                              *first = scrape_peer(since, leader->member->id);
     bool is_behind =
@@ -63,9 +65,7 @@ static void gather_speed(const struct gathering *on)
     double commit = histogram_observed(&on->first->commit, &on->now->commit) >= 2
                         ? histogram_quantile(&on->first->commit, &on->now->commit, 0.5)
                         : NAN;
-    double quickest = NAN,
-           stall =
-               on->report == NULL ? 0 : gather_tally(on->report->stalls, on->report->n_stalls, 15, 0).longest;
+    double quickest = NAN, stall = gather_stalls(on, 15, 0).longest;
 
     EACH_MEMBER (each, on)
         if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
@@ -85,7 +85,7 @@ static void gather_speed(const struct gathering *on)
     }
 }
 
-static void gather_room(const struct gathering *on)
+static void gather_free_space(const struct gathering *on)
 {
     const Cetcdpb__Report *report = on->report;
     const Cetcdpb__Condition *warning = gather_logged(on, SIGN_DISK_FILLS, INFINITY);
@@ -98,10 +98,11 @@ static void gather_room(const struct gathering *on)
         ADD_FACT(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
     else if (inodes < INODES_LAST || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
         ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
+
     /* Prefer the free space of the database's disk. Early releases report only the fuller of the two disks. */
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
     if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
-        ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = TEXT("%s", LABEL(on->member)));
+        ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = LABEL(on->member));
 }
 
 static const char *logged_error(const struct gathering *on, enum sign sign)
@@ -116,21 +117,22 @@ void gather_disk(const struct gathering *on)
     const struct scrape *now = on->now;
     double waited = member->disk_hangs ? model_log_wait(member) : seconds_without_sync(on);
     if (waited >= WITHOUT_SYNC) ADD_FACT(on, DISK_HANGS, .value = waited, .age = waited);
-    gather_room(on);
+    gather_free_space(on);
+
     if (now == NULL) return;
     if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
     /* cetcd members serve while they defragment, so it matters only if their clients suffer. */
     if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
         (!member->is_up || HAS(on, SLOW)))
         ADD_FACT(on, DEFRAGMENTS);
+
     if (now->ship_failing == 1 || now->ship_waiting > SHIP_WAIT_MAX)
         ADD_FACT(on, UNSHIPPED, .value = now->ship_waiting, .degree = now->unshipped_removed > 0);
     if (now->ship_failing == 1) ADD_FACT(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
     if (now->ship_trial_failed == 1) ADD_FACT(on, COPY_FAILED);
     if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) ADD_FACT(on, COPY_UNPROVED);
-    if (now->archive_gaps > 0 && (double)on->model->wall / 1e9 - now->archive_since <= ARCHIVE_GAP_NEWS)
-        ADD_FACT(on, ARCHIVE_GAP,
-                 .text = TEXT("%s", units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text));
+    if (now->archive_gaps > 0 && on->wall - now->archive_since <= ARCHIVE_GAP_NEWS)
+        ADD_FACT(on, ARCHIVE_GAP, .text = units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text);
 }
 
 static void gather_all_disks(const struct gathering *on)
@@ -175,8 +177,8 @@ static void gather_hashes(const struct gathering *on)
 {
     const struct gathering *corrupt = alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT), *odd = NULL;
     const char *hashes = NULL;
-    size_t listed = (size_t)__builtin_popcountll(facts_having(on->facts, F_LISTED)), outvoted = 0;
-    bool differ = false, is_split = HAS(on, SPLIT) || facts_having(on->facts, F_SPLIT) != 0;
+    size_t listed = (size_t)mask_count(MEMBERS_WITH(on, LISTED)), outvoted = 0;
+    bool differ = false, is_split = HAS(on, SPLIT) || MEMBERS_WITH(on, SPLIT) != 0;
 
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
@@ -261,8 +263,7 @@ static void gather_remedies(const struct gathering *on, double goal)
 
     if (on->now != NULL && on->now->removals > 0 && history > 0 && size == 0) ADD_FACT(on, KEYS_DELETED);
     if ((double)member->db_size > 1.5 * others + MIB)
-        ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size,
-                 .text = TEXT("%s", units_bytes(others).text));
+        ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);
     if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
         scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
@@ -270,7 +271,7 @@ static void gather_remedies(const struct gathering *on, double goal)
     if (in_use < room && free_part(member) >= FREE_WORTH)
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
     if (compaction_frees(model, history, in_use, room))
-        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = TEXT("%s", units_count(model->keys).text));
+        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(model->keys).text);
     /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
     else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
         ADD_FACT(on, PAGES_MAYBE_FREE);
@@ -312,7 +313,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     if (is_refusing && used < with_room) {
         /* `alarm disarm` would also lift a CORRUPT alarm, so do not suggest it then. */
         if (alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT) == NULL)
-            ADD_FACT(on, ALARM_LEFT, .value = used, .text = TEXT("%s", LABEL(member)));
+            ADD_FACT(on, ALARM_LEFT, .value = used, .text = LABEL(member));
     } else if (is_refusing) {
         ADD_FACT(on, QUOTA_FULL, .value = used, .text = sizes);
         gather_remedies(on, with_room);
@@ -321,8 +322,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
                  .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR),
                  .client = is_soon ? gather_heaviest(on, MEASURE_IN) : (struct fact_client){0});
         if (is_soon)
-            ADD_FACT(on, FILLS, .value = (double)left / 1e9,
-                     .text = TEXT("%s", units_bytes(member->growth * 60).text));
+            ADD_FACT(on, FILLS, .value = (double)left / 1e9, .text = units_bytes(member->growth * 60).text);
         /* While the database grows, a remedy helps only if it frees a large part of the database. */
         gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
     } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
@@ -367,7 +367,7 @@ static void gather_space(const struct gathering *on)
     if (misses_one && answering != NULL) ADD_FACT(on, DEFRAG_ENDPOINTS, .text = answering);
     if (emptiest != NULL)
         ADD_FACT(on, FRAGMENTED, .value = (double)emptiest->member->db_size,
-                 .text = TEXT("%s", units_bytes((double)emptiest->member->db_in_use).text));
+                 .text = units_bytes((double)emptiest->member->db_in_use).text);
 
     gather_largest(on);
     if (fullest != NULL)
@@ -383,7 +383,7 @@ static void gather_space(const struct gathering *on)
 static void gather_backups(const struct gathering *on)
 {
     const struct gathering *at = on;
-    double interval = NAN, newest = 0, since = NAN, now = (double)on->model->wall / 1e9;
+    double interval = NAN, newest = 0, since = NAN, now = on->wall;
     bool is_known = true;
     EACH_MEMBER (each, on) {
         is_known &= !each->member->listed || each->now != NULL;
@@ -393,6 +393,7 @@ static void gather_backups(const struct gathering *on)
         since = fmin(since, each->now->started);
         if (each->now->backup_failed == 1) at = each;
     }
+
     bool is_late = is_known && now - (newest > 0 ? newest : since) > 2 * interval;
     if (at != on) ADD_FACT(at, BACKUP_FAILS, .text = logged_error(at, SIGN_BACKUP_FAILS));
     if (is_late || at != on)

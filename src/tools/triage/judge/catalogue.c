@@ -1,5 +1,7 @@
 #include "tools/triage/judge/catalogue.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -31,7 +33,7 @@ static const struct next_entry nexts[NEXTS] = {
 
 size_t catalogue_size(void)
 {
-    return sizeof(rows) / sizeof(rows[0]);
+    return ARRAY_COUNT(rows);
 }
 
 const struct row *catalogue_row(size_t index)

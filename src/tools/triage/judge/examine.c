@@ -14,7 +14,7 @@
 #define WATCH_LONGEST (9 * SECOND)        /* no further round begins after this */
 #define ROUND_LONGEST (400 * MILLISECOND) /* answers that come later count for the next round */
 #define DELAY_MADE_UP (40 * SECOND)       /* the most by which our own stalls extend the examination */
-#define WAIT_UNTOLD   (2 * SECOND)
+#define WAIT_UNTOLD   (2 * SECOND)        /* after this time, the user is told what we are waiting for */
 
 struct examination {
     struct loop *loop;
@@ -102,12 +102,11 @@ static void pause_until(struct examination *examination, int64_t end)
 /* Runs one round, with a time limit so that a hanging member does not hold up the diagnosis. */
 static void ask_members(struct examination *examination)
 {
-    int64_t end = collector_clock(examination->collector) +
+    struct collector *collector = examination->collector;
+    int64_t end = collector_clock(collector) +
                   (examination->interval > 2 * SECOND ? examination->interval : ROUND_LONGEST);
-    collector_round(examination->collector);
-    for (int64_t now = collector_clock(examination->collector);
-         now < end && collector_is_busy(examination->collector);
-         now = collector_clock(examination->collector))
+    collector_round(collector);
+    for (int64_t now; (now = collector_clock(collector)) < end && collector_is_busy(collector);)
         loop_run_once(examination->loop, end - now);
 }
 
@@ -156,21 +155,24 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
     const struct model *model = examination->model;
     int64_t begun = clock_monotonic(), first = 0;
     bool has_told = false;
-    for (unsigned informed = 0;;
-         informed +=
-         informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model))) {
+    for (unsigned informed = 0;;) {
         int64_t next = clock_monotonic() + examination->interval;
         run_round(examination, hooks);
         if (informed == 1) first = clock_monotonic();
+
         int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
         if (is_enough(examination, informed, first, next - begun > time_limit(examination, informed, lost)))
             return;
+
         if (!has_told && next - begun > WAIT_UNTOLD - ROUND_LONGEST && hooks->tell != NULL) {
             hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
             has_told = true;
         }
+
         /* Always pause a little, or counters that are read twice in a row would seem to stand still. */
         pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
+        if (informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model)))
+            informed++;
     }
 }
 

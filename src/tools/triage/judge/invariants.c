@@ -2,6 +2,8 @@
  * rows and pairs of rows. If an invariant breaks anyway, the report is changed to claim less. */
 #include "tools/triage/judge/judge_internal.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 
 /* Each rule returns whether its invariant is broken. Rules about the verdict also correct it. */
@@ -41,8 +43,7 @@ static bool promises_writes(const struct facts *facts, struct judgement *judgeme
 
 static bool overstates_spare(const struct facts *facts, struct judgement *judgement)
 {
-    int voters = __builtin_popcountll(HAVING(VOTER)),
-        working = voters - __builtin_popcountll(verdict_missing(facts));
+    int voters = mask_count(HAVING(VOTER)), working = voters - mask_count(verdict_missing(facts));
     if (judgement->verdict.spare <= 0 || judgement->verdict.spare <= working - (voters / 2 + 1)) return false;
     judgement->verdict.spare = -1;
     return true;
@@ -70,7 +71,7 @@ static bool costs_quorum(const struct facts *facts, const struct model_verdict *
     uint64_t missing = verdict_missing(facts), working = HAVING(VOTER) & ~missing;
     bool is_working = finding->member == 0 || (working & facts_bit(finding->member - 1)) != 0;
     return (finding->advice_effects & STOPS_MEMBER) != 0 && verdict->reads == MODEL_YES && missing != 0 &&
-           is_working && 2 * (__builtin_popcountll(working) - 1) <= __builtin_popcountll(HAVING(VOTER));
+           is_working && 2 * (mask_count(working) - 1) <= mask_count(HAVING(VOTER));
 }
 
 static bool risks_data(const struct facts *facts, const struct model_verdict *verdict,
@@ -78,7 +79,7 @@ static bool risks_data(const struct facts *facts, const struct model_verdict *ve
 {
     return (finding->advice_effects & LOSES_DATA) != 0 &&
            (finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA ||
-            verdict->reads != MODEL_YES || __builtin_popcountll(HAVING(VOTER)) < 3);
+            verdict->reads != MODEL_YES || mask_count(HAVING(VOTER)) < 3);
 }
 
 const char *invariants_enforce(const struct facts *facts, struct judgement *judgement)
@@ -99,7 +100,7 @@ const char *invariants_enforce(const struct facts *facts, struct judgement *judg
     };
 
     const char *broken = NULL;
-    for (size_t i = 0; i < sizeof(invariants) / sizeof(invariants[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(invariants); i++) {
         bool is_broken = invariants[i].of_verdict != NULL && invariants[i].of_verdict(facts, judgement);
         for (size_t k = 0; invariants[i].of_finding != NULL && k < judgement->finding_count; k++) {
             struct model_finding *finding = &judgement->findings[k];

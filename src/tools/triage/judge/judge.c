@@ -1,6 +1,7 @@
 #include "tools/triage/judge/judge_internal.h"
 
 #include "base/array.h"
+#include "base/number.h"
 #include "tools/triage/judge/phrase.h"
 
 #include <assert.h>
@@ -51,39 +52,25 @@ static bool is_likelier(const struct row *a, const struct row *b)
     return count_needs(a) != count_needs(b) ? count_needs(a) > count_needs(b) : strcmp(a->code, b->code) < 0;
 }
 
-const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
+/* Returns the likeliest row that applies to the fact, or NULL. If `winner` is given, returns the runner-up instead,
+ * which must need further facts and must not be a guess. */
+static const struct row *likeliest_row(const struct facts *facts, const struct fact *lead,
+                                       const struct row *winner)
 {
     const struct row *best = NULL;
-    for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++)
-        if (row->needs[0] == lead->kind && applies(facts, row, lead->subject) && is_likelier(row, best))
-            best = row;
-    assert(best != NULL);
+    for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++) {
+        if (row->needs[0] != lead->kind || row == winner || !applies(facts, row, lead->subject)) continue;
+        if (winner != NULL && (count_needs(row) == 1 || (row->traits & GUESS) != 0)) continue;
+        if (is_likelier(row, best)) best = row;
+    }
     return best;
 }
 
-static struct match *match_of(struct judge_state *state, const struct fact *lead)
+const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
 {
-    for (size_t i = 0; i < state->count; i++)
-        if (state->matches[i].lead == lead) return &state->matches[i];
-
-    const struct match added = {.subject = lead->subject, .lead = lead, .subjects = facts_bit(lead->subject)};
-    ARRAY_ADD(state->matches, state->count, added);
-    return &state->matches[state->count - 1];
-}
-
-static void try_row(struct judge_state *state, const struct row *row, size_t subject)
-{
-    const struct fact *lead = facts_own(state->facts, subject, row->needs[0]);
-    if (lead == NULL || !applies(state->facts, row, subject)) return;
-    struct match *match = match_of(state, lead);
-    if (is_likelier(row, match->row)) {
-        const struct row *beaten = match->row;
-        match->row = row;
-        row = beaten;
-    }
-    if (row != NULL && count_needs(row) > 1 && (row->traits & GUESS) == 0 &&
-        is_likelier(row, match->runner_up))
-        match->runner_up = row;
+    const struct row *best = likeliest_row(facts, lead, NULL);
+    assert(best != NULL);
+    return best;
 }
 
 /* Whether the subject is a member that clients would use, and that does not serve us. */
@@ -93,21 +80,26 @@ static bool is_absent(const struct facts *facts, size_t subject)
     return (expected & facts_bit(subject) & (~HAVING(ANSWERS) | HAVING(ISOLATED))) != 0;
 }
 
-static void complete(const struct facts *facts, struct match *match)
+/* Adds a match if the subject has the row's lead fact, and no other row is likelier for that fact. */
+static void try_row(struct judge_state *state, const struct row *row, size_t subject)
 {
-    const struct row *row = match->row;
-    int severity = (int)row->severity + match->lead->degree;
-    match->key = facts_get(facts, match->subject, row->needs[count_needs(row) - 1]);
-    match->severity = severity < 0             ? MODEL_NOTE
-                      : severity > MODEL_ALERT ? MODEL_ALERT
-                                               : (enum model_severity)severity;
-    match->hurts = (SYMPTOMS >> layer_of(match) & 1) != 0 || match->lead->kind == F_NO_LEADER ||
-                   ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, match->subject));
-    for (size_t i = 0; i < ROW_SHOWS_MAX && row->shows[i] != F_NONE; i++) {
-        uint64_t where = match->subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(match->subject);
-        match->is_confirmed |= (fact_type(row->shows[i])->traits & CONFIRMS) != 0 &&
-                               (facts_having(facts, row->shows[i]) & where) != 0;
-    }
+    const struct facts *facts = state->facts;
+    const struct fact *lead = facts_own(facts, subject, row->needs[0]);
+    if (lead == NULL || !applies(facts, row, subject) || judge_best_row(facts, lead) != row) return;
+
+    struct match match = {.row = row, .subject = subject, .lead = lead, .subjects = facts_bit(subject)};
+    match.key = facts_get(facts, subject, row->needs[count_needs(row) - 1]);
+    match.runner_up = likeliest_row(facts, lead, row);
+    match.severity =
+        (enum model_severity)clamp_int64((int)row->severity + lead->degree, MODEL_NOTE, MODEL_ALERT);
+    match.hurts = (SYMPTOMS >> layer_of(&match) & 1) != 0 || lead->kind == F_NO_LEADER ||
+                  ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, subject));
+
+    uint64_t where = subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(subject);
+    for (size_t i = 0; i < ROW_SHOWS_MAX && row->shows[i] != F_NONE; i++)
+        match.is_confirmed |= (fact_type(row->shows[i])->traits & CONFIRMS) != 0 &&
+                              (facts_having(facts, row->shows[i]) & where) != 0;
+    ARRAY_ADD(state->matches, state->count, match);
 }
 
 /* ---- Linking causes to effects ---- */
@@ -122,7 +114,7 @@ static bool is_shaky(const struct judge_state *state)
         if ((match->row->explains & LAYER(WAITS)) != 0 && layer_of(match) < LAYER_SPACE)
             faulty |= facts_bit(match->subject);
     return !HOLDS(HAS_LEADER) || HOLDS(ELECTED) ||
-           2 * __builtin_popcountll(faulty & HAVING(VOTER)) >= __builtin_popcountll(HAVING(VOTER));
+           2 * mask_count(faulty & HAVING(VOTER)) >= mask_count(HAVING(VOTER));
 }
 
 /* Whether calls are refused for a specific reason that the load in `cause` cannot explain. */
@@ -141,10 +133,12 @@ static bool explains(const struct judge_roles *roles, const struct match *cause,
     bool is_partner = (cause->lead->others & there) != 0;
     if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
     if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;
+
     /* A fact about a link, or a warning about a peer, can be caused by the member at the other end. */
     if (here != 0 && effect->lead->others == here &&
         ((fact_type(effect->lead->kind)->traits & IN_TRANSIT) != 0 || layer == LAYER(LOGGED)))
         return true;
+
     bool is_everywhere =
         cause->subject == FACTS_CLUSTER || cause->row->resource == CETCDPB__RESOURCE__CLIENTS;
     if (is_everywhere && (layer & (SPREADING | LAYER(BUSY) | LAYER(FLOOD))) != 0) return true;
@@ -190,6 +184,7 @@ static void explain(struct judge_state *state)
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_depths);
     const struct judge_roles roles = {facts_having(state->facts, F_LEADER),
                                       facts_having(state->facts, F_LEARNER), is_shaky(state)};
+
     for (struct match *effect = state->matches; effect < end; effect++)
         for (struct match *cause = effect + 1; cause < end; cause++) {
             if (!explains(&roles, cause, effect)) continue;
@@ -197,7 +192,7 @@ static void explain(struct judge_state *state)
             cause->hurts |= effect->hurts;
             /* A note that explains a warning becomes a warning, or the problem would be hidden. */
             if (effect->severity > MODEL_NOTE && cause->severity == MODEL_NOTE &&
-                (facts_having(state->facts, F_LEARNER) & facts_bit(effect->subject)) == 0)
+                (roles.learners & facts_bit(effect->subject)) == 0)
                 cause->severity = MODEL_WARNING;
             if (effect->severity > MODEL_NOTE && layer_of(effect) < LAYER_PAST)
                 note_symptom(cause, effect->lead);
@@ -206,6 +201,7 @@ static void explain(struct judge_state *state)
 
 /* ---- Ranking the findings ---- */
 
+/* Raises the severity of a match that affects clients, according to the cluster's verdict. */
 static void weigh(const struct judge_state *state, struct match *match)
 {
     const struct model_verdict *verdict = state->verdict;
@@ -249,7 +245,7 @@ static int compare_ranks(const void *first, const void *second)
         {-fmax(0, a->lead->value), -fmax(0, b->lead->value)},
         {(double)a->subject, (double)b->subject},
     };
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++)
         if (keys[i][0] != keys[i][1]) return keys[i][0] < keys[i][1] ? -1 : 1;
     return 0;
 }
@@ -298,6 +294,7 @@ static void conclude(const struct judge_state *state, struct judgement *judgemen
         verdict->health = blames_cluster(state) ? MODEL_DEGRADED : MODEL_UNKNOWN;
     if (verdict->health == MODEL_UNKNOWN)
         verdict->why = first == NULL ? "asking" : first->brief != NULL ? first->brief : "nothing answers";
+
     judgement->is_decided = first != NULL && first->hurts && !first->is_guess && HAVING(AWAIT_ANSWER) == 0 &&
                             !HOLDS(AWAIT_ANSWER);
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
@@ -316,13 +313,14 @@ void judge(struct facts *facts, struct judgement *judgement)
     judgement->verdict = verdict_of(facts);
     judgement->finding_count = judgement->patience = 0;
     judgement->awaited[0] = 0;
+
     for (size_t i = 0; i < catalogue_size(); i++) {
         const struct row *row = catalogue_row(i);
         try_row(&state, row, FACTS_CLUSTER);
         for (uint64_t left = facts_having(facts, row->needs[0]); left != 0; left &= left - 1)
-            try_row(&state, row, (size_t)__builtin_ctzll(left));
+            try_row(&state, row, mask_first(left));
     }
-    for (size_t i = 0; i < state.count; i++) complete(facts, &state.matches[i]);
+
     explain(&state);
     write_findings(&state, judgement);
     conclude(&state, judgement);

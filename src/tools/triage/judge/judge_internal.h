@@ -14,11 +14,11 @@ enum { MATCH_SYMPTOMS_MAX = 2 };
 struct match {
     const struct row *row;
     size_t subject;
-    const struct fact *lead, *key;
+    const struct fact *lead, *key; /* the first and the last of the facts that the row needs */
     enum model_severity severity;
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
-    const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* facts that this explains, last effect first */
+    const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* effects of this cause, shown as evidence */
     const struct row *runner_up; /* the next likeliest row with evidence of its own, or NULL */
 };
 

@@ -70,7 +70,7 @@ static void append_for_manual(struct buf *out, struct bytes name)
 static void append_value(struct buf *out, const struct phrase *phrase, struct bytes name)
 {
     const struct fact *fact = is(name, "others") && phrase->lead != NULL ? phrase->lead : phrase->key;
-    bool is_shared = __builtin_popcountll(phrase->subjects) > 1;
+    bool is_shared = mask_count(phrase->subjects) > 1;
     uint8_t part = is(name, "n") ? '#' : is(name, "others") ? '@' : name.data[0];
 
     if (is(name, "who") || is(name, "names")) {

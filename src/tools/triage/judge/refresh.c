@@ -11,16 +11,18 @@
 #include <string.h>
 
 #define EPISODE_KEPT  (3 * MINUTE) /* how long a finding is remembered after it was last seen */
-#define EPISODE_SHOWN MINUTE
-enum { EPISODES_MANY = 3 };
+#define EPISODE_SHOWN MINUTE       /* how long an intermittent finding is still shown after it has gone */
+enum { EPISODES_MANY = 3 };        /* a finding that has appeared this often is intermittent */
 
 static bool is_same(const struct model_finding *a, const struct model_finding *b)
 {
     return strcmp(a->id, b->id) == 0 && a->subject == b->subject;
 }
 
-/* Turns the judge's index and age into a serial and a time. */
-static void adopt(const struct model *model, struct model_finding *finding)
+/* Makes a new finding comparable across refreshes. judge() knows no model and no clock, so it names the member by its
+ * position in the member list and gives the start as an offset from now. This function replaces them with the member's
+ * permanent serial number and a wall-clock time. A finding that the last refresh also had keeps its start time. */
+static void resolve_member_and_time(const struct model *model, struct model_finding *finding)
 {
     if (finding->member != 0)
         finding->subject = finding->member = model->members[finding->member - 1]->serial;
@@ -67,13 +69,14 @@ static void count_episode(struct model *model, struct model_finding *finding)
 
 /* Inserts a currently absent intermittent finding after the warnings. Skips it if a warning has the same member and
  * resource, since one fault can show in several ways: a lossy link looks cut at times. */
-static void recall(struct model *model, const struct model_episode *episode)
+static void insert_intermittent(struct model *model, const struct model_episode *episode)
 {
     size_t at = 0;
     for (; at < model->finding_count && model->findings[at].severity >= MODEL_WARNING; at++)
         if (model->findings[at].member == episode->finding.member &&
             model->findings[at].resource == episode->finding.resource)
             return;
+
     struct model_finding *finding = &model->findings[at];
     memmove(finding + 1, finding, (model->finding_count++ - at) * sizeof(*finding));
     *finding = episode->finding;
@@ -98,9 +101,10 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     judge(facts, judgement);
 
     for (size_t i = 0; i < judgement->finding_count; i++) {
-        adopt(model, &judgement->findings[i]);
+        resolve_member_and_time(model, &judgement->findings[i]);
         if (judgement->findings[i].hurts) count_episode(model, &judgement->findings[i]);
     }
+
     model->facts = facts;
     model->verdict = judgement->verdict;
     model->finding_count = judgement->finding_count;
@@ -111,10 +115,11 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     model->is_decided = judgement->is_decided;
     model->broken = judgement->broken;
     memcpy(model->awaited, judgement->awaited, sizeof(model->awaited));
+
     for (const struct model_episode *episode = model->episodes;
          episode < model->episodes + MODEL_EPISODES_MAX; episode++)
         if (episode->times >= EPISODES_MANY && episode->generation != model->generation &&
             model->wall - episode->last <= EPISODE_SHOWN && model->finding_count < MODEL_FINDINGS_MAX)
-            recall(model, episode);
+            insert_intermittent(model, episode);
     free(judgement);
 }

@@ -5,8 +5,8 @@
 
 #include "tools/triage/collect/model.h"
 
-/* Findings that still hold keep the time at which they began. One that has appeared three times stays for a minute
- * after it was last seen. */
+/* Updates the verdict and the findings. A finding that still holds keeps the time at which it began. A finding that
+ * has appeared three times stays for a minute after it was last seen. */
 void model_refresh(struct model *model, int64_t now, int64_t wall);
 
 #endif

@@ -8,11 +8,6 @@
 #define CONCLUDE(name, ...)                                                                                  \
     facts_add(facts, (struct fact){.kind = F_##name, .subject = FACTS_CLUSTER, __VA_ARGS__})
 
-static int count(uint64_t members)
-{
-    return __builtin_popcountll(members);
-}
-
 uint64_t verdict_missing(const struct facts *facts)
 {
     return HAVING(VOTER) & (~(HAVING(ANSWERS) | HAVING(CONNECTED)) | HAVING(ISOLATED) | HAVING(WAITING));
@@ -32,13 +27,13 @@ static int count_meshed(const struct facts *facts, uint64_t among, bool trusts_u
         size_t worst = 0;
         int most = 0;
         for (size_t i = 0; i < facts_member_count(facts); i++) {
-            int bad = count(among & (others_of(facts, i, F_LINKS_UNSOUND) |
-                                     (trusts_unknown ? 0 : others_of(facts, i, F_LINKS_UNKNOWN))));
+            int bad = mask_count(among & (others_of(facts, i, F_LINKS_UNSOUND) |
+                                          (trusts_unknown ? 0 : others_of(facts, i, F_LINKS_UNKNOWN))));
             if ((among & facts_bit(i)) == 0 || bad <= most) continue;
             most = bad;
             worst = i;
         }
-        if (most == 0) return count(among);
+        if (most == 0) return mask_count(among);
         among &= ~facts_bit(worst);
     }
 }
@@ -66,9 +61,9 @@ static bool is_surely_down(const struct facts *facts, int quorum)
     for (size_t i = 0; i < facts_member_count(facts); i++)
         if ((leaderless & facts_bit(i)) != 0)
             members = fmax(members, facts_own(facts, i, F_KNOWS_NO_LEADER)->value);
-    return (leaderless != 0 && 2 * count(leaderless | HAVING(REFUSES)) >= members) ||
+    return (leaderless != 0 && 2 * mask_count(leaderless | HAVING(REFUSES)) >= members) ||
            (waiting != 0 && (HAVING(NAME) & ~(waiting | HAVING(REFUSES) | HAVING(UNSTARTED))) == 0) ||
-           (HOLDS(MEMBERS_KNOWN) && count(voters & ~(HAVING(REFUSES) | HAVING(WAITING))) < quorum);
+           (HOLDS(MEMBERS_KNOWN) && mask_count(voters & ~(HAVING(REFUSES) | HAVING(WAITING))) < quorum);
 }
 
 /* Decides whether reads and writes work. Dead voters can break the quorum even while there is a leader, since the
@@ -77,10 +72,10 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
 {
     uint64_t voters = HAVING(VOTER), alive = voters & ~(HAVING(DEAD) & HAVING(REFUSES)),
              answering = voters & HAVING(ANSWERS);
-    bool has_quorum = HOLDS(HAS_LEADER) && count(alive) >= quorum;
+    bool has_quorum = HOLDS(HAS_LEADER) && mask_count(alive) >= quorum;
     bool are_all_unread = answering != 0 && (answering & ~HAVING(CANNOT_READ)) == 0;
     bool is_stuck = are_all_unread || (HAVING(WRITES_STUCK) & HAVING(LEADER)) != 0 ||
-                    count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;
+                    mask_count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;
     verdict->reads = has_quorum && !are_all_unread ? MODEL_YES : MODEL_NO;
     verdict->writes =
         has_quorum && !HOLDS(ALARMED) && (!is_stuck || HAVING(WRITES_COMMIT) != 0) ? MODEL_YES : MODEL_NO;
@@ -104,19 +99,19 @@ static void conclude_quorum(struct facts *facts, int quorum)
 
     if (HOLDS(LIST_REFUSED) || HOLDS(LOGIN_BLOCKED) || (HAVING(ANSWERS) == 0 && !HOLDS(MEMBERS_KNOWN)))
         return;
-    if (missing == 0 || count(voters & ~missing) >= quorum) {
+    if (missing == 0 || mask_count(voters & ~missing) >= quorum) {
         if (!HOLDS(HAS_LEADER) && HAVING(ANSWERS) != 0) CONCLUDE(NO_LEADER);
         return;
     }
 
-    snprintf(text, sizeof(text), "%d of %d voters %s, %d are needed", count(voters & ~missing), count(voters),
-             missing == silent ? "answer" : "run", quorum);
+    snprintf(text, sizeof(text), "%d of %d voters %s, %d are needed", mask_count(voters & ~missing),
+             mask_count(voters), missing == silent ? "answer" : "run", quorum);
     CONCLUDE(QUORUM_LOST, .text = text, .others = silent);
     CONCLUDE(TO_START, .others = to_start);
     CONCLUDE(TO_BRING_BACK, .others = missing & ~to_start);
-    if (count(beyond) >= quorum) CONCLUDE(BEYOND_REACH, .others = beyond);
+    if (mask_count(beyond) >= quorum) CONCLUDE(BEYOND_REACH, .others = beyond);
 
-    const struct fact *url = facts_own(facts, (size_t)__builtin_ctzll(missing), F_PEER_URL);
+    const struct fact *url = facts_own(facts, mask_first(missing), F_PEER_URL);
     if ((missing & ~(HAVING(UNSTARTED) & ~HAVING(FOUNDER))) == 0 && url != NULL)
         CONCLUDE(NEVER_STARTED, .text = url->text);
 }
@@ -124,7 +119,7 @@ static void conclude_quorum(struct facts *facts, int quorum)
 struct model_verdict verdict_of(struct facts *facts)
 {
     struct model_verdict verdict = {.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
-    int voters = count(HAVING(VOTER)), quorum = voters / 2 + 1;
+    int voters = mask_count(HAVING(VOTER)), quorum = voters / 2 + 1;
     char fewer[16];
 
     if (HAVING(ANSWERS) == 0 && is_surely_down(facts, quorum))

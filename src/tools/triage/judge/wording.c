@@ -31,12 +31,11 @@ static void show_all(struct model_finding *finding, const struct facts *facts, c
                      enum fact_kind kind)
 {
     enum { SHOWN = 3 };
-    uint64_t left = kind == F_NONE ? 0
-                                   : facts_having(facts, kind) &
-                                         (match->subject == FACTS_CLUSTER ? UINT64_MAX : match->subjects);
-    if (kind != F_NONE) show(finding, facts, facts_get(facts, match->subject, kind));
+    uint64_t left =
+        facts_having(facts, kind) & (match->subject == FACTS_CLUSTER ? UINT64_MAX : match->subjects);
+    show(finding, facts, facts_get(facts, match->subject, kind));
     for (int i = 0; i < SHOWN && left != 0; i++, left &= left - 1)
-        show(finding, facts, facts_own(facts, (size_t)__builtin_ctzll(left), kind));
+        show(finding, facts, facts_own(facts, mask_first(left), kind));
 }
 
 /* A brief report shows only two lines of evidence, so the deciding fact and the clients' symptom come first. */
@@ -53,6 +52,7 @@ static void write_evidence(const struct facts *facts, const struct match *match,
                  client->requests[0] != 0 ? "; its requests: " : "", client->requests);
         add_evidence(finding, line);
     }
+
     for (size_t i = 0; i < ROW_NEEDS_MAX; i++) show_all(finding, facts, match, row->needs[i]);
     for (size_t i = 0; i < ROW_SHOWS_MAX; i++) show_all(finding, facts, match, row->shows[i]);
     for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) show(finding, facts, match->symptoms[i]);
@@ -67,7 +67,7 @@ static const struct fact_client *client_of(const struct facts *facts, const stru
     for (size_t i = 0; i < ROW_NEEDS_MAX + ROW_SHOWS_MAX && row->resource == CETCDPB__RESOURCE__CLIENTS;
          i++) {
         enum fact_kind kind = i < ROW_NEEDS_MAX ? row->needs[i] : row->shows[i - ROW_NEEDS_MAX];
-        const struct fact *fact = kind == F_NONE ? NULL : facts_get(facts, match->subject, kind);
+        const struct fact *fact = facts_get(facts, match->subject, kind);
         if (fact != NULL && fact->client.name[0] != 0) return &fact->client;
     }
     return NULL;
@@ -93,9 +93,8 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
                      (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
 
     const char *condition = "", *advice = row->advice;
-    if ((effects & LOSES_DATA) != 0 &&
-        (__builtin_popcountll(HAVING(VOTER)) < 3 || verdict->reads != MODEL_YES || finding->is_guess ||
-         finding->resource != CETCDPB__RESOURCE__DATA))
+    if ((effects & LOSES_DATA) != 0 && (mask_count(HAVING(VOTER)) < 3 || verdict->reads != MODEL_YES ||
+                                        finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA))
         condition = "keep a copy of its data directory and check its mounts. It is not safe to replace it "
                     "now: see recovery.md",
         advice = "";
@@ -109,7 +108,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
         condition = "first bring back {others}, since the quorum needs every other voter; then ";
     else if ((effects & STOPS_MEMBER) != 0 && (HAVING(PEERS_WILL_REFUSE) | HAVING(START_WILL_FAIL)) != 0)
         condition = "first fix what would keep a member from coming back after a restart; then ";
-    else if ((effects & STOPS_MEMBER) != 0 && __builtin_popcountll(HAVING(VOTER)) == 2 && is_needed)
+    else if ((effects & STOPS_MEMBER) != 0 && mask_count(HAVING(VOTER)) == 2 && is_needed)
         condition = "plan for an outage, since two voters cannot spare one; then ";
 
     phrase_write(finding->advice, MODEL_TEXT, &(struct phrase){.facts = facts, .key = &missing}, condition);
@@ -123,7 +122,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
 static void append_endpoints(struct buf *out, const struct facts *facts, uint64_t members)
 {
     for (; members != 0; members &= members - 1) {
-        const struct fact *endpoint = facts_own(facts, (size_t)__builtin_ctzll(members), F_ENDPOINT);
+        const struct fact *endpoint = facts_own(facts, mask_first(members), F_ENDPOINT);
         if (endpoint != NULL && phrase_is_word(endpoint->text))
             buf_printf(out, "%s%s", out->size == 0 ? "--endpoints=" : ",", endpoint->text);
     }
@@ -157,6 +156,7 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     char words[sizeof(finding->command)];
     struct buf line = {0};
     phrase_write_command(words, sizeof(words), phrase, entry->words);
+
     bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
                        !lacks_room(facts, next) && (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
     bool lacks_root = (entry->effects & NEEDS_ROOT) != 0 && HOLDS(LACKS_ROOT);
@@ -182,7 +182,7 @@ void wording_write(const struct facts *facts, const struct model_verdict *verdic
                                   client == NULL || client->id[0] == 0 ? NULL : client->id,
                                   match->lead};
     Cetcdpb__Resource told = sign_entry(match->key->sign)->resource;
-    bool is_one = __builtin_popcountll(match->subjects) == 1;
+    bool is_one = mask_count(match->subjects) == 1;
 
     *finding =
         (struct model_finding){.code = row->code,

@@ -1,5 +1,6 @@
 #include "tools/triage/past/attribution.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
 
@@ -14,25 +15,20 @@ enum { NAME_MAX_SIZE = 63, URL_MAX_SIZE = 255 };
 
 /* ---- While the lines are read ---- */
 
-static const char *copy_text(struct writers *writers, const char *text)
-{
-    return arena_strdup(writers->arena, text);
-}
-
 void attribution_add(struct writers *writers, struct writer writer)
 {
     writers->is_full |= writers->count == WRITERS_MAX;
     if (writers->count == WRITERS_MAX) return;
-    writer.file = copy_text(writers, writer.file);
-    writer.origin = copy_text(writers, writer.origin);
-    writer.name = copy_text(writers, writer.name);
-    writers->all[writers->count++] = writer;
+    writer.file = arena_strdup(writers->arena, writer.file);
+    writer.origin = arena_strdup(writers->arena, writer.origin);
+    writer.name = arena_strdup(writers->arena, writer.name);
+    writers->items[writers->count++] = writer;
 }
 
 static struct writer *begin_writer(struct writers *writers, const struct log_line *line)
 {
     attribution_add(writers, (struct writer){.file = line->file, .origin = line->origin, .name = ""});
-    return writers->is_full ? NULL : &writers->all[writers->count - 1];
+    return writers->is_full ? NULL : &writers->items[writers->count - 1];
 }
 
 static bool is_from(const struct writer *writer, const struct log_line *line)
@@ -44,8 +40,9 @@ static bool is_from(const struct writer *writer, const struct log_line *line)
  * at the end of the list can match. */
 static struct writer *find_writer(struct writers *writers, const struct log_line *line, uint64_t id)
 {
-    for (size_t i = writers->count; i-- > 0 && strcmp(writers->all[i].file, line->file) == 0;)
-        if ((id == 0 || writers->all[i].id == id) && is_from(&writers->all[i], line)) return &writers->all[i];
+    for (size_t i = writers->count; i-- > 0 && strcmp(writers->items[i].file, line->file) == 0;)
+        if ((id == 0 || writers->items[i].id == id) && is_from(&writers->items[i], line))
+            return &writers->items[i];
     return begin_writer(writers, line);
 }
 
@@ -161,8 +158,8 @@ static bool shows_etcd(struct writers *writers, const struct log_line *line, enu
     static const char *const packages[] = {"etcd", "embed/", "wal/",        "mvcc/", "backend/",
                                            "raft", "snap/",  "membership/", "bbolt"};
     const char *caller = log_line_field(line, "caller", &writers->field);
-    for (size_t i = 0; i < sizeof(packages) / sizeof(packages[0]); i++)
-        if (strncmp(caller, packages[i], strlen(packages[i])) == 0) return true;
+    for (size_t i = 0; i < ARRAY_COUNT(packages); i++)
+        if (string_starts_with(caller, packages[i])) return true;
 
     bool is_error =
         event->kind == EVENT_FAILS || event->kind == EVENT_ERROR || event->kind == EVENT_OTHER_ERROR;
@@ -173,7 +170,7 @@ static bool shows_etcd(struct writers *writers, const struct log_line *line, enu
 struct writer *attribution_read(struct writers *writers, const struct log_line *line, enum event_clue clue,
                                 struct event *event)
 {
-    struct writer *writer = &writers->all[writers->current];
+    struct writer *writer = &writers->items[writers->current];
     if (writers->count == 0 || !is_from(writer, line)) writer = find_writer(writers, line, 0);
     if (writer == NULL || line->author != LOG_AUTHOR_MEMBER) return writer;
 
@@ -188,7 +185,7 @@ struct writer *attribution_read(struct writers *writers, const struct log_line *
     if (!writer->is_etcd) writer->is_etcd = shows_etcd(writers, line, clue, event);
     writer->is_starting |= event->kind == EVENT_STARTS;
     note_time(writer, line);
-    writers->current = (size_t)(writer - writers->all);
+    writers->current = (size_t)(writer - writers->items);
     return writer;
 }
 
@@ -198,8 +195,7 @@ static struct bytes host_of(struct bytes address)
     const uint8_t *end = address.size == 0 ? NULL : memrchr(address.data, ':', address.size);
     if (end == NULL) return address;
     const uint8_t *slash = memrchr(address.data, '/', (size_t)(end - address.data));
-    const uint8_t *start = slash != NULL ? slash + 1 : address.data;
-    return bytes_of(start, (size_t)(end - start));
+    return bytes_between(slash != NULL ? slash + 1 : address.data, end);
 }
 
 uint64_t attribution_caller(struct writers *writers, const struct log_line *line)
@@ -222,7 +218,7 @@ static size_t add_member(struct writers *writers, uint64_t id, const char *name)
 {
     writers->is_full |= writers->member_count == MODEL_MEMBERS_MAX;
     if (writers->member_count == MODEL_MEMBERS_MAX) return FACTS_CLUSTER;
-    writers->members[writers->member_count] = (struct past_member){.id = id, .name = name};
+    writers->members[writers->member_count] = (struct timeline_member){.id = id, .name = name};
     return writers->member_count++;
 }
 
@@ -230,7 +226,7 @@ static size_t add_member(struct writers *writers, uint64_t id, const char *name)
 static const char *name_of(const struct writers *writers, uint64_t id)
 {
     for (size_t i = writers->count; i-- > 0;)
-        if (writers->all[i].id == id && writers->all[i].name[0] != 0) return writers->all[i].name;
+        if (writers->items[i].id == id && writers->items[i].name[0] != 0) return writers->items[i].name;
     for (size_t i = 0; i < writers->url_count; i++)
         if (writers->urls[i].id == id && writers->urls[i].name[0] != 0) return writers->urls[i].name;
     return "";
@@ -253,7 +249,7 @@ size_t attribution_member(struct writers *writers, uint64_t id)
     for (size_t i = 0; i < writers->member_count; i++)
         if (writers->members[i].id == id) return i;
     for (size_t i = 0; i < writers->count; i++)
-        if (writers->all[i].id == id) return writers->all[i].member;
+        if (writers->items[i].id == id) return writers->items[i].member;
 
     /* A member that fails early in its start has logged its name, but not its ID. */
     for (size_t i = 0; i < writers->member_count; i++)
@@ -330,8 +326,8 @@ static void match(struct writers *writers, struct writer *writer)
 {
     enum likeness closest = UNRELATED;
     bool is_alone = true, has_etcd = false;
-    for (const struct writer *known = writers->all;
-         known < writers->all + writers->count && closest != SAME_ID; known++) {
+    for (const struct writer *known = writers->items;
+         known < writers->items + writers->count && closest != SAME_ID; known++) {
         enum likeness likeness = known->member == FACTS_CLUSTER ? UNRELATED : likeness_of(writer, known);
         has_etcd |= known->is_etcd;
         is_alone &= strcmp(known->file, writer->file) == 0;
@@ -360,9 +356,9 @@ static int turn_of(const struct writer *writer)
 /* Marks all writers of a file that mixes members, and drops their names, which may belong to another member's ID. */
 static void spread_mixing(struct writers *writers)
 {
-    struct writer *end = writers->all + writers->count;
-    for (const struct writer *mixed = writers->all; mixed < end; mixed++)
-        for (struct writer *writer = writers->all; mixed->is_mixed && writer < end; writer++) {
+    struct writer *end = writers->items + writers->count;
+    for (const struct writer *mixed = writers->items; mixed < end; mixed++)
+        for (struct writer *writer = writers->items; mixed->is_mixed && writer < end; writer++) {
             if (strcmp(writer->file, mixed->file) != 0 || strcmp(writer->origin, mixed->origin) != 0)
                 continue;
             writer->is_mixed = true;
@@ -373,18 +369,18 @@ static void spread_mixing(struct writers *writers)
 void attribution_match(struct writers *writers)
 {
     spread_mixing(writers);
-    for (size_t i = 0; i < writers->count; i++) writers->all[i].member = FACTS_CLUSTER;
+    for (size_t i = 0; i < writers->count; i++) writers->items[i].member = FACTS_CLUSTER;
     for (int turn = 0; turn <= 3; turn++)
         for (size_t i = 0; i < writers->count; i++)
-            if (turn_of(&writers->all[i]) == turn) match(writers, &writers->all[i]);
+            if (turn_of(&writers->items[i]) == turn) match(writers, &writers->items[i]);
 
-    for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++) {
+    for (const struct writer *writer = writers->items; writer < writers->items + writers->count; writer++) {
         if (writer->member == FACTS_CLUSTER) continue;
-        struct past_member *member = &writers->members[writer->member];
+        struct timeline_member *member = &writers->members[writer->member];
         member->has_lines |= writer->has_lines;
         member->is_complete |= writer->has_information && !writer->is_mixed;
-        if (writer->first != 0 && (member->first == 0 || writer->first < member->first))
-            member->first = writer->first;
-        if (writer->last > member->last) member->last = writer->last;
+        if (writer->first != 0 && (member->seen.begin == 0 || writer->first < member->seen.begin))
+            member->seen.begin = writer->first;
+        if (writer->last > member->seen.end) member->seen.end = writer->last;
     }
 }

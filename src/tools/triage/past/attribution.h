@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "tools/triage/facts/facts.h"
 #include "tools/triage/past/event.h"
+#include "tools/triage/past/timeline.h"
 
 enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
 
@@ -31,18 +32,10 @@ struct writer {
     size_t member;
 };
 
-struct past_member {
-    uint64_t id;         /* 0: not known */
-    const char *name;    /* if the name is unknown: the host, the file or the ID */
-    int64_t first, last; /* the times of the member's first and last line in any file */
-    bool has_lines;
-    bool is_complete; /* its starts and stops can be seen, so that a quiet log means that it ran */
-};
-
 /* All writers and their members. To begin, zero it and set `arena`. */
 struct writers {
     struct arena *arena;
-    struct writer all[WRITERS_MAX];
+    struct writer items[WRITERS_MAX];
     size_t count, current;
     bool is_full; /* writers or members beyond the limits were left out */
     /* The members' peer URLs, which connect the IDs in the member list with the names in --initial-cluster. */
@@ -51,7 +44,7 @@ struct writers {
         uint64_t id;
     } urls[WRITERS_URLS_MAX];
     size_t url_count;
-    struct past_member members[MODEL_MEMBERS_MAX];
+    struct timeline_member members[MODEL_MEMBERS_MAX];
     size_t member_count;
     struct buf field;
 };

@@ -1,4 +1,4 @@
-/* coverage: when each member was seen, and in which state. */
+/* coverage: finds the periods that a member's logs do not cover, and charts each member's state over time. */
 #include "tools/triage/past/history_internal.h"
 
 #include <stdlib.h>
@@ -20,8 +20,7 @@ static void find_gaps(struct timeline *timeline, size_t member)
 {
     const struct history *history = timeline->history;
     struct span_list spans = {0};
-    for (const struct writer *writer = history->writers.all;
-         writer < history->writers.all + history->writers.count; writer++)
+    EACH_IN (writer, history->writers)
         if (writer->member == member && writer->last != 0)
             ARRAY_ADD(spans.items, spans.count, (struct span){writer->first, writer->last});
     if (spans.count == 0) return;
@@ -48,15 +47,11 @@ void coverage_describe(struct history *history, struct timeline *timeline)
     timeline->notes = history->notes;
     timeline->note_count = history->note_count;
 
+    timeline->members = history->writers.members;
     timeline->member_count = history->writers.member_count;
     for (size_t i = 0; i < timeline->member_count; i++) {
-        const struct past_member *member = &history->writers.members[i];
-        timeline->members[i] = (struct timeline_member){member->name,
-                                                        member->id,
-                                                        {member->first, member->last},
-                                                        member->has_lines};
         find_gaps(timeline, i);
-        timeline->has_seen |= member->has_lines && timeline->span.begin <= timeline->span.end;
+        timeline->has_seen |= timeline->members[i].has_lines && timeline->span.begin <= timeline->span.end;
     }
     timeline->has_seen |= timeline->episode_count > 0;
 }

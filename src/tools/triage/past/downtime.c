@@ -13,6 +13,7 @@
 
 /* ---- From the member's own log ---- */
 
+/* One run of a member's process, from a start to its end. */
 struct run {
     struct history *history;
     size_t member;
@@ -30,7 +31,7 @@ static const struct event *first_missed(const struct run *run, int64_t begin, in
     static const enum event_kind kinds[] = {EVENT_PEER_CLOSES, EVENT_DIAL_FAILS, EVENT_PEER_SILENT};
     const struct event *up = history_last(history, EVENT_PEER_UP, ANY_MEMBER, member, begin, end);
     if (up != NULL) begin = up->end;
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
         const struct event *event = history_first(history, kinds[i], ANY_MEMBER, member, begin, end);
         if (event == NULL || event->begin < begin - START_BURST) continue;
         /* Ignore failures that date from the member's start: it may have been running but unreachable. */
@@ -44,20 +45,19 @@ static const struct event *first_missed(const struct run *run, int64_t begin, in
 /* Returns when the member was last seen running before this start, or 0 if it never was. */
 static int64_t last_alive(const struct run *run, const struct event *start)
 {
-    const struct writers *writers = &run->history->writers;
+    int64_t first_line = run->history->writers.members[run->member].seen.begin;
     int64_t alive = max_int64(run->alive, start->value > 0 ? start->end - (int64_t)(start->value * 1e9) : 0);
-    for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++)
+    EACH_IN (writer, run->history->writers)
         if (writer->member == run->member && writer->last < start->end)
             alive = max_int64(alive, writer->last);
-    return run->alive != 0 || writers->members[run->member].first < start->end - 3 * START_BURST ? alive : 0;
+    return run->alive != 0 || first_line < start->end - 3 * START_BURST ? alive : 0;
 }
 
 /* Whether a flight recording of the member ends near `time`. Samples come every second, so the last one dates the
  * end of the run. */
 static bool has_sample_at(const struct run *run, int64_t time)
 {
-    const struct writers *writers = &run->history->writers;
-    for (const struct writer *writer = writers->all; writer < writers->all + writers->count; writer++)
+    EACH_IN (writer, run->history->writers)
         if (writer->member == run->member && writer->is_continuous &&
             llabs(writer->last - time) < START_BURST)
             return true;
@@ -69,11 +69,9 @@ static int64_t time_back(const struct history *history, const struct event *star
 {
     const struct event *serves =
         history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end, start->end + START_USUAL);
-    bool is_direct = serves != NULL &&
-                     history_first(history, EVENT_CANNOT_JOIN, start->member, ANY_MEMBER, start->end,
-                                   serves->end) == NULL &&
-                     history_first(history, EVENT_STARTS, start->member, ANY_MEMBER, start->end + START_BURST,
-                                   serves->end) == NULL;
+    bool is_direct =
+        serves != NULL && !history_has(history, EVENT_CANNOT_JOIN, start->member, start->end, serves->end) &&
+        !history_has(history, EVENT_STARTS, start->member, start->end + START_BURST, serves->end);
     return is_direct ? serves->end : start->end;
 }
 
@@ -93,7 +91,7 @@ static const struct event *final_error(const struct run *run, int64_t time, bool
         history_last(run->history, EVENT_ERROR, run->member, ANY_MEMBER, since, time),
         history_last(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time),
         history_first(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time)};
-    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(candidates); i++)
         if (candidates[i] != NULL && (sign_entry(candidates[i]->sign)->places & (AT_SYSTEM | AT_END)) != 0 &&
             candidates[i]->sign != SIGN_FAILED)
             return candidates[i];
@@ -117,8 +115,8 @@ static void end_run(const struct run *run, const struct event *next)
         {run->ended, until}, run->member, ABSENCE_FAILED, .has_ended = next != NULL, .event = end};
 
     /* Ignore an exit if the member kept logging: the kernel or systemd may mean another etcd on the host. */
-    int64_t last_line =
-        next != NULL ? next->end - (int64_t)(next->value * 1e9) : history->writers.members[run->member].last;
+    int64_t last_line = next != NULL ? next->end - (int64_t)(next->value * 1e9)
+                                     : history->writers.members[run->member].seen.end;
     if (end != NULL && end->kind == EVENT_EXITS && history_is_complete(history, run->member) &&
         last_line > run->ended + START_BURST && (next == NULL || last_line < next->end - START_BURST))
         end = NULL;
@@ -179,7 +177,7 @@ static int weight_of(const struct event *end)
     return end->sign == SIGN_FAILED ? 3 : end->sign == SIGN_CRASHED ? 4 : 5;
 }
 
-static void take(struct run *run, const struct event *event)
+static void advance_run(struct run *run, const struct event *event)
 {
     bool is_again = event->kind == EVENT_SERVES && run->end != NULL && event->end > run->ended + START_BURST;
     if (event->kind == EVENT_STARTS || is_again) {
@@ -224,7 +222,7 @@ static void follow_runs(struct history *history)
         }
         if (next == NULL) break;
         taken[next->kind]++;
-        if (next->member != FACTS_CLUSTER) take(&runs[next->member], next);
+        if (next->member != FACTS_CLUSTER) advance_run(&runs[next->member], next);
     }
     for (size_t i = 0; i < history->writers.member_count; i++) end_run(&runs[i], NULL);
 }
@@ -266,8 +264,7 @@ static void note_missing(const struct history *history, const struct event *even
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
                                            span.end + PROBE_PERIOD);
     if (up != NULL && event->kind != EVENT_PEER_CLOSES && up->end > span.end - PROBE_PERIOD &&
-        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - START_USUAL, span.begin) !=
-            NULL)
+        history_has(history, EVENT_STARTS, event->member, up->end - START_USUAL, span.begin))
         return;
 
     if (up != NULL && up->end > span.end - START_BURST) span.end = up->end;
@@ -312,8 +309,7 @@ static bool may_be_planned(const struct history *history, const struct absence *
     int64_t stopped = absence->span.begin;
     return (absence->kind == ABSENCE_STOPPED || absence->kind == ABSENCE_UNSEEN) && absence->has_ended &&
            !absence->is_shared && span_length(absence->span) < RESTART_GAP &&
-           history_first(history, EVENT_UNHEALTHY, absence->member, ANY_MEMBER, stopped - MINUTE,
-                         stopped - SECOND) == NULL;
+           !history_has(history, EVENT_UNHEALTHY, absence->member, stopped - MINUTE, stopped - SECOND);
 }
 
 static void mark_shared(struct absence_list *absences)
@@ -362,8 +358,7 @@ static void conclude(struct history *history, const struct absence *absence, enu
         (absence->kind == ABSENCE_UNSEEN && absence->event->kind == EVENT_PEER_CLOSES))
         timed->context = F_UNCONFIRMED;
     else if (absence->kind == ABSENCE_UNSEEN && added != NULL && added->peer_id == absence->event->peer_id &&
-             history_first(history, EVENT_STARTS, added->member, ANY_MEMBER, added->begin - START_BURST,
-                           added->begin) == NULL)
+             !history_has(history, EVENT_STARTS, added->member, added->begin - START_BURST, added->begin))
         timed->context = F_JUST_ADDED;
     else if (absence->kind == ABSENCE_STOPPED && may_be_planned(history, absence) &&
              span_length(absence->span) < 10 * SECOND)

@@ -1,5 +1,6 @@
 #include "tools/triage/past/event.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/secret.h"
@@ -36,7 +37,7 @@ static const struct message {
 #include "tools/triage/past/messages.def"
 #undef MESSAGE
 };
-enum { MESSAGES = sizeof(messages) / sizeof(messages[0]) };
+enum { MESSAGES = ARRAY_COUNT(messages) };
 
 /* A large log has the same few messages and errors millions of times, so the results of matching them are cached. */
 struct classifier {
@@ -452,7 +453,7 @@ char *event_quote(const struct log_line *line)
         "signal", "clock-drift",   "remote-addr", "environment-variable", "request",           "response"};
     struct buf text = {0}, value = {0}, masked = {0};
     buf_append_string(&text, line->message);
-    for (size_t i = 0, shown = 0; i < sizeof(details) / sizeof(details[0]) && text.size < QUOTE_MAX; i++)
+    for (size_t i = 0, shown = 0; i < ARRAY_COUNT(details) && text.size < QUOTE_MAX; i++)
         if (log_line_field(line, details[i], &value)[0] != 0)
             buf_printf(&text, "%s %s", shown++ == 0 ? ":" : ",", buf_string(&value));
     secret_mask_text(&masked, buf_bytes(&text));

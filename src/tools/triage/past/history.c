@@ -44,7 +44,6 @@ void history_free(struct history *history)
     for (size_t i = 0; i < FACTS_SUBJECTS; i++) free(history->absences[i].items);
     free(history->facts.items);
     free(history->ongoing);
-    free(history->notes);
     buf_deinit(&history->writers.field);
     classifier_free(history->classifier);
     arena_free(history->arena);
@@ -61,7 +60,7 @@ void history_add_note(struct history *history, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
 
-    ARRAY_ADD(history->notes, history->note_count, arena_take_text(history->arena, &text));
+    ARRAY_ADD_IN(history->arena, history->notes, history->note_count, arena_take_text(history->arena, &text));
 }
 
 void history_add_summary(struct history *history, const struct log_summary *summary)
@@ -203,7 +202,7 @@ void history_add_line(struct history *history, const struct log_line *line)
         event.begin += writer->last - line->wall;
         event.end = writer->last;
     }
-    event.writer = (uint32_t)(writer - history->writers.all);
+    event.writer = (uint32_t)(writer - history->writers.items);
     if (event.kind == EVENT_STARTS && writer->before_pause != 0)
         event.value = (double)(line->wall - writer->before_pause) / 1e9;
     if (event.kind == EVENT_REJECTS || event.kind == EVENT_REJECTS_PEER)
@@ -217,15 +216,14 @@ static int compare_terms(const void *first, const void *second)
 {
     const struct event *a = first, *b = second;
     if (a->value != b->value) return a->value < b->value ? -1 : 1;
-    return a->writer != b->writer ? (a->writer < b->writer ? -1 : 1)
-                                  : (a->begin > b->begin) - (a->begin < b->begin);
+    return a->writer != b->writer ? compare_int64(a->writer, b->writer) : compare_int64(a->begin, b->begin);
 }
 
 /* Infers the time zone offsets between logs, since etcd 3.4 logs local times without a zone. It compares the times
  * of one election, which all members log within seconds. `events` all belong to one term. */
 static void compare_zones(struct history *history, const struct event *events, size_t count, bool *is_placed)
 {
-    struct writer *writers = history->writers.all;
+    struct writer *writers = history->writers.items;
     const struct event *reference = events;
     for (size_t i = 1; i < count; i++)
         if (!writers[events[i].writer].lacks_zone && writers[reference->writer].lacks_zone)
@@ -280,12 +278,13 @@ static struct event *find_copy(struct event *kept, size_t count, const struct ev
     return NULL;
 }
 
+/* Gives the events of one kind their members and corrected times, sorts them, and drops duplicates. */
 static void close_kind(struct history *history, enum event_kind kind)
 {
     struct event *events = history->events[kind].items;
     size_t count = history->events[kind].count, kept = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct writer *writer = &history->writers.all[events[i].writer];
+        const struct writer *writer = &history->writers.items[events[i].writer];
         /* At its start, a member logs old membership changes again. Do not create members from their IDs. */
         bool may_be_gone = kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED ||
                            (events[i].is_loose && history->has_member_lines);
@@ -301,7 +300,7 @@ static void close_kind(struct history *history, enum event_kind kind)
 
     for (size_t i = 0; i < count; i++) {
         /* Drop the events of other programs, including their panics. */
-        const struct writer *writer = &history->writers.all[events[i].writer];
+        const struct writer *writer = &history->writers.items[events[i].writer];
         if (writer->is_left_out || (events[i].is_loose && history->has_member_lines) ||
             (kind == EVENT_PANICS && writer->member == FACTS_CLUSTER && !writer->is_mixed)) {
             free(events[i].quote);
@@ -343,8 +342,7 @@ static void note_writers(struct history *history)
 {
     const char *told = "";
     size_t left_out = 0;
-    for (const struct writer *writer = history->writers.all;
-         writer < history->writers.all + history->writers.count; writer++) {
+    EACH_IN (writer, history->writers) {
         if (writer->is_left_out && left_out++ < NOTES_MAX)
             history_add_note(history, "%s: nothing shows that etcd wrote it", writer->file);
         if (!writer->is_mixed || strcmp(writer->file, told) == 0) continue;
@@ -368,9 +366,8 @@ void history_close(struct history *history)
     attribute_ends(history);
     note_writers(history);
     for (size_t i = 0; i < history->writers.member_count; i++) {
-        const struct past_member *member = &history->writers.members[i];
-        if (member->last != 0)
-            history->seen = span_join(history->seen, (struct span){member->first, member->last});
+        const struct timeline_member *member = &history->writers.members[i];
+        if (member->seen.end != 0) history->seen = span_join(history->seen, member->seen);
     }
     history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
@@ -392,7 +389,7 @@ void history_close(struct history *history)
 static int compare_spans(const void *first, const void *second)
 {
     const struct span *a = first, *b = second;
-    return a->begin != b->begin ? (a->begin < b->begin ? -1 : 1) : (a->end > b->end) - (a->end < b->end);
+    return a->begin != b->begin ? compare_int64(a->begin, b->begin) : compare_int64(a->end, b->end);
 }
 
 void history_sort(void *items, size_t count, size_t item_size)
@@ -436,10 +433,16 @@ const struct event *history_last(const struct history *history, enum event_kind 
     return search(history, kind, member, peer, (struct span){begin, end}, true);
 }
 
+bool history_has(const struct history *history, enum event_kind kind, size_t member, int64_t begin,
+                 int64_t end)
+{
+    return history_first(history, kind, member, ANY_MEMBER, begin, end) != NULL;
+}
+
 struct span history_outage(const struct history *history, const struct event *event)
 {
     if (!event->is_state || !history_is_complete(history, event->member)) return span_of(event);
-    int64_t end = max_int64(event->end, history->writers.members[event->member].last);
+    int64_t end = max_int64(event->end, history->writers.members[event->member].seen.end);
     const struct event *start =
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, end);
     if (start != NULL) end = start->end;
@@ -467,14 +470,14 @@ int64_t history_next_sign_of_life(const struct history *history, size_t member, 
 bool history_covers(const struct history *history, size_t member, struct span span)
 {
     if (member >= history->writers.member_count) return false;
-    const struct past_member *known = &history->writers.members[member];
+    const struct timeline_member *known = &history->writers.members[member];
     int64_t middle = span.begin + span_length(span) / 2;
     int64_t reach = span_length(span) / 4;
     if (!known->is_complete)
         return reach > SECOND &&
                history_next_sign_of_life(history, member, (struct span){middle - reach, middle + reach}) !=
                    INT64_MAX;
-    return known->first != 0 && known->first <= middle && known->last > middle;
+    return known->seen.begin != 0 && known->seen.begin <= middle && known->seen.end > middle;
 }
 
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,

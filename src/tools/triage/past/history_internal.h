@@ -45,8 +45,8 @@ struct absence {
         ABSENCE_FAILED,
         ABSENCE_REMOVED,
         ABSENCE_KILLED,
-        ABSENCE_VANISHED,
-        ABSENCE_UNSEEN
+        ABSENCE_VANISHED, /* the member started again, and nothing shows when it had ended */
+        ABSENCE_UNSEEN    /* only the logs of its peers show the downtime */
     } kind;
     int64_t silence; /* after an unlogged end: the time from the last line to the next start */
     bool has_ended;
@@ -69,8 +69,8 @@ struct history {
     struct event_list {
         struct event *items;
         size_t count;
-    } events[EVENT_KINDS]; /* sorted by their beginning once the history is closed */
-    int64_t longest[EVENT_KINDS];
+    } events[EVENT_KINDS];        /* sorted by their beginning once the history is closed */
+    int64_t longest[EVENT_KINDS]; /* the longest duration of an event, which bounds searches by time */
     size_t event_count, events_dropped;
     uint32_t open[HISTORY_OPEN_EVENTS]; /* hashed indexes of the events that a line may extend */
     size_t loose_lines;
@@ -97,11 +97,16 @@ static inline struct span span_of(const struct event *event)
 void history_close(struct history *history);
 void history_sort(void *items, size_t count, size_t item_size);
 
-/* The first or last event that touches the time from `begin` to `end`; NULL: there is none. ANY_MEMBER matches all. */
+/* Returns the first event that `member` logged about `peer` between `begin` and `end`, or NULL. ANY_MEMBER matches
+ * all members. */
 const struct event *history_first(const struct history *history, enum event_kind kind, size_t member,
                                   size_t peer, int64_t begin, int64_t end);
+/* Like history_first, but returns the last such event. */
 const struct event *history_last(const struct history *history, enum event_kind kind, size_t member,
                                  size_t peer, int64_t begin, int64_t end);
+/* Whether `member` logged an event of this kind between `begin` and `end`. */
+bool history_has(const struct history *history, enum event_kind kind, size_t member, int64_t begin,
+                 int64_t end);
 /* Returns how long a failure to reach a peer lasted; one that is logged only once lasts until the peer is up. */
 struct span history_outage(const struct history *history, const struct event *event);
 /* Whether the member's starts and stops are visible, so that a quiet log means that it ran. */

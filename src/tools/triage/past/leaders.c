@@ -1,7 +1,7 @@
 /* leaders: finds the changes of leader in the logs, and the times in which a member had none. */
 #include "tools/triage/past/history_internal.h"
 
-#define TRANSFER_TAKES (2 * SECOND)
+#define TRANSFER_TAKES (2 * SECOND)  /* from a leadership transfer to its election */
 #define CAMPAIGN_PAUSE (15 * SECOND) /* the longest gap between the lines of a member without a leader */
 #define START_TAKES    MINUTE        /* how long it may take to start all members by hand */
 
@@ -13,8 +13,8 @@ size_t leaders_at(const struct history *history, int64_t time)
 
 static bool is_transfer(const struct history *history, int64_t time)
 {
-    return history_first(history, EVENT_TRANSFER, ANY_MEMBER, ANY_MEMBER, time - TRANSFER_TAKES,
-                         time + TRANSFER_TAKES / 10) != NULL;
+    return history_has(history, EVENT_TRANSFER, ANY_MEMBER, time - TRANSFER_TAKES,
+                       time + TRANSFER_TAKES / 10);
 }
 
 /* Whether the member has not had a leader since a recent start. */
@@ -23,8 +23,7 @@ static bool is_starting(const struct history *history, size_t member, int64_t ti
     const struct event *start =
         history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
                      ANY_MEMBER, time - START_TAKES, time);
-    return start != NULL &&
-           history_first(history, EVENT_LEADER, member, ANY_MEMBER, start->end, time - 1) == NULL;
+    return start != NULL && !history_has(history, EVENT_LEADER, member, start->end, time - 1);
 }
 
 static void conclude_elections(struct history *history)

@@ -72,8 +72,7 @@ static void add_complaint(const struct history *history, const struct event *eve
         needs_both && up != NULL && event->peer != FACTS_CLUSTER && event->member != FACTS_CLUSTER &&
         history_first(history, EVENT_PEER_UP, event->member, event->peer, event->begin - MINUTE,
                       event->end - SECOND) == NULL &&
-        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - SAME_FAULT, event->end) !=
-            NULL;
+        history_has(history, EVENT_STARTS, event->member, up->end - SAME_FAULT, event->end);
     if (!is_first_contact) ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
@@ -84,14 +83,13 @@ static void add_campaign(const struct history *history, const struct event *even
 {
     struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
     size_t leader = leaders_at(history, late.begin);
-    bool recurs = history_first(history, EVENT_NO_LEADER, event->member, ANY_MEMBER, event->end + 1,
-                                event->end + ECHO) != NULL &&
+    bool recurs = history_has(history, EVENT_NO_LEADER, event->member, event->end + 1, event->end + ECHO) &&
                   leaders_at(history, event->begin - SECOND) == leader &&
                   leaders_at(history, event->end + ECHO) == leader;
     if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
         !history_covers(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
         downtime_within(history, event->member, late, 0) > 0 ||
-        history_first(history, EVENT_NO_LEADER, leader, ANY_MEMBER, late.begin, late.end - SECOND) != NULL)
+        history_has(history, EVENT_NO_LEADER, leader, late.begin, late.end - SECOND))
         return;
 
     const struct complaint complaint = {span_of(event), F_LINK_FAILED, event->member, leader, event};
@@ -135,17 +133,16 @@ static void join(struct group *group, const struct complaint *complaint)
 
 static int blame_of(const struct group *group, size_t member)
 {
-    return 4 * __builtin_popcountll(group->partners[member]) +
-           2 * __builtin_popcountll(group->accusers[member]) + ((group->writers & facts_bit(member)) != 0);
+    return 4 * mask_count(group->partners[member]) + 2 * mask_count(group->accusers[member]) +
+           ((group->writers & facts_bit(member)) != 0);
 }
 
 /* Chooses which end of a single broken link was cut off: the one that lost its leader. */
 static size_t cut_off_end(const struct history *history, struct span span, size_t blamed, size_t other)
 {
-    bool is_other =
-        history_covers(history, blamed, span) &&
-        history_first(history, EVENT_NO_LEADER, blamed, ANY_MEMBER, span.begin, span.end) == NULL &&
-        history_first(history, EVENT_NO_LEADER, other, ANY_MEMBER, span.begin, span.end) != NULL;
+    bool is_other = history_covers(history, blamed, span) &&
+                    !history_has(history, EVENT_NO_LEADER, blamed, span.begin, span.end) &&
+                    history_has(history, EVENT_NO_LEADER, other, span.begin, span.end);
     return is_other ? other : blamed;
 }
 
@@ -165,8 +162,8 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     bool is_sure = is_heard && (group->writers & group->partners[blamed]) != 0;
     if (kind == F_LINK_FAILED && !is_heard) kind = F_WAS_SILENT;
 
-    if (kind == F_LINK_FAILED && is_sure && __builtin_popcountll(group->partners[blamed]) == 1)
-        blamed = cut_off_end(history, group->span, blamed, (size_t)__builtin_ctzll(group->partners[blamed]));
+    if (kind == F_LINK_FAILED && is_sure && mask_count(group->partners[blamed]) == 1)
+        blamed = cut_off_end(history, group->span, blamed, mask_first(group->partners[blamed]));
 
     struct timed_fact *timed = history_conclude(history, kind, group->event, group->span);
     timed->fact.subject = blamed;
@@ -188,8 +185,7 @@ static void drop_recorded_absences(struct history *history)
         bool is_of_reach =
             timed->event == NULL &&
             ((LAYER(LINK) | LAYER(PATH) | LAYER(SILENCE)) >> fact_type(fact->kind)->layer & 1) != 0;
-        size_t other =
-            __builtin_popcountll(fact->others) == 1 ? (size_t)__builtin_ctzll(fact->others) : fact->subject;
+        size_t other = mask_count(fact->others) == 1 ? mask_first(fact->others) : fact->subject;
         if (!is_of_reach || !(is_of_absence(history, fact->subject, timed->span) ||
                               is_of_absence(history, other, timed->span)))
             history->facts.items[kept++] = *timed;
@@ -207,14 +203,14 @@ void links_conclude(struct history *history)
                                            F_LINK_FAILED,  F_CLOCKS_DIFFERED};
     struct complaint_list complaints = {0};
     drop_recorded_absences(history);
-    for (size_t i = 0; i < sizeof(heard) / sizeof(heard[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(heard); i++)
         EACH_IN (event, history->events[heard[i]]) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_REJECTS])
         if (links_is_of_peer(history, event)) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_NO_LEADER]) add_campaign(history, event, &complaints);
     SORT_BY_SPAN(complaints);
 
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
         struct group group = {0};
         EACH_IN (complaint, complaints) {
             if (complaint->kind != kinds[i]) continue;
@@ -231,7 +227,6 @@ bool links_is_of_peer(const struct history *history, const struct event *rejecti
     int64_t begin = rejection->begin - SAME_FAULT, end = rejection->end + SAME_FAULT;
     bool is_from_peer = rejection->peer != FACTS_CLUSTER && rejection->peer != rejection->member;
     return rejection->sign == SIGN_PEER_NAME_MISSING ||
-           history_first(history, EVENT_PEER_REFUSES, ANY_MEMBER, ANY_MEMBER, begin, end) != NULL ||
-           (is_from_peer &&
-            history_first(history, EVENT_NO_LEADER, ANY_MEMBER, ANY_MEMBER, begin, end) != NULL);
+           history_has(history, EVENT_PEER_REFUSES, ANY_MEMBER, begin, end) ||
+           (is_from_peer && history_has(history, EVENT_NO_LEADER, ANY_MEMBER, begin, end));
 }

@@ -28,32 +28,28 @@ static size_t subject_of(const struct step *step, size_t index)
                : FACTS_CLUSTER;
 }
 
-static const char *copy_text(const struct step *step, const char *text)
-{
-    return arena_strdup(step->history->arena, text);
-}
-
 /* Copies the texts and numbers of a fact and its finding into `timed`. `finding` is NULL for a symptom. */
 static void describe(const struct step *step, const struct fact *fact, const struct model_finding *finding,
                      struct timed_fact *timed)
 {
+    struct arena *arena = step->history->arena;
     char sentence[MODEL_TEXT * 2];
     phrase_write_fact(sentence, sizeof(sentence), step->model->facts, fact);
     bool tells_age = fact_type(fact->kind)->unit == UNIT_AGE; /* "5s ago" would mislead in a timeline */
     timed->evidence =
-        copy_text(step, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
-    timed->fact.text = copy_text(step, fact->text);
+        arena_strdup(arena, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
+    timed->fact.text = arena_strdup(arena, fact->text);
     timed->fact.value = fact->value;
     timed->fact.others = 0;
     for (uint64_t left = fact->others; left != 0; left &= left - 1)
-        timed->fact.others |= facts_bit(subject_of(step, (size_t)__builtin_ctzll(left)));
+        timed->fact.others |= facts_bit(subject_of(step, mask_first(left)));
     if (finding == NULL) return;
 
     timed->row = catalogue_find(finding->code);
     timed->fact.sign = finding->sign;
-    timed->title = copy_text(step, finding->text);
-    timed->cause = copy_text(step, finding->cause);
-    timed->advice = copy_text(step, finding->advice);
+    timed->title = arena_strdup(arena, finding->text);
+    timed->cause = arena_strdup(arena, finding->cause);
+    timed->advice = arena_strdup(arena, finding->advice);
 }
 
 static bool is_much_worse(const struct fact *fact, double before)

@@ -12,7 +12,7 @@
 #define AFTERMATH    (6 * SECOND)  /* an effect may begin this long after its cause has ended */
 #define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
 #define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
-#define ROLLS_ON     (15 * MINUTE)
+#define ROLLS_ON     (15 * MINUTE) /* the longest pause between two steps of a rolling restart */
 
 enum { CANDIDATES_MAX = 256 };
 
@@ -68,7 +68,7 @@ static struct phrase phrase_of(struct builder *builder, const struct timed_fact 
     struct facts *facts = facts_new(builder->scratch);
     size_t subject = timed->fact.subject;
     for (uint64_t left = subjects | timed->fact.others | facts_bit(subject); left != 0; left &= left - 1) {
-        size_t member = (size_t)__builtin_ctzll(left);
+        size_t member = mask_first(left);
         facts_add(facts, (struct fact){.kind = F_NAME,
                                        .subject = member,
                                        .text = builder->history->writers.members[member].name});
@@ -109,13 +109,12 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     /* A guess must not explain away a proven fault. */
     if (is_guess(cause) && !is_guess(effect) && layer_of(effect) < LAYER_ELECTIONS) return false;
 
-    const struct judge_roles roles = {.leaders =
-                                          facts_bit(leaders_at(builder->history, began)) |
-                                          facts_bit(leaders_at(builder->history, began - NOTICED_LATE)),
-                                      .is_shaky =
-                                          began < cause->timed->span.begin + ONSET ||
-                                          (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
-                                          (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS)};
+    uint64_t leaders = facts_bit(leaders_at(builder->history, began)) |
+                       facts_bit(leaders_at(builder->history, began - NOTICED_LATE));
+    bool is_shaky = began < cause->timed->span.begin + ONSET ||
+                    (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
+                    (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS);
+    const struct judge_roles roles = {.leaders = leaders, .is_shaky = is_shaky};
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
 
@@ -303,6 +302,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
                         : episode->has_failures || are_all_down ? MODEL_ALERT
                         : repeats >= 3                          ? MODEL_WARNING
                                                                 : (enum model_severity)severity;
+
     episode->members = is_of_link(draft.lead) ? facts_bit(fact_of(draft.lead)->subject) : first->subjects;
     episode->others = is_of_link(draft.lead) ? fact_of(draft.lead)->others : 0;
     episode->code = draft.lead->row->code;
@@ -314,6 +314,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     if (episode->is_symptom && !episode->has_failures && !episode->has_election &&
         draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER)
         episode->severity = severity_of_delays(&draft);
+
     episode->goes_on =
         !is_routine && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
         (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
@@ -361,24 +362,23 @@ static void write_step(struct builder *builder, const struct node *worst, uint64
 {
     const struct timed_fact *timed = worst->timed;
     const struct event *event = timed->event;
-    const struct phrase phrase =
-        phrase_of(builder, timed,
-                  fact_of(worst)->kind == F_WAS_ELECTION || fact_of(worst)->kind == F_HANDED_OVER ? 0
-                                                                                                  : subjects);
+    bool is_new_leader = timed->fact.kind == F_WAS_ELECTION || timed->fact.kind == F_HANDED_OVER;
+    const struct phrase phrase = phrase_of(builder, timed, is_new_leader ? 0 : subjects);
+
     step->text =
         event != NULL ? say(builder, &phrase, fact_type(timed->fact.kind)->sentence) : timed->evidence;
-    step->file = event != NULL ? builder->history->writers.all[event->writer].file : "";
+    step->file = event != NULL ? builder->history->writers.items[event->writer].file : "";
     step->quote = event != NULL ? event->quote : "";
     step->line = event != NULL ? event->line : 0;
 }
 
-/* Within one second, causes come first. */
+/* Sorts an episode's steps by time. Within one second, causes come before effects. */
 static int compare_steps(const void *first, const void *second)
 {
     const struct episode_step *a = first, *b = second;
     if (a->span.begin / SECOND == b->span.begin / SECOND && a->is_cause != b->is_cause)
         return a->is_cause ? -1 : 1;
-    return (a->span.begin > b->span.begin) - (a->span.begin < b->span.begin);
+    return compare_int64(a->span.begin, b->span.begin);
 }
 
 static void write_steps(struct builder *builder, const struct draft *draft, struct episode *episode)
@@ -405,6 +405,7 @@ static void write_steps(struct builder *builder, const struct draft *draft, stru
             event != NULL && (fact_type(fact_of(node)->kind)->traits & BY_LINES) != 0 ? event->count : 1;
         steps[at].is_cause |= node->cause == NULL;
     }
+
     for (size_t i = 0; i < count; i++) write_step(builder, worst[i], subjects[i], &steps[i]);
     if (count > 1) qsort(steps, count, sizeof(steps[0]), compare_steps);
     episode->steps = memcpy(arena_alloc(builder->history->arena, count * sizeof(steps[0]) + 1), steps,

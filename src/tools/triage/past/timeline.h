@@ -45,10 +45,11 @@ struct episode {
 };
 
 struct timeline_member {
-    const char *name;
+    const char *name; /* if the name is unknown: the host, the file or the ID */
     uint64_t id;      /* 0: not known */
     struct span seen; /* the span of the member's own lines; all zeros if none has a time */
     bool has_lines;
+    bool is_complete; /* the log shows starts and stops, so silence in it means that the member ran */
 };
 
 /* A period that one member's log and recorder do not cover, although other members' sources do. */
@@ -70,7 +71,7 @@ struct timeline {
     const struct episode *episodes;       /* the worst first */
     size_t episode_count, incident_count; /* incident_count is not limited to TIMELINE_EPISODES_MAX */
     int64_t failed_for;                   /* the total time during which calls failed */
-    struct timeline_member members[MODEL_MEMBERS_MAX];
+    const struct timeline_member *members;
     size_t member_count;
     struct timeline_gap *gaps;
     size_t gap_count;

@@ -9,13 +9,10 @@ enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
 static bool has_passed(const struct history *history, const struct event *event)
 {
     struct span seen = history->seen;
-    if (event->member != FACTS_CLUSTER)
-        seen = (struct span){history->writers.members[event->member].first,
-                             history->writers.members[event->member].last};
+    if (event->member != FACTS_CLUSTER) seen = history->writers.members[event->member].seen;
     bool may_be_last_words = event->kind == EVENT_OTHER_ERROR && event->sign != SIGN_FAILED;
     return seen.end > event->end + PASSING || (!may_be_last_words && seen.begin < event->begin - PASSING) ||
-           history_first(history, EVENT_SERVES, event->member, ANY_MEMBER, event->end + 1,
-                         event->end + PASSING) != NULL;
+           history_has(history, EVENT_SERVES, event->member, event->end + 1, event->end + PASSING);
 }
 
 /* An alarm lasts until it is disarmed or, if that is not logged, for as long as refused writes are logged. */
@@ -59,10 +56,9 @@ static void conclude_rejection(struct history *history, const struct event *even
 static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
 {
     const struct event *start = history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end);
-    bool is_replayed = start != NULL ? history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
-                                                     start->end, event->end - 1) == NULL
-                                     : history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
-                                                     event->end, event->end + MINUTE) != NULL;
+    bool is_replayed =
+        start != NULL ? !history_has(history, EVENT_SERVES, event->member, start->end, event->end - 1)
+                      : history_has(history, EVENT_SERVES, event->member, event->end, event->end + MINUTE);
     if (is_replayed || event->peer_id == 0) return;
     size_t member = attribution_member(&history->writers, event->peer_id);
     history_conclude(history, kind, event, span_of(event))->fact.subject = member;

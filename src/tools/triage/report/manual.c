@@ -1,5 +1,6 @@
 #include "tools/triage/report/manual.h"
 
+#include "base/array.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/phrase.h"
 
@@ -42,7 +43,7 @@ static void say_row(struct buf *out, const struct row *row)
     say_facts(out, "unless", row->unless, ROW_UNLESS_MAX);
     say_part(out, (row->traits & GUESS) != 0 ? "one of" : "likely", row->cause);
     say_part(out, "do", row->advice);
-    for (size_t i = 0; i < sizeof(effects) / sizeof(effects[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(effects); i++)
         if ((row->effects >> i & 1) != 0) say_part(out, "which", effects[i]);
     if (row->next != NEXT_NONE) say_part(out, "next", catalogue_next(row->next)->words);
     if (row->check != NULL) say_part(out, "then", row->check);

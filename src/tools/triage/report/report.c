@@ -1,5 +1,7 @@
 #include "tools/triage/report/report.h"
 
+#include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/visible.h"
@@ -29,6 +31,7 @@ static void say_part(struct buf *out, const char *label, const char *text)
     buf_append_byte(out, '\n');
 }
 
+/* Appends "env -u NAME " for the flags in `line` whose ETCDCTL_ variables are set. */
 static void unset_variables(struct buf *out, const char *line)
 {
     size_t start = out->size;
@@ -56,11 +59,10 @@ static void drop_first_user(struct buf *line)
 void report_command(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out)
 {
-    static const char endpoints[] = "--endpoints=";
     struct buf line = {0};
     static const struct report_program plain = {.name = "etcdctl"};
     if (program == NULL) program = &plain;
-    bool has_endpoints = strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
+    bool has_endpoints = string_starts_with(finding->command, "--endpoints=");
     bool says_where = program->endpoints == NULL || getenv("ETCDCTL_ENDPOINTS") != NULL || has_endpoints;
     if (program->option != NULL && (!has_endpoints || strcmp(program->option, "--local") != 0))
         buf_printf(&line, "etcdctl %s %s", program->option, finding->command);
@@ -76,11 +78,8 @@ void report_command(const struct model_finding *finding, const struct report_pro
 /* Returns the text of the first member's fact of this kind, or NULL if no member has one. */
 static const char *text_of_any(const struct model *model, enum fact_kind kind)
 {
-    for (size_t i = 0; model->facts != NULL && i < model->member_count; i++) {
-        const struct fact *fact = facts_own(model->facts, i, kind);
-        if (fact != NULL) return fact->text;
-    }
-    return NULL;
+    uint64_t members = model->facts == NULL ? 0 : facts_having(model->facts, kind);
+    return members == 0 ? NULL : facts_own(model->facts, mask_first(members), kind)->text;
 }
 
 const char *report_limit(const struct model *model, size_t index)
@@ -107,7 +106,7 @@ const char *report_limit(const struct model *model, size_t index)
         model->past_limit,
     };
 
-    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(limits); i++)
         if (limits[i] != NULL && index-- == 0) return limits[i];
     return NULL;
 }
@@ -136,12 +135,6 @@ static void say_finding(const struct model_finding *finding, const struct report
     buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "more", finding->code);
 }
 
-static const char *say_answer(enum model_answer answer)
-{
-    static const char *const names[] = {"unknown", "yes", "no"};
-    return names[answer];
-}
-
 void report_own_delay(const struct model *model, struct buf *out)
 {
     if (model->own_delay > 0)
@@ -151,13 +144,13 @@ void report_own_delay(const struct model *model, struct buf *out)
 
 static void say_verdict(const struct model *model, struct buf *out)
 {
+    static const char *const answers[] = {"unknown", "yes", "no"};
     const struct model_verdict *verdict = &model->verdict;
     buf_printf(out, "%s", model_health_name(verdict->health));
     if (verdict->health == MODEL_UNKNOWN)
         buf_printf(out, ": %s", verdict->why);
     else
-        buf_printf(out, "  can write: %s  can read: %s", say_answer(verdict->writes),
-                   say_answer(verdict->reads));
+        buf_printf(out, "  can write: %s  can read: %s", answers[verdict->writes], answers[verdict->reads]);
     if (verdict->spare >= 0) buf_printf(out, "  more members that may fail: %d", verdict->spare);
     buf_append_byte(out, '\n');
 }

@@ -17,7 +17,8 @@ struct report_program {
  * the line unsets any such variable that this process has. `program` may be NULL. */
 void report_command(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out);
-/* What cannot be known about this cluster, one sentence for each index; NULL past the end. */
+/* Lists the blind spots of the diagnosis, such as "nothing was written just now, so a slow or hanging disk would not
+ * show". Call it with the indexes 0, 1, 2 and so on: it returns one sentence each time, and then NULL. */
 const char *report_limit(const struct model *model, size_t index);
 /* The heading of the table of certificates. */
 #define REPORT_CERTIFICATES "certificates on this host, and when they end"
@@ -30,11 +31,12 @@ void report_own_delay(const struct model *model, struct buf *out);
 void report_brief(const struct model *model, const struct report_program *program, struct buf *out);
 /* Appends the verdict, and all findings, members and events. */
 void report_text(const struct model *model, const struct report_program *program, struct buf *out);
-/* Appends one object; unknown values are null. */
+/* Appends the report as one JSON object; unknown values are null. */
 void report_json(const struct model *model, struct buf *out);
-/* report_json in two steps, so that a caller can add to the object. report_json_write frees the object. */
+/* Returns the object that report_json prints, so that a caller can add to it. */
 struct json_t *report_json_object(const struct model *model)
     __attribute__((returns_nonnull, warn_unused_result));
+/* Appends the object as indented JSON, and frees it. */
 void report_json_write(struct json_t *root, struct buf *out);
 /* Appends "# HEALTH CODE MEMBER" for the first finding, and the facts, as facts_read takes them. */
 void report_facts(const struct model *model, struct buf *out);

@@ -21,9 +21,7 @@ static json_t *integer(bool known, int64_t value)
 
 static json_t *hex(bool known, uint64_t value)
 {
-    char text[24];
-    snprintf(text, sizeof(text), "%" PRIx64, value);
-    return known ? json_string(text) : json_null();
+    return known ? json_sprintf("%" PRIx64, value) : json_null();
 }
 
 /* Texts come from the network; invalid UTF-8 becomes null. */
@@ -85,11 +83,10 @@ static json_t *conditions_json(const Cetcdpb__Report *report)
     json_t *conditions = report == NULL ? json_null() : json_array();
     for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
         const Cetcdpb__Condition *condition = report->conditions[i];
-        const char *resource = finding_resource_name(condition->resource);
         json_t *out = json_object();
         json_object_set_new(out, "message", text_json(condition->message));
         json_object_set_new(out, "detail", text_json(condition->detail));
-        json_object_set_new(out, "resource", text_json(resource));
+        json_object_set_new(out, "resource", text_json(finding_resource_name(condition->resource)));
         json_object_set_new(out, "peer", hex(condition->peer != 0, condition->peer));
         json_object_set_new(out, "count", number((double)condition->count));
         json_object_set_new(out, "seconds_ago",
@@ -113,7 +110,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "endpoint", string(member->endpoint));
     json_object_set_new(out, "peer_url", string(member->peer_url));
     json_object_set_new(out, "up", json_boolean(member->is_up));
-    json_object_set_new(out, "error", member->status.why[0] != 0 ? string(member->status.why) : json_null());
+    json_object_set_new(out, "error", text_json(member->status.why));
     json_object_set_new(out, "answered_seconds_ago", age(model, &member->status));
     json_object_set_new(out, "role", role == NULL ? json_null() : json_string(role));
     json_object_set_new(out, "state", string(model_member_state(model, member)));
@@ -150,7 +147,6 @@ static json_t *answer_json(enum model_answer answer)
 static json_t *finding_json(const struct model *model, const struct model_finding *finding)
 {
     const struct model_member *member = model_member_by_serial(model, finding->member);
-    const char *resource = finding_resource_name(finding->resource);
     json_t *out = json_object(), *evidence = json_array();
     for (size_t i = 0; i < finding->evidence_count; i++)
         json_array_append_new(evidence, text_json(finding->evidence[i]));
@@ -169,7 +165,7 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     json_object_set_new(out, "check", text_json(finding->check));
     json_object_set_new(out, "member",
                         member == NULL ? json_null() : string(model_member_label(member).text));
-    json_object_set_new(out, "resource", text_json(resource));
+    json_object_set_new(out, "resource", text_json(finding_resource_name(finding->resource)));
     json_object_set_new(out, "intermittent", json_boolean(finding->is_intermittent));
     return out;
 }
@@ -200,12 +196,8 @@ static json_t *certificates_json(const struct model *model)
 
 static json_t *alarm_json(const struct model_alarm *alarm)
 {
-    json_t *out = json_object();
-    json_object_set_new(out, "member", hex(true, alarm->member));
-    json_object_set_new(out, "alarm",
-                        json_string(alarm->kind == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? "NOSPACE"
-                                                                                     : "CORRUPT"));
-    return out;
+    const char *name = alarm->kind == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? "NOSPACE" : "CORRUPT";
+    return json_pack("{soss}", "member", hex(true, alarm->member), "alarm", name);
 }
 
 json_t *report_json_object(const struct model *model)

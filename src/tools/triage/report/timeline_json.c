@@ -36,7 +36,7 @@ static json_t *names_of(const struct timeline *timeline, uint64_t members)
 {
     json_t *names = json_array();
     for (; members != 0; members &= members - 1)
-        json_array_append_new(names, text_of(timeline->members[__builtin_ctzll(members)].name));
+        json_array_append_new(names, text_of(timeline->members[mask_first(members)].name));
     return names;
 }
 

@@ -24,7 +24,8 @@ void timeline_say_span(const struct timeline *timeline, struct span span, struct
 void timeline_say_harm(const struct timeline *timeline, const struct episode *episode, struct buf *out);
 /* Appends the step's sentence with its count and its source, such as "(m1/0.log:1412)". */
 void timeline_say_step(const struct episode_step *step, struct buf *out);
-/* What was not seen or had to be assumed, one sentence for each index. Returns false past the end. */
+/* Lists the gaps in the sources and the assumptions made. Call it with the indexes 0, 1, 2 and so on: it appends one
+ * sentence each time, and returns false when none is left. */
 bool timeline_say_limit(const struct timeline *timeline, size_t index, struct buf *out);
 /* Appends how many lines were read, and how many were not understood. */
 void timeline_say_reading(const struct timeline *timeline, struct buf *out);

@@ -111,7 +111,7 @@ void timeline_say_step(const struct episode_step *step, struct buf *out)
 {
     buf_append_string(out, step->text);
     if (step->count > 1) buf_printf(out, ", %" PRIu64 " times", step->count);
-    if (step->span.begin > 0 && step->span.end - step->span.begin >= 2 * SECOND)
+    if (step->span.begin > 0 && span_length(step->span) >= 2 * SECOND)
         buf_printf(out, ", until %s", moment_brief(step->span.end, step->span.begin).text);
 
     buf_printf(out, "  (%s", step->file[0] != 0 ? step->file : "flight recorder");
@@ -148,7 +148,7 @@ void timeline_say_reading(const struct timeline *timeline, struct buf *out)
 
 struct span timeline_surroundings(const struct episode *episode)
 {
-    int64_t margin = (episode->span.end - episode->span.begin) / 5 + 5 * SECOND;
+    int64_t margin = span_length(episode->span) / 5 + 5 * SECOND;
     return (struct span){episode->span.begin - margin, episode->span.end + margin};
 }
 
@@ -238,7 +238,7 @@ static void write_lanes(struct page *page, const struct episode *episode)
 static int compare_beginnings(const void *first, const void *second)
 {
     const struct episode *a = first, *b = second;
-    return (a->span.begin > b->span.begin) - (a->span.begin < b->span.begin);
+    return compare_int64(a->span.begin, b->span.begin);
 }
 
 static void write_others(struct page *page, size_t from)
