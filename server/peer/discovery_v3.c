@@ -47,7 +47,7 @@ static struct client_error *range(struct service_v3 *v3, struct bytes key, struc
     struct client_call_options options = {.deadline = client_deadline_after(v3->request_timeout)};
     request.key = message_binary(key);
     request.range_end = message_binary(end);
-    return blocking_call_into(v3->client, CLIENT_RANGE, &request.base, &options, memory, response);
+    return blocking_call(v3->client, CLIENT_RANGE, &request.base, &options, memory, response);
 }
 
 static struct error *read_size(struct discovery_service *service, struct arena *memory, const char **size)
@@ -84,7 +84,7 @@ static struct error *enroll(struct discovery_service *service, const char *urls)
     request.key = message_binary(bytes_from_string(service->own_key));
     request.value = message_binary(bytes_from_string(urls));
     struct client_error *error =
-        blocking_call_into(v3->client, CLIENT_PUT, &request.base, &options, memory, &response);
+        blocking_call(v3->client, CLIENT_PUT, &request.base, &options, memory, &response);
     arena_free(memory);
     return failure_of("registering this member", error);
 }

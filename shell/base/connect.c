@@ -424,11 +424,9 @@ static void set_given_endpoints(struct flag_set *flags, const struct client_opti
 /* A refusal is an answer, too: the user can log in afterwards. */
 static int check_contact(struct shell *shell, struct blocking_client *client)
 {
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    ProtobufCMessage *response;
     const struct client_call_options options = {.deadline = client_deadline_after(shell->command_timeout)};
     struct client_error *error =
-        blocking_call(client, CLIENT_STATUS, &request.base, &options, shell->arena, &response);
+        blocking_call(client, CLIENT_STATUS, EMPTY_REQUEST, &options, shell->arena, NULL);
     if (error != NULL && (error->code == GRPC_DEADLINE_EXCEEDED || error->code == GRPC_UNAVAILABLE))
         return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
 

@@ -1,27 +1,16 @@
 #include "shell/base/endpoints.h"
 
-const char *endpoints_error_text(struct shell *shell, struct client_error *error)
-{
-    struct buf text = {0};
-    client_error_format(&text, error);
-    const char *copy = arena_take_text(shell->arena, &text);
-    client_error_free(error);
-    return copy;
-}
+#include "shell/base/members.h"
 
 int endpoints_of_cluster(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
 {
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    request.linearizable = true;
-    ProtobufCMessage *message;
-    struct client_error *error =
-        shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, NULL, &message);
+    const Etcdserverpb__MemberListResponse *members;
+    struct client_error *error = members_call(shell, NULL, &members);
     if (error != NULL)
         return shell_fail(shell, SHELL_FAILED, "failed to fetch endpoints from etcd cluster member list: %s",
-                          endpoints_error_text(shell, error));
-    const Etcdserverpb__MemberListResponse *members = (const Etcdserverpb__MemberListResponse *)message;
+                          client_error_take_text(error, shell->arena));
     size_t count = 0;
     for (size_t i = 0; i < members->n_members; i++) count += members->members[i]->n_clienturls;
     const char **items = arena_alloc(shell->arena, (count + 1) * sizeof(*items));

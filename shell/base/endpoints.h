@@ -16,7 +16,5 @@ int endpoints_read(struct shell *shell, const struct invocation *line, struct en
 /* All client URLs of the member list. */
 int endpoints_of_cluster(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
     __attribute__((warn_unused_result));
-/* The error's text, in the shell's arena. Frees the error. */
-const char *endpoints_error_text(struct shell *shell, struct client_error *error);
 
 #endif

@@ -2,18 +2,30 @@
 
 #include "base/text.h"
 
+struct client_error *members_call(struct shell *shell, const char *endpoint,
+                                  const Etcdserverpb__MemberListResponse **list)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    request.linearizable = true;
+    return shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, endpoint, list);
+}
+
 const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const struct invocation *line,
                                                      int *status)
 {
     *status = shell_open(shell, line);
     if (*status != SHELL_OK) return NULL;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    request.linearizable = true;
-    ProtobufCMessage *message;
-    struct client_error *error =
-        shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, NULL, &message);
+    const Etcdserverpb__MemberListResponse *list;
+    struct client_error *error = members_call(shell, NULL, &list);
     if (error != NULL) *status = shell_fail_call(shell, SHELL_FAILED, error);
-    return error != NULL ? NULL : (const Etcdserverpb__MemberListResponse *)message;
+    return error != NULL ? NULL : list;
+}
+
+const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id)
+{
+    for (size_t i = 0; list != NULL && i < list->n_members; i++)
+        if (list->members[i]->id == id) return list->members[i];
+    return NULL;
 }
 
 bool members_may_be_named(const struct shell *shell, const struct invocation *line)

@@ -10,9 +10,16 @@
         "by-name", 0, FLAG_BOOL, "false", "identify the member by name instead of id", NULL                  \
     }
 
+/* Reads the member list linearizably from `endpoint` (NULL: any), into the shell's arena. */
+struct client_error *members_call(struct shell *shell, const char *endpoint,
+                                  const Etcdserverpb__MemberListResponse **list)
+    __attribute__((warn_unused_result));
 /* Connects and reads the member list into the shell's arena. Returns NULL after printing an error. */
 const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const struct invocation *line,
                                                      int *status);
+
+/* Returns the member with this id, or NULL. `list` may be NULL. */
+const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
 
 /* Whether the first word of the command may be a name: with --by-name, and always in the interactive shell
  * and in files of commands. */

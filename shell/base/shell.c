@@ -168,17 +168,12 @@ void shell_explain_timeout(struct shell *shell, struct blocking_client *client)
 {
     if (!shell->has_timed_out || client == NULL) return;
     bool is_hurried = shell->command_timeout > 0 && shell->command_timeout < SECOND;
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    Etcdserverpb__StatusResponse *status = NULL;
-    const struct client_call_options options = {
-        .deadline = client_deadline_after(is_hurried ? shell->command_timeout : SECOND)};
-    struct client_error *error =
-        blocking_call_into(client, CLIENT_STATUS, &request.base, &options, shell->arena, &status);
-    if (error == NULL && status->leader == 0)
+    const Etcdserverpb__StatusResponse *status =
+        blocking_status(client, NULL, is_hurried ? shell->command_timeout : SECOND, shell->arena);
+    if (status != NULL && status->leader == 0)
         shell_hint(shell,
                    "the member has no leader: the cluster has lost its quorum, or this member is cut off "
                    "from it. `diagnose` shows which members are missing; `get --consistency=s` still works");
-    client_error_free(error);
 }
 
 static void close_client(struct shell *shell)
@@ -196,11 +191,6 @@ static void close_client(struct shell *shell)
 
 int shell_run(struct shell *shell, const struct words *words)
 {
-    return shell_run_from(shell, &command_root, words);
-}
-
-int shell_run_from(struct shell *shell, const struct command *root, const struct words *words)
-{
     arena_reset(shell->arena);
     /* An interrupt before the only command is meant for it. */
     if (shell->streams.manner != SHELL_ONE_SHOT) shell->interrupted = 0;
@@ -213,13 +203,13 @@ int shell_run_from(struct shell *shell, const struct command *root, const struct
     struct bytes unknown;
     struct buf reason = {0};
     int status = SHELL_FAILED;
-    if (command_find(root, words, shell->arena, &path, &rest, &unknown)) {
+    if (command_find(&command_root, words, shell->arena, &path, &rest, &unknown)) {
         status = run_found(shell, &path, &rest, &reason);
     } else {
         if (shell->streams.manner == SHELL_ONE_SHOT)
-            command_explain_unknown(&reason, root, unknown);
+            command_explain_unknown(&reason, &command_root, unknown);
         else
-            advice_on_command(&reason, root, unknown);
+            advice_on_command(&reason, &command_root, unknown);
         shell_fail(shell, SHELL_FAILED, "%s", buf_string(&reason));
     }
     if (status != SHELL_OK) shell_explain_timeout(shell, shell->client);
@@ -412,12 +402,7 @@ int shell_status_of(struct shell *shell, int code, struct error *error)
 int shell_fail_call(struct shell *shell, int code, struct client_error *error)
 {
     note_timeout(shell, error);
-    struct buf text = {0};
-    client_error_format(&text, error);
-    shell_fail(shell, code, "%s", buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
-    return code;
+    return shell_fail(shell, code, "%s", client_error_take_text(error, shell->arena));
 }
 
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,
@@ -466,11 +451,12 @@ struct client_error *shell_send(struct shell *shell, enum client_rpc rpc, const 
 }
 
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                enum shell_patience patience, const char *endpoint,
-                                ProtobufCMessage **response)
+                                enum shell_patience patience, const char *endpoint, void *response)
 {
     shell_call_fn *call = shell->call != NULL ? shell->call : shell_send;
-    struct client_error *error = call(shell, rpc, request, patience, endpoint, response);
+    ProtobufCMessage *message = NULL;
+    struct client_error *error = call(shell, rpc, request, patience, endpoint, &message);
+    if (response != NULL) memcpy(response, &message, sizeof(void *));
     note_timeout(shell, error);
     return error;
 }

@@ -177,8 +177,6 @@ void shell_deinit(struct shell *shell);
 
 /* Runs one command line. The words do not include the program's name. */
 int shell_run(struct shell *shell, const struct words *words);
-/* The same with another table of commands. */
-int shell_run_from(struct shell *shell, const struct command *root, const struct words *words);
 /* Opens the session's client with the global options in `words`. SHELL_OK, or an exit code after the error
  * was printed. */
 int shell_connect(struct shell *shell, const struct words *words);
@@ -219,10 +217,11 @@ int shell_dial(struct shell *shell, const struct client_options *options, struct
 struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
                                 struct client_options *options) __attribute__((warn_unused_result));
 
-/* Makes one call. `endpoint` selects a member; NULL: any. On success, *response is in the arena. */
+/* Makes one call. `endpoint` selects a member; NULL: any. `request` and `response` are as in
+ * blocking_call. The response is in the shell's arena. */
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                enum shell_patience patience, const char *endpoint,
-                                ProtobufCMessage **response) __attribute__((warn_unused_result));
+                                enum shell_patience patience, const char *endpoint, void *response)
+    __attribute__((warn_unused_result));
 /* The same, past the journal and a dry run. */
 shell_call_fn shell_send;
 /* All that most commands do: makes the call, then prints the error (exit 1) or the response. */

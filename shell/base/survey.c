@@ -3,6 +3,8 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/thread.h"
+#include "client/messages.h"
+#include "shell/base/members.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -42,17 +44,10 @@ static void make_calls(struct survey *survey, struct call *calls, size_t count, 
     }
 }
 
-static Etcdserverpb__ResponseHeader header_of(const ProtobufCMessage *response)
-{
-    const Etcdserverpb__ResponseHeader *header =
-        *(void *const *)(const void *)((const char *)response + response->descriptor->fields[0].offset);
-    return header != NULL ? *header : (Etcdserverpb__ResponseHeader)ETCDSERVERPB__RESPONSE_HEADER__INIT;
-}
-
 static bool has_answered(const struct survey *survey, uint64_t member)
 {
     for (size_t i = 0; i < survey->count; i++)
-        if (header_of(survey->responses[i]).member_id == member) return true;
+        if (response_header(survey->responses[i])->member_id == member) return true;
     return false;
 }
 
@@ -70,22 +65,19 @@ static void take_result(struct survey *survey, const struct call *call, uint64_t
     struct survey_failure failure = {.endpoint = call->options.endpoint, .code = GRPC_UNAVAILABLE};
     if (call->error != NULL) {
         failure.code = call->error->code;
-        struct buf text = {0};
-        client_error_format(&text, call->error);
-        failure.text = arena_take_text(survey->arena, &text);
-        client_error_free(call->error);
+        failure.text = client_error_take_text(call->error, survey->arena);
         ARRAY_ADD_IN(survey->arena, survey->failures, survey->failure_count, failure);
         return;
     }
 
-    Etcdserverpb__ResponseHeader header = header_of(call->response);
-    if (member != 0 &&
-        (header.member_id != member || header.cluster_id != header_of(&survey->members->base).cluster_id)) {
+    const Etcdserverpb__ResponseHeader *header = response_header(call->response);
+    if (member != 0 && (header->member_id != member ||
+                        header->cluster_id != response_header(&survey->members->base)->cluster_id)) {
         failure.text =
             arena_printf(survey->arena, "%s advertises this address, but another member answers there",
                          survey_member_name(survey, member, survey->arena));
         ARRAY_ADD_IN(survey->arena, survey->failures, survey->failure_count, failure);
-    } else if (!has_answered(survey, header.member_id)) {
+    } else if (!has_answered(survey, header->member_id)) {
         size_t count = survey->count;
         ARRAY_ADD_IN(survey->arena, survey->responses, count, call->response);
         ARRAY_ADD_IN(survey->arena, survey->endpoints, survey->count, call->options.endpoint);
@@ -147,9 +139,6 @@ struct survey survey_members(struct blocking_client *client, const struct survey
 
 const char *survey_member_name(const struct survey *survey, uint64_t id, struct arena *arena)
 {
-    for (size_t i = 0; survey->members != NULL && i < survey->members->n_members; i++) {
-        const Etcdserverpb__Member *member = survey->members->members[i];
-        if (member->id == id && *member->name != '\0') return member->name;
-    }
-    return arena_printf(arena, "%" PRIx64, id);
+    const Etcdserverpb__Member *member = members_with_id(survey->members, id);
+    return member != NULL && member->name[0] != 0 ? member->name : arena_printf(arena, "%" PRIx64, id);
 }

@@ -146,7 +146,7 @@ static void print_client(struct print_target *target, const void *response, cons
     buf_append_string(&text, "\nin all: ");
     load_text_totals(&text, client->load);
     buf_append_string(&text, "\n\n");
-    print_visible(target->out, buf_bytes(&text));
+    visible_text(target->out, buf_bytes(&text));
     buf_deinit(&text);
 
     print_kinds(target, client->requests, client->n_requests);

@@ -31,11 +31,9 @@ static struct client_error *give_root_its_role(struct shell *shell)
     add.name = root;
     grant.user = root;
     grant.role = root;
-    ProtobufCMessage *response;
-    struct client_error *error =
-        shell_call(shell, CLIENT_ROLE_ADD, &add.base, SHELL_BOUNDED, NULL, &response);
+    struct client_error *error = shell_call(shell, CLIENT_ROLE_ADD, &add.base, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL) return error;
-    return shell_call(shell, CLIENT_USER_GRANT_ROLE, &grant.base, SHELL_BOUNDED, NULL, &response);
+    return shell_call(shell, CLIENT_USER_GRANT_ROLE, &grant.base, SHELL_BOUNDED, NULL, NULL);
 }
 
 /* Appends the names of the users that have no role, and returns whether root exists. */
@@ -65,11 +63,10 @@ static bool list_users_without_role(struct shell *shell, const Etcdserverpb__Aut
 static bool confirm_enable(struct shell *shell)
 {
     if (shell->streams.confirm == NULL) return true;
-    Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     ProtobufCMessage *list;
     struct buf names = {0};
     struct client_error *error =
-        shell_call(shell, CLIENT_USER_LIST, &request.base, SHELL_BOUNDED, NULL, &list);
+        shell_call(shell, CLIENT_USER_LIST, EMPTY_REQUEST, SHELL_BOUNDED, NULL, &list);
     bool may_succeed =
         error != NULL
             ? !client_error_is(error, API_ERROR_USER_EMPTY)
@@ -93,15 +90,13 @@ static int run_enable(struct shell *shell, const struct invocation *line)
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     if (!confirm_enable(shell)) return SHELL_FAILED;
-    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
-    ProtobufCMessage *response;
     struct client_error *error =
-        shell_call(shell, CLIENT_AUTH_ENABLE, &request.base, SHELL_BOUNDED, NULL, &response);
+        shell_call(shell, CLIENT_AUTH_ENABLE, EMPTY_REQUEST, SHELL_BOUNDED, NULL, NULL);
     if (client_error_is(error, API_ERROR_ROOT_ROLE_NOT_EXIST)) {
         client_error_free(error);
         error = give_root_its_role(shell);
         if (error == NULL)
-            error = shell_call(shell, CLIENT_AUTH_ENABLE, &request.base, SHELL_BOUNDED, NULL, &response);
+            error = shell_call(shell, CLIENT_AUTH_ENABLE, EMPTY_REQUEST, SHELL_BOUNDED, NULL, NULL);
     }
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     shell_print(shell, "Authentication Enabled\n");
@@ -114,10 +109,8 @@ static int run_disable(struct shell *shell, const struct invocation *line)
     if (!shell_confirm(shell, "Allow everyone in without a password?")) return SHELL_FAILED;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
-    ProtobufCMessage *response;
     struct client_error *error =
-        shell_call(shell, CLIENT_AUTH_DISABLE, &request.base, SHELL_BOUNDED, NULL, &response);
+        shell_call(shell, CLIENT_AUTH_DISABLE, EMPTY_REQUEST, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     shell_print(shell, "Authentication Disabled\n");
     return SHELL_OK;
@@ -126,8 +119,7 @@ static int run_disable(struct shell *shell, const struct invocation *line)
 static int run_status(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0) return refuse_words(shell, line);
-    Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
-    return shell_call_and_show(shell, line, CLIENT_AUTH_STATUS, &request.base, SHELL_BOUNDED,
+    return shell_call_and_show(shell, line, CLIENT_AUTH_STATUS, EMPTY_REQUEST, SHELL_BOUNDED,
                                &present_auth_status, NULL);
 }
 
@@ -313,8 +305,7 @@ static int run_user_list(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "user list command requires no arguments");
-    Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    return shell_call_and_show(shell, line, CLIENT_USER_LIST, &request.base, SHELL_PATIENT,
+    return shell_call_and_show(shell, line, CLIENT_USER_LIST, EMPTY_REQUEST, SHELL_PATIENT,
                                &present_user_list, NULL);
 }
 
@@ -482,8 +473,7 @@ static int run_role_list(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "role list command requires no arguments");
-    Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
-    return shell_call_and_show(shell, line, CLIENT_ROLE_LIST, &request.base, SHELL_PATIENT,
+    return shell_call_and_show(shell, line, CLIENT_ROLE_LIST, EMPTY_REQUEST, SHELL_PATIENT,
                                &present_role_list, NULL);
 }
 

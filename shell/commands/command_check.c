@@ -71,10 +71,8 @@ static int defragment_all(struct shell *shell, const struct invocation *line)
 {
     const struct flag_value *endpoints = flag_find(&line->flags, "endpoints");
     for (size_t i = 0; i < endpoints->list_size; i++) {
-        Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
-        ProtobufCMessage *message;
         struct client_error *error =
-            shell_call(shell, CLIENT_DEFRAGMENT, &request.base, SHELL_PATIENT, endpoints->list[i], &message);
+            shell_call(shell, CLIENT_DEFRAGMENT, EMPTY_REQUEST, SHELL_PATIENT, endpoints->list[i], NULL);
         if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
         shell_print(shell, "Defragmented \"%s\"\n", endpoints->list[i]);
     }

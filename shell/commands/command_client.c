@@ -3,7 +3,6 @@
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "base/visible.h"
-#include "shell/base/endpoints.h"
 #include "shell/base/survey.h"
 #include "shell/commands/client_tables.h"
 #include "shell/commands/commands.h"
@@ -291,7 +290,7 @@ static int run_kill(struct shell *shell, const struct invocation *line)
             sum.connections += ((const Cetcdpb__ClientKillResponse *)response)->connections;
         else
             status = shell_fail(shell, SHELL_FAILED, "%s: %s", survey.endpoints[i],
-                                endpoints_error_text(shell, error));
+                                client_error_take_text(error, shell->arena));
     }
     int shown = show(shell, &present_client_kill, &sum, &survey);
     return status != SHELL_OK ? status : shown;

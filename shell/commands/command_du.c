@@ -88,7 +88,7 @@ static struct client_error *read_pages(struct shell *shell, struct usage_pages *
                                                         client_deadline_after(shell->command_timeout)};
         Etcdserverpb__RangeResponse *page = NULL;
         int64_t start = client_now();
-        error = blocking_call_into(shell->client, CLIENT_RANGE, &range->base, &options, arena, (void *)&page);
+        error = blocking_call(shell->client, CLIENT_RANGE, &range->base, &options, arena, &page);
         took = client_now() - start;
         if (error == NULL) usage_pages_take(pages, page);
         arena_reset(arena);
@@ -121,17 +121,14 @@ static struct client_error *ask_member(struct shell *shell, const struct invocat
                                        Cetcdpb__UsageResponse **response)
 {
     Etcdserverpb__RangeRequest probe = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    ProtobufCMessage *answer = NULL;
     probe.key = request->prefix.len > 0 ? request->prefix : message_binary(BYTES_LITERAL("\0"));
     probe.count_only = true;
     probe.serializable = request->serializable;
-    struct client_error *error = shell_call(shell, CLIENT_RANGE, &probe.base, SHELL_BOUNDED, NULL, &answer);
+    struct client_error *error = shell_call(shell, CLIENT_RANGE, &probe.base, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL) return error;
     enum shell_patience patience =
         flag_changed(&line->flags, "command-timeout") ? SHELL_BOUNDED : SHELL_PATIENT;
-    error = shell_call(shell, CLIENT_USAGE, &request->base, patience, NULL, &answer);
-    *response = (Cetcdpb__UsageResponse *)answer;
-    return error;
+    return shell_call(shell, CLIENT_USAGE, &request->base, patience, NULL, response);
 }
 
 /* Explains an empty result to a user who passed a file or a pattern, as for Unix du. */

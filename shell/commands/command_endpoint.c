@@ -42,7 +42,7 @@ static int visit_all(struct shell *shell, const struct invocation *line, enum cl
             visits->answers[visits->count++] = (struct endpoint_answer){endpoints.items[i], response};
             continue;
         }
-        visits->last_error = endpoints_error_text(shell, error);
+        visits->last_error = client_error_take_text(error, shell->arena);
         shell_print_error(shell, "Failed to get the %s of endpoint %s (%s)\n", what, endpoints.items[i],
                           visits->last_error);
     }
@@ -51,9 +51,8 @@ static int visit_all(struct shell *shell, const struct invocation *line, enum cl
 
 static int run_status(struct shell *shell, const struct invocation *line)
 {
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     struct visits visits;
-    int status = visit_all(shell, line, CLIENT_STATUS, &request.base, "status", &visits);
+    int status = visit_all(shell, line, CLIENT_STATUS, EMPTY_REQUEST, "status", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};
     status = shell_show(shell, &present_endpoint_status, &answers, NULL);
@@ -130,16 +129,15 @@ static void look_for_alarms(struct check_up *check, struct blocking_client *clie
 {
     Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
     const struct client_call_options options = {.deadline = deadline};
-    ProtobufCMessage *message;
+    const Etcdserverpb__AlarmResponse *response;
     struct client_error *error =
-        blocking_call(client, CLIENT_ALARM, &request.base, &options, arena, &message);
+        blocking_call(client, CLIENT_ALARM, &request.base, &options, arena, &response);
     check->healthy = error == NULL;
     if (error != NULL) {
         buf_append_string(&check->error, "Unable to fetch the alarm list");
         client_error_free(error);
         return;
     }
-    const Etcdserverpb__AlarmResponse *response = (const Etcdserverpb__AlarmResponse *)message;
     if (response->n_alarms == 0) return;
     check->healthy = false;
     buf_append_string(&check->error, "Active Alarm(s): ");
@@ -159,9 +157,7 @@ static void examine(struct check_up *check, struct blocking_client *client)
     struct arena *arena = arena_new();
     int64_t start = client_now(), deadline = client_deadline_after(check->timeout);
     const struct client_call_options options = {.deadline = deadline};
-    ProtobufCMessage *response;
-    struct client_error *error =
-        blocking_call(client, CLIENT_RANGE, &request.base, &options, arena, &response);
+    struct client_error *error = blocking_call(client, CLIENT_RANGE, &request.base, &options, arena, NULL);
     check->took = client_now() - start;
     /* A refusal for lack of permission needs a committed proposal, too. */
     if (error == NULL || client_error_is(error, API_ERROR_PERMISSION_DENIED)) {

@@ -406,9 +406,7 @@ static int run_compaction(struct shell *shell, const struct invocation *line)
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     request.revision = revision;
     request.physical = flag_bool(&line->flags, "physical");
-    ProtobufCMessage *response;
-    struct client_error *error =
-        shell_call(shell, CLIENT_COMPACT, &request.base, SHELL_BOUNDED, NULL, &response);
+    struct client_error *error = shell_call(shell, CLIENT_COMPACT, &request.base, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     shell_print(shell, "compacted revision %lld\n", (long long)revision);
     return SHELL_OK;

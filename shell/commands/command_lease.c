@@ -1,6 +1,5 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
 #include "base/text.h"
-#include "shell/base/endpoints.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
@@ -24,7 +23,7 @@ static int read_id(struct shell *shell, const struct invocation *line, const cha
 static int fail_to(struct shell *shell, const char *what, struct client_error *error)
 {
     return shell_fail(shell, SHELL_FAILED, "failed to %s lease (%s)", what,
-                      endpoints_error_text(shell, error));
+                      client_error_take_text(error, shell->arena));
 }
 
 /* Reads seconds. In the shell's own language, "90s" and "1h" are valid, too. */
@@ -140,12 +139,11 @@ static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesRespo
 
 static int run_list(struct shell *shell, const struct invocation *line)
 {
-    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     ProtobufCMessage *response;
     struct client_error *error =
-        shell_call(shell, CLIENT_LEASE_LEASES, &request.base, SHELL_PATIENT, NULL, &response);
+        shell_call(shell, CLIENT_LEASE_LEASES, EMPTY_REQUEST, SHELL_PATIENT, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
     const Etcdserverpb__LeaseLeasesResponse *list = (const Etcdserverpb__LeaseLeasesResponse *)response;
     enum output_format format = shell->style.format;

@@ -132,13 +132,10 @@ static bool show_leader(void *context, const Etcdserverpb__RangeResponse *respon
 /* An observer needs no session, but a signal ends it in the same way. */
 static int observe(struct shell *shell, const struct invocation *line)
 {
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    ProtobufCMessage *response;
     shell->is_connecting = true;
     int status = shell_open(shell, line);
     if (status == SHELL_OK)
-        client_error_free(
-            shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_PATIENT, NULL, &response));
+        client_error_free(shell_call(shell, CLIENT_MEMBER_LIST, EMPTY_REQUEST, SHELL_PATIENT, NULL, NULL));
     shell->is_connecting = false;
     if (status != SHELL_OK) return status;
     const char *election = word_string(&line->words, 0);

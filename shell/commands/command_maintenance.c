@@ -81,13 +81,11 @@ static const struct flag defrag_flags[] = {
 static struct client_error *defragment(struct shell *shell, const struct invocation *line,
                                        const char *endpoint)
 {
-    Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
-    ProtobufCMessage *response;
     struct progress progress;
     progress_begin(&progress, shell, line, arena_printf(shell->arena, "defragmenting %s", endpoint),
                    PROGRESS_BYTES);
     struct client_error *error =
-        shell_call(shell, CLIENT_DEFRAGMENT, &request.base, SHELL_BOUNDED, endpoint, &response);
+        shell_call(shell, CLIENT_DEFRAGMENT, EMPTY_REQUEST, SHELL_BOUNDED, endpoint, NULL);
     progress_end(&progress);
     return error;
 }
@@ -116,7 +114,8 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
         } else {
             status = SHELL_FAILED;
             shell_print_error(shell, "Failed to defragment etcd member[%s]. took %s. (%s)\n",
-                              endpoints.items[i], buf_string(&took), endpoints_error_text(shell, error));
+                              endpoints.items[i], buf_string(&took),
+                              client_error_take_text(error, shell->arena));
         }
         buf_deinit(&took);
     }
@@ -140,12 +139,10 @@ static int find_leader(struct shell *shell, const struct endpoint_list *endpoint
 {
     *leader = NULL;
     for (size_t i = 0; i < endpoints->count && *leader == NULL; i++) {
-        Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-        ProtobufCMessage *message;
+        const Etcdserverpb__StatusResponse *response;
         struct client_error *error =
-            shell_call(shell, CLIENT_STATUS, &request.base, SHELL_BOUNDED, endpoints->items[i], &message);
+            shell_call(shell, CLIENT_STATUS, EMPTY_REQUEST, SHELL_BOUNDED, endpoints->items[i], &response);
         if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-        const Etcdserverpb__StatusResponse *response = (const Etcdserverpb__StatusResponse *)message;
         if (response->header == NULL || response->header->member_id != response->leader) continue;
         *leader = endpoints->items[i];
         *id = response->leader;

@@ -157,15 +157,10 @@ static const struct flag named_flags[] = {
 static bool answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
 {
     if (member->n_clienturls == 0) return false;
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct client_call_options options = {.endpoint = member->clienturls[0],
-                                                .deadline = client_deadline_after(SECOND)};
-    ProtobufCMessage *message;
-    struct client_error *error =
-        blocking_call(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &message);
-    client_error_free(error);
-    if (error == NULL) *leader = ((const Etcdserverpb__StatusResponse *)message)->leader;
-    return error == NULL;
+    const Etcdserverpb__StatusResponse *status =
+        blocking_status(shell->client, member->clienturls[0], SECOND, shell->arena);
+    if (status != NULL) *leader = status->leader;
+    return status != NULL;
 }
 
 static const char *cost_of_removal(struct shell *shell, const Etcdserverpb__MemberListResponse *members,

@@ -11,6 +11,8 @@
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "client/messages.h"
+#include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"
 
@@ -65,15 +67,9 @@ static const char *title_of(const struct replacement *replacement, const Etcdser
 static int read_members(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    ProtobufCMessage *message = NULL;
-    request.linearizable = true;
-    struct client_error *error =
-        shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, replacement->endpoint, &message);
-    if (error == NULL) {
-        replacement->list = (const Etcdserverpb__MemberListResponse *)message;
-        return SHELL_OK;
-    }
+    struct client_error *error = members_call(shell, replacement->endpoint, &replacement->list);
+    if (error == NULL) return SHELL_OK;
+
     shell_fail_call(shell, SHELL_FAILED, error);
     shell_print_error(shell,
                       "This command must reach a voter that works, not the member to be replaced: run it "
@@ -83,29 +79,18 @@ static int read_members(struct replacement *replacement)
     return SHELL_FAILED;
 }
 
-static bool knows_leader(struct replacement *replacement, const char *endpoint, uint64_t *id)
-{
-    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct client_call_options options = {.deadline = client_deadline_after(PROBE_TIMEOUT),
-                                                .endpoint = endpoint};
-    const Etcdserverpb__StatusResponse *status = NULL;
-    client_error_free(blocking_call_into(replacement->shell->client, CLIENT_STATUS, &request.base, &options,
-                                         replacement->shell->arena, &status));
-    if (status == NULL || status->header == NULL || status->leader == 0) return false;
-    *id = status->header->member_id;
-    return true;
-}
-
 /* Returns an endpoint at which the member answers, or NULL. It also tries --endpoints, since advertised URLs may be
  * unreachable from here. */
 static const char *find_endpoint(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
-    const struct blocking_client *client = replacement->shell->client;
+    struct blocking_client *client = replacement->shell->client;
     for (size_t i = 0; i < member->n_clienturls + blocking_endpoint_count(client); i++) {
         const char *endpoint = i < member->n_clienturls ? member->clienturls[i]
                                                         : blocking_endpoint(client, i - member->n_clienturls);
-        uint64_t id = 0;
-        if (knows_leader(replacement, endpoint, &id) && id == member->id) return endpoint;
+        const Etcdserverpb__StatusResponse *status =
+            blocking_status(client, endpoint, PROBE_TIMEOUT, replacement->shell->arena);
+        if (status != NULL && status->leader != 0 && response_header(&status->base)->member_id == member->id)
+            return endpoint;
     }
     return NULL;
 }
@@ -210,7 +195,7 @@ static int stop(struct replacement *replacement, struct client_error *error)
 
 /* Makes a membership change, and retries after transient refusals. It waits without limit for a learner to catch up. */
 static int change(struct replacement *replacement, enum client_rpc rpc, const ProtobufCMessage *request,
-                  ProtobufCMessage **response)
+                  void *response)
 {
     struct shell *shell = replacement->shell;
     int64_t deadline = client_deadline_after(RETRY_DURATION);
@@ -252,7 +237,6 @@ static int remove_member(struct replacement *replacement, const Etcdserverpb__Me
 {
     struct shell *shell = replacement->shell;
     Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-    ProtobufCMessage *response;
     int status = check_quorum(replacement, member);
     if (status != SHELL_OK) return status;
     if (find_endpoint(replacement, member) != NULL) status = check_may_remove_live(replacement, member);
@@ -263,14 +247,14 @@ static int remove_member(struct replacement *replacement, const Etcdserverpb__Me
     shell_print(shell, "1/4 Removing %s (id %" PRIx64 ", at %s).\n", title_of(replacement, member),
                 member->id, quoted(replacement, peer_urls_of(replacement, member)));
     request.id = member->id;
-    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, &response);
+    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
 }
 
 static int add_learner(struct replacement *replacement, uint64_t *id)
 {
     struct shell *shell = replacement->shell;
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
-    ProtobufCMessage *response;
+    const Etcdserverpb__MemberAddResponse *added;
     struct member_peer_urls urls;
     int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
     if (status == SHELL_OK) status = read_members(replacement);
@@ -280,8 +264,7 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = true;
-    status = change(replacement, CLIENT_MEMBER_ADD, &request.base, &response);
-    const Etcdserverpb__MemberAddResponse *added = (const Etcdserverpb__MemberAddResponse *)response;
+    status = change(replacement, CLIENT_MEMBER_ADD, &request.base, &added);
     if (status == SHELL_OK && added->member != NULL) *id = added->member->id;
     return status;
 }
@@ -313,13 +296,6 @@ static void print_command_line(const struct replacement *replacement, uint64_t i
     buf_deinit(&members);
 }
 
-static const Etcdserverpb__Member *find_id(const struct replacement *replacement, uint64_t id)
-{
-    for (size_t i = 0; i < replacement->list->n_members; i++)
-        if (replacement->list->members[i]->id == id) return replacement->list->members[i];
-    return NULL;
-}
-
 /* Prints how to start the learner, and waits for it. With --no-wait, *has_started may stay false. */
 static int wait_for_start(struct replacement *replacement, uint64_t id, bool *has_started)
 {
@@ -327,7 +303,7 @@ static int wait_for_start(struct replacement *replacement, uint64_t id, bool *ha
     for (bool has_printed = false;; has_printed = true) {
         int status = read_members(replacement);
         if (status != SHELL_OK) return status;
-        const Etcdserverpb__Member *learner = find_id(replacement, id);
+        const Etcdserverpb__Member *learner = members_with_id(replacement->list, id);
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
         if (*has_started) return SHELL_OK;
@@ -346,15 +322,14 @@ static int wait_for_start(struct replacement *replacement, uint64_t id, bool *ha
 static int promote(struct replacement *replacement, uint64_t id)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
-    ProtobufCMessage *response;
     int status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
     shell_print(replacement->shell, "4/4 Promoting it.\n");
     request.id = id;
-    status = change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, &response);
+    status = change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
     if (status == SHELL_OK)
         shell_print(replacement->shell, "Member %s is replaced; its id is %" PRIx64 ".\n",
-                    title_of(replacement, find_id(replacement, id)), id);
+                    title_of(replacement, members_with_id(replacement->list, id)), id);
     return status;
 }
 

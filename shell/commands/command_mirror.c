@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "client/key_pager.h"
+#include "client/messages.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
@@ -67,8 +68,7 @@ static void report(struct mirror *mirror)
 
 static struct client_error *send(struct mirror *mirror, enum client_rpc rpc, const ProtobufCMessage *request)
 {
-    ProtobufCMessage *response;
-    return blocking_call(mirror->destination, rpc, request, NULL, mirror->arena, &response);
+    return blocking_call(mirror->destination, rpc, request, NULL, mirror->arena, NULL);
 }
 
 /* ---- The copy ---- */
@@ -95,11 +95,10 @@ static struct client_error *copy_all(struct mirror *mirror, int64_t revision)
     struct client_error *error = NULL;
     while (pager.has_more && error == NULL) {
         arena_reset(mirror->arena);
-        ProtobufCMessage *message;
+        const Etcdserverpb__RangeResponse *page;
         error = blocking_call(mirror->shell->client, CLIENT_RANGE, &pager.request.base, NULL, mirror->arena,
-                              &message);
+                              &page);
         if (error != NULL) break;
-        const Etcdserverpb__RangeResponse *page = (const Etcdserverpb__RangeResponse *)message;
         if (mirror->expected == 0) mirror->expected = (uint64_t)page->count;
         error = copy_page(mirror, page);
         key_pager_advance(&pager, page);
@@ -113,11 +112,10 @@ static struct client_error *find_revision(struct mirror *mirror, int64_t *revisi
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = message_binary(mirror->prefix.size > 0 ? mirror->prefix : BYTES_LITERAL("foo"));
-    ProtobufCMessage *message;
+    const Etcdserverpb__RangeResponse *response;
     struct client_error *error =
-        blocking_call(mirror->shell->client, CLIENT_RANGE, &request.base, NULL, mirror->arena, &message);
+        blocking_call(mirror->shell->client, CLIENT_RANGE, &request.base, NULL, mirror->arena, &response);
     if (error != NULL) return error;
-    const Etcdserverpb__RangeResponse *response = (const Etcdserverpb__RangeResponse *)message;
     *revision = response->header != NULL ? response->header->revision : 0;
     return NULL;
 }
@@ -136,23 +134,9 @@ static struct client_error *commit(struct mirror *mirror, Etcdserverpb__RequestO
 
 static Etcdserverpb__RequestOp *operation_of(struct mirror *mirror, const Mvccpb__Event *event)
 {
-    Etcdserverpb__RequestOp *operation = arena_alloc(mirror->arena, sizeof(*operation));
-    *operation = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
-    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
-        Etcdserverpb__DeleteRangeRequest *del = arena_alloc(mirror->arena, sizeof(*del));
-        *del = (Etcdserverpb__DeleteRangeRequest)ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-        del->key = mapped_key(mirror, event->kv->key);
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-        operation->request_delete_range = del;
-    } else {
-        Etcdserverpb__PutRequest *put = arena_alloc(mirror->arena, sizeof(*put));
-        *put = (Etcdserverpb__PutRequest)ETCDSERVERPB__PUT_REQUEST__INIT;
-        put->key = mapped_key(mirror, event->kv->key);
-        put->value = event->kv->value;
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-        operation->request_put = put;
-    }
-    return operation;
+    struct bytes key = message_bytes(mapped_key(mirror, event->kv->key));
+    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) return request_op_delete(key, mirror->arena);
+    return request_op_put(key, message_bytes(event->kv->value), 0, mirror->arena);
 }
 
 /* Applies the changes of one revision in one transaction, as far as the limit allows. */

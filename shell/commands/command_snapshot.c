@@ -7,7 +7,6 @@
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/offline/etcdutl.h"
-#include "shell/transfer/paced.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -87,12 +86,10 @@ static struct error *check_download(struct download *download)
 /* The stream waits for a connection without a word. A short call to the same member ends with the reason. */
 static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
 {
-    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const struct client_call_options options = {.deadline = client_deadline_after(SECOND),
                                                 .endpoint = endpoint};
-    ProtobufCMessage *response;
     struct client_error *error =
-        blocking_call(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &response);
+        blocking_call(shell->client, CLIENT_STATUS, EMPTY_REQUEST, &options, shell->arena, NULL);
     const char *reason = error == NULL || !error->local ? "the member answers, but sends no data"
                          : error->cause != NULL         ? error->cause
                                                         : "the member does not answer";
@@ -133,7 +130,7 @@ static struct error *receive(struct shell *shell, struct download *download,
         if (more)
             error = take_chunk(download, (const Etcdserverpb__SnapshotResponse *)event.response);
         else if (event.error != NULL) {
-            error = paced_error_as(ERROR_OTHER, event.error);
+            error = client_error_convert(event.error, ERROR_OTHER);
             event.error = NULL;
         }
         blocking_event_deinit(&event);
@@ -189,13 +186,11 @@ static const char *pick_endpoint(struct shell *shell, const struct flag_value *e
     const char *best = NULL;
     uint64_t best_rank = 0;
     for (size_t i = 0; i < endpoints->list_size; i++) {
-        Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-        ProtobufCMessage *message;
+        const Etcdserverpb__StatusResponse *status;
         struct client_error *error =
-            shell_call(shell, CLIENT_STATUS, &request.base, SHELL_BOUNDED, endpoints->list[i], &message);
+            shell_call(shell, CLIENT_STATUS, EMPTY_REQUEST, SHELL_BOUNDED, endpoints->list[i], &status);
         client_error_free(error);
         if (error != NULL) continue;
-        const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)message;
         bool leads = status->header != NULL && status->header->member_id == status->leader;
         uint64_t rank = 1 + 2 * status->raftappliedindex + (leads ? 0 : 1);
         if (status->islearner || rank <= best_rank) continue;

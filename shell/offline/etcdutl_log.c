@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/json_writer.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "cluster/cluster.h"
 #include "raft/codec.h"
 #include "rescue/salvaged_log.h"
@@ -156,7 +157,7 @@ static void format_entry(struct buf *out, const struct salvaged_entry *entry, st
     buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, decoded->kind);
     if (strcmp(buf_string(&decoded->json), "{}") != 0) {
         buf_append_byte(out, ' ');
-        print_visible(out, buf_bytes(&decoded->json));
+        visible_text(out, buf_bytes(&decoded->json));
     }
 
     if (decoded->user[0] != 0) {

@@ -2,6 +2,7 @@
  * on it. */
 #include "base/shell_word.h"
 #include "base/temporary.h"
+#include "base/visible.h"
 #include "fs/output_file.h"
 #include "member/restore.h"
 #include "shell/base/progress.h"
@@ -114,7 +115,7 @@ static const struct rescue_source *furthest_of(const struct sources *sources)
 static struct error *print_text(struct shell *shell, struct buf *text)
 {
     struct buf visible = {0};
-    print_visible(&visible, buf_bytes(text));
+    visible_text(&visible, buf_bytes(text));
     struct error *error = shell_print_checked(shell, buf_bytes(&visible));
     buf_deinit(&visible);
     buf_deinit(text);

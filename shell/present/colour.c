@@ -1,6 +1,7 @@
 #include "shell/present/colour.h"
 
 #include "api/json_scan.h"
+#include "base/visible.h"
 #include "shell/present/printer.h"
 
 #include <stdlib.h>
@@ -159,7 +160,7 @@ void colour_write(struct buf *out, const struct coloured *coloured, bool has_col
         const char *code = has_colours ? codes[coloured->colours.data[at]] : NULL;
         if (code == codes[COLOUR_DIM] && has_grey) code = "38;5;244";
         if (code != NULL) buf_printf(out, "\x1b[%sm", code);
-        print_visible(out, bytes_of(coloured->text.data + at, end - at));
+        visible_text(out, bytes_of(coloured->text.data + at, end - at));
         if (code != NULL) buf_append_string(out, "\x1b[m");
     }
 }

@@ -65,11 +65,6 @@ void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHe
 
 /* ---- simple ---- */
 
-void print_visible(struct buf *out, struct bytes text)
-{
-    visible_text(out, text);
-}
-
 void print_name(struct print_target *target, const char *name)
 {
     if (target->style.escapes_names)

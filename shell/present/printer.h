@@ -75,12 +75,9 @@ struct presentation {
 print_fn print_message_json;
 print_fn print_message_protobuf;
 
-/* Appends text for a terminal. Control characters, which the terminal would execute, and invalid UTF-8 are
- * written as \xNN or \uNNNN. Newlines and tabs are kept. */
-void print_visible(struct buf *out, struct bytes text);
 /* The columns that UTF-8 text takes on a terminal. */
 size_t print_text_width(struct bytes text);
-/* Appends a name that a server has sent: as print_visible does if the style asks for it, else unchanged. */
+/* Appends a name that a server has sent: as visible_text does if the style asks for it, else unchanged. */
 void print_name(struct print_target *target, const char *name);
 
 /* "key\nvalue\n". */

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
 #include "shell/script/highlight.h"
 #include "shell/txn/completion.h"
 
@@ -132,7 +133,7 @@ static char *encode(struct bytes word, char quote, bool goes_on)
 static char *shown(struct bytes word)
 {
     struct buf text = {0};
-    print_visible(&text, word);
+    visible_text(&text, word);
     char *copy = mem_strdup(buf_string(&text));
     buf_deinit(&text);
     return copy;

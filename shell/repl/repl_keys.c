@@ -236,7 +236,7 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
     size_t first = strcspn(text, "\n");
     if (summary_write_author(&author, (void *)authors->responses, authors->count, revision)) {
         buf_append_string(&visible, text[first - 1] == ' ' ? "by " : "   by ");
-        print_visible(&visible, buf_bytes(&author));
+        visible_text(&visible, buf_bytes(&author));
     }
     repl_print(repl, "%.*s%s%s", (int)first, text, buf_string(&visible), text + first);
     buf_deinit(&author);

@@ -88,9 +88,8 @@ static int set_format(struct repl *repl, const struct words *words)
 /* 0 if there is no answer. */
 static uint64_t ask_cluster_id(struct repl *repl)
 {
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *response = NULL;
-    struct client_error *error = repl_call(repl, CLIENT_STATUS, &request.base, 0, repl->arena, &response);
+    struct client_error *error = repl_call(repl, CLIENT_STATUS, EMPTY_REQUEST, 0, repl->arena, &response);
     uint64_t id = error == NULL && response->header != NULL ? response->header->cluster_id : 0;
     client_error_free(error);
     return id;

@@ -51,10 +51,9 @@ static void add_keys(struct repl *repl, struct completions *completions)
 /* Makes a call whose request has no fields set. Returns the response, or NULL after noting the failure. */
 static const void *read_list(struct repl *repl, struct completions *completions, enum client_rpc rpc)
 {
-    const ProtobufCMessage *request = message_new(client_method(rpc)->request, completions->arena),
-                           *response = NULL;
+    const ProtobufCMessage *response;
     note_failure(completions,
-                 repl_call(repl, rpc, request, REPL_TAB_PATIENCE, completions->arena, &response));
+                 repl_call(repl, rpc, EMPTY_REQUEST, REPL_TAB_PATIENCE, completions->arena, &response));
     return response;
 }
 

@@ -4,6 +4,8 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/visible.h"
+#include "shell/base/members.h"
 
 #include <stdlib.h>
 
@@ -28,10 +30,8 @@ struct repl_names {
 
 static const char *name_of(const struct repl_names *names, uint64_t id)
 {
-    for (size_t i = 0; names->members != NULL && i < names->members->n_members; i++)
-        if (names->members->members[i]->id == id && names->members->members[i]->name[0] != 0)
-            return names->members->members[i]->name;
-    return NULL;
+    const Etcdserverpb__Member *member = members_with_id(names->members, id);
+    return member != NULL && member->name[0] != 0 ? member->name : NULL;
 }
 
 static const char *member_name(struct repl *repl, uint64_t id)
@@ -40,9 +40,8 @@ static const char *member_name(struct repl *repl, uint64_t id)
     const char *name = name_of(names, id);
     if (name != NULL || id == 0) return name;
     struct arena *arena = arena_new();
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     struct client_error *error =
-        repl_call(repl, CLIENT_MEMBER_LIST, &request.base, PROMPT_TIMEOUT, arena, &names->members);
+        repl_call(repl, CLIENT_MEMBER_LIST, EMPTY_REQUEST, PROMPT_TIMEOUT, arena, &names->members);
     client_error_free(error);
     if (error != NULL) names->members = NULL;
     arena_free(names->arena);
@@ -63,11 +62,7 @@ static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResp
         int64_t asked = repl->names->endpoints[i].asked;
         if (answer == NULL && repl->names->endpoints[i].member == 0 &&
             (asked == 0 || client_now() - asked > RETRY_INTERVAL)) {
-            Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-            const struct client_call_options options = {.deadline = client_deadline_after(PROMPT_TIMEOUT),
-                                                        .endpoint = blocking_endpoint(client, i)};
-            client_error_free(
-                blocking_call_into(client, CLIENT_STATUS, &request.base, &options, arena, &answer));
+            answer = blocking_status(client, blocking_endpoint(client, i), PROMPT_TIMEOUT, arena);
             repl->names->endpoints[i].asked = client_now();
         }
         if (answer != NULL && answer->header != NULL)
@@ -128,7 +123,7 @@ static void write_prompt(struct repl *repl, const Etcdserverpb__StatusResponse *
     else
         buf_append_byte(&text, '?');
     buf_clear(&repl->prompt);
-    print_visible(&repl->prompt, buf_bytes(&text));
+    visible_text(&repl->prompt, buf_bytes(&text));
     buf_append_string(&repl->prompt, "> ");
     buf_deinit(&text);
 }
@@ -146,10 +141,9 @@ const char *repl_prompt(struct repl *repl)
     /* Reconnect at once: after a long outage the client's backoff is long, and a user is waiting. */
     if (repl->is_out_of_contact) blocking_run(repl->shell->session, connect_now, NULL);
     struct arena *arena = arena_new();
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *status = NULL;
     struct client_error *error =
-        repl_call(repl, CLIENT_STATUS, &request.base, PROMPT_TIMEOUT, arena, &status);
+        repl_call(repl, CLIENT_STATUS, EMPTY_REQUEST, PROMPT_TIMEOUT, arena, &status);
     repl->is_out_of_contact = error != NULL && !client_error_is_refusal(error);
     client_error_free(error);
     identify_endpoints(repl, status, arena);
@@ -189,10 +183,9 @@ static void print_banner(struct repl *repl, const Etcdserverpb__StatusResponse *
 void repl_greet(struct repl *repl)
 {
     struct arena *arena = arena_new();
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *status = NULL;
     struct client_error *error =
-        repl_call(repl, CLIENT_STATUS, &request.base, flag_int(&repl->shell->session_flags, "dial-timeout"),
+        repl_call(repl, CLIENT_STATUS, EMPTY_REQUEST, flag_int(&repl->shell->session_flags, "dial-timeout"),
                   arena, &status);
     repl->is_out_of_contact = error != NULL && !client_error_is_refusal(error);
     identify_endpoints(repl, status, arena);

@@ -97,7 +97,7 @@ struct client_error *repl_call(struct repl *repl, enum client_rpc rpc, const Pro
     if (patience == 0) patience = flag_int(&shell->session_flags, "command-timeout");
     const struct client_call_options options = {.deadline = client_deadline_after(patience),
                                                 .is_automatic = is_automatic};
-    return blocking_call_into(shell->session, rpc, request, &options, arena, response);
+    return blocking_call(shell->session, rpc, request, &options, arena, response);
 }
 
 int repl_follow_route(struct repl *repl)

@@ -7,6 +7,7 @@
 #include "base/terminfo.h"
 #include "base/text.h"
 #include "base/utf8_locale.h"
+#include "base/visible.h"
 #include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/repl/repl_input.h"
@@ -271,7 +272,7 @@ void repl_write_question(const struct repl *repl, const char *question, struct b
     struct buf text = {0};
     repl_write_target(repl, &text);
     buf_printf(&text, ": %s ", question);
-    print_visible(prompt, buf_bytes(&text));
+    visible_text(prompt, buf_bytes(&text));
     buf_deinit(&text);
 }
 

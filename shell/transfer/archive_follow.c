@@ -6,12 +6,10 @@
 #include "archive/write/live_keys.h"
 #include "base/memory.h"
 #include "base/moment.h"
-#include "client/auth_status.h"
 #include "client/key_pager.h"
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/transfer/metrics_port.h"
-#include "shell/transfer/paced.h"
 
 #include <math.h>
 #include <pthread.h>
@@ -32,8 +30,8 @@ struct follower {
 /* Converts a client error, which may be NULL, and frees it. */
 static struct error *error_of(struct client_error *failure)
 {
-    return paced_error_as(client_error_is(failure, API_ERROR_COMPACTED) ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE,
-                          failure);
+    bool is_compacted = client_error_is(failure, API_ERROR_COMPACTED);
+    return client_error_convert(failure, is_compacted ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE);
 }
 
 /* Makes one call. The response is valid until the next call. */
@@ -44,7 +42,7 @@ static struct error *call(struct follower *follower, enum client_rpc rpc, const 
                                                     client_deadline_after(follower->shell->command_timeout)};
     arena_reset(follower->arena);
     return error_of(
-        blocking_call_into(follower->shell->client, rpc, request, &options, follower->arena, response));
+        blocking_call(follower->shell->client, rpc, request, &options, follower->arena, response));
 }
 
 static void read_clocks(void *context, int64_t *monotonic, int64_t *time)
@@ -71,9 +69,8 @@ static struct error *poll_at(void *context, int64_t at, int64_t *revision, uint6
 
 static struct error *status(void *context, uint64_t *size, uint64_t *raft_index)
 {
-    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const Etcdserverpb__StatusResponse *response;
-    TRY(call(context, CLIENT_STATUS, &request.base, &response));
+    TRY(call(context, CLIENT_STATUS, EMPTY_REQUEST, &response));
     *size = response->dbsize > 0 ? (uint64_t)response->dbsize : 0;
     *raft_index = response->raftindex;
     return NULL;
@@ -134,9 +131,8 @@ static struct error *lease_ttl(void *context, int64_t id, int64_t *ttl)
 
 static struct error *list_leases(void *context, struct arena *arena, int64_t **ids, size_t *count)
 {
-    const Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     const Etcdserverpb__LeaseLeasesResponse *response;
-    TRY(call(context, CLIENT_LEASE_LEASES, &request.base, &response));
+    TRY(call(context, CLIENT_LEASE_LEASES, EMPTY_REQUEST, &response));
     *ids = arena_alloc(arena, (response->n_leases + 1) * sizeof(**ids));
     for (*count = 0; *count < response->n_leases; ++*count) (*ids)[*count] = response->leases[*count]->id;
     return NULL;
@@ -144,10 +140,13 @@ static struct error *list_leases(void *context, struct arena *arena, int64_t **i
 
 static struct error *auth_status(void *context, uint64_t *revision, bool *is_enabled)
 {
-    const struct shell *shell = ((struct follower *)context)->shell;
-    if (auth_status_wait(shell->client, client_deadline_after(shell->command_timeout), is_enabled, revision))
-        return NULL;
-    return error_new(ERROR_UNAVAILABLE, "the status of authentication is not known");
+    struct follower *follower = context;
+    const Etcdserverpb__AuthStatusResponse *response =
+        blocking_auth_status(follower->shell->client, follower->shell->command_timeout, follower->arena);
+    *is_enabled = response != NULL && response->enabled;
+    *revision = response != NULL ? response->authrevision : 0;
+    return response != NULL ? NULL
+                            : error_new(ERROR_UNAVAILABLE, "the status of authentication is not known");
 }
 
 static void times_of(void *context, const int64_t *revisions, size_t count, int64_t *times)

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "client/messages.h"
 
 #include <time.h>
 
@@ -37,18 +38,7 @@ bool paced_pause(struct paced paced, int64_t nanoseconds)
 
 struct error *paced_error(struct client_error *error)
 {
-    return paced_error_as(paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER, error);
-}
-
-struct error *paced_error_as(enum error_kind kind, struct client_error *error)
-{
-    if (error == NULL) return NULL;
-    struct buf text = {0};
-    client_error_format(&text, error);
-    struct error *result = error_new(kind, "%s", buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
-    return result;
+    return client_error_convert(error, paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER);
 }
 
 /* ---- Calls ---- */
@@ -104,7 +94,7 @@ struct client_error *paced_call(struct paced paced, enum client_rpc rpc, const P
         struct client_error *error =
             rpc == CLIENT_RANGE_STREAM
                 ? paced_stream(paced, (const Etcdserverpb__RangeRequest *)request, arena, response)
-                : blocking_call_into(paced.client, rpc, request, &options, arena, response);
+                : blocking_call(paced.client, rpc, request, &options, arena, response);
         bool waits = client_error_is(error, API_ERROR_RATE_LIMITED) ||
                      client_error_is(error, API_ERROR_TOO_MANY_REQUESTS);
         if (!waits || client_now() > end) return error;
@@ -142,23 +132,6 @@ struct record paced_record(const Mvccpb__KeyValue *kv)
     };
 }
 
-Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena)
-{
-    Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
-    etcdserverpb__request_op__init(operation);
-    if (request->descriptor == &etcdserverpb__range_request__descriptor) {
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-        operation->request_range = (Etcdserverpb__RangeRequest *)request;
-    } else if (request->descriptor == &etcdserverpb__put_request__descriptor) {
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-        operation->request_put = (Etcdserverpb__PutRequest *)request;
-    } else {
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-        operation->request_delete_range = (Etcdserverpb__DeleteRangeRequest *)request;
-    }
-    return operation;
-}
-
 /* Reads the keys in one call. answers[i] is NULL if the server has left it out. */
 static struct client_error *read_keys(struct paced paced, const struct bytes *keys, size_t count,
                                       int64_t revision, struct arena *arena,
@@ -171,7 +144,7 @@ static struct client_error *read_keys(struct paced paced, const struct bytes *ke
         range->key = message_binary(keys[i]);
         range->revision = revision;
         if (count == 1) return paced_range(paced, range, arena, answers);
-        operations[i] = paced_operation(&range->base, arena);
+        operations[i] = request_op_new(&range->base, arena);
     }
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     request.n_success = count;

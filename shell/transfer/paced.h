@@ -35,8 +35,6 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
 
 /* Converts a key-value message to a record, which borrows its bytes. */
 struct record paced_record(const Mvccpb__KeyValue *kv);
-/* Wraps a range, put or delete request, which is borrowed, as an operation of a transaction. */
-Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena);
 
 /* Whether the request or its response was too large. If so, nothing was written, and a smaller request may
  * succeed. */
@@ -47,8 +45,5 @@ bool paced_is_uncertain(const struct client_error *error);
 bool paced_pause(struct paced paced, int64_t nanoseconds);
 /* Converts a client error (may be NULL) and frees it. The kind is ERROR_UNAVAILABLE if paced_is_uncertain. */
 struct error *paced_error(struct client_error *error) __attribute__((warn_unused_result));
-/* Like paced_error, but the caller chooses the kind. */
-struct error *paced_error_as(enum error_kind kind, struct client_error *error)
-    __attribute__((warn_unused_result));
 
 #endif

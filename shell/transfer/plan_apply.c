@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/list.h"
+#include "client/messages.h"
 #include "shell/base/progress.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
@@ -132,20 +133,11 @@ static Etcdserverpb__Compare *guard_of(const struct plan_change *change, struct 
     return compare;
 }
 
-static ProtobufCMessage *request_of(const struct plan_change *change, struct arena *arena)
+static Etcdserverpb__RequestOp *operation_of(const struct plan_change *change, struct arena *arena)
 {
-    if (change->after == NULL) {
-        Etcdserverpb__DeleteRangeRequest *deletion = arena_alloc(arena, sizeof(*deletion));
-        etcdserverpb__delete_range_request__init(deletion);
-        deletion->key = message_binary(change->key);
-        return &deletion->base;
-    }
-    Etcdserverpb__PutRequest *put = arena_alloc(arena, sizeof(*put));
-    etcdserverpb__put_request__init(put);
-    put->key = message_binary(change->key);
-    put->value = message_binary(change->after->value);
-    put->lease = change->loses_lease ? 0 : change->after->lease;
-    return &put->base;
+    if (change->after == NULL) return request_op_delete(change->key, arena);
+    int64_t lease = change->loses_lease ? 0 : change->after->lease;
+    return request_op_put(change->key, change->after->value, lease, arena);
 }
 
 static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *header)
@@ -173,8 +165,7 @@ static struct client_error *send_batch(struct run *run, bool *succeeded)
         }
         request.compare[request.n_compare++] = guard_of(change, run->arena);
         if (change->after != change->before)
-            request.success[request.n_success++] =
-                paced_operation(request_of(change, run->arena), run->arena);
+            request.success[request.n_success++] = operation_of(change, run->arena);
     }
     Etcdserverpb__TxnResponse *response = NULL;
     struct client_error *error = paced_call(run->paced, CLIENT_TXN, &request.base, run->arena, &response);
@@ -227,8 +218,9 @@ static struct client_error *put_alone(struct run *run)
 {
     struct client_error *error = reread_batch(run);
     if (error != NULL || run->batch[0]->state != PLAN_PENDING) return error;
+    const Etcdserverpb__PutRequest *put = operation_of(run->batch[0], run->arena)->request_put;
     Etcdserverpb__PutResponse *response = NULL;
-    error = paced_call(run->paced, CLIENT_PUT, request_of(run->batch[0], run->arena), run->arena, &response);
+    error = paced_call(run->paced, CLIENT_PUT, &put->base, run->arena, &response);
     if (error == NULL) note_applied(run, response->header);
     return error;
 }

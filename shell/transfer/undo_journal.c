@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/list.h"
+#include "client/messages.h"
 #include "shell/transfer/keys.h"
 
 #include <stdlib.h>
@@ -188,19 +189,10 @@ static void add_put(void *context, size_t index, const struct record *before)
               writes->revision);
 }
 
-/* Returns the header of any response. The cast works because the header is always the first field. */
-static const Etcdserverpb__ResponseHeader *header_of(const ProtobufCMessage *response)
-{
-    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    const Etcdserverpb__ResponseHeader *header =
-        ((const Etcdserverpb__LeaseRevokeResponse *)response)->header;
-    return header != NULL ? header : &none;
-}
-
 void undo_journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
                            const ProtobufCMessage *response)
 {
-    const Etcdserverpb__ResponseHeader *header = header_of(response);
+    const Etcdserverpb__ResponseHeader *header = response_header(response);
     struct writes writes = {entry_new(journal, header->cluster_id), paced, header->revision, {0}};
     struct error *error = NULL;
     if (request->descriptor == &etcdserverpb__put_request__descriptor)
@@ -243,7 +235,7 @@ static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb
         arena_free(entry->arena);
         return error;
     }
-    entry->cluster = header_of(*response)->cluster_id;
+    entry->cluster = response_header(*response)->cluster_id;
     store_entry(shell->journal, entry, read_error);
     return NULL;
 }
@@ -294,11 +286,10 @@ void undo_journal_end(struct shell *shell)
 
 static struct error *check_cluster(struct shell *shell, const struct entry *entry)
 {
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     ProtobufCMessage *response = NULL;
     TRY(paced_error(
-        paced_call(plan_paced(shell), CLIENT_MEMBER_LIST, &request.base, shell->arena, &response)));
-    if (entry->cluster != 0 && header_of(response)->cluster_id != entry->cluster)
+        paced_call(plan_paced(shell), CLIENT_MEMBER_LIST, EMPTY_REQUEST, shell->arena, &response)));
+    if (entry->cluster != 0 && response_header(response)->cluster_id != entry->cluster)
         return error_new(ERROR_OTHER,
                          "`%s` went to another cluster (%llx): switch to it with \\endpoints to undo it",
                          entry->name, (unsigned long long)entry->cluster);

@@ -29,7 +29,7 @@ struct bytes wrap_next(const char **text, struct wrap wrap)
         if (used + width > wrap.columns && (wrap.keeps_long_words ? end : at) > 0) break;
         used += width;
         at += size;
-        if (width == 2 && may_break(code, line + at)) end = at;
+        if (width == 2 && !wrap.keeps_long_words && may_break(code, line + at)) end = at;
     }
 
     if (line[at] == 0 || line[at] == stop || end == 0) end = at;

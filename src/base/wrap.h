@@ -12,7 +12,7 @@
 struct wrap {
     int columns;
     bool breaks_at_newline; /* otherwise a newline counts as an ordinary character */
-    bool keeps_long_words;  /* a word that is wider than a line sticks out, instead of being cut */
+    bool keeps_long_words;  /* lines end only at blanks, so a word that is wider than a line sticks out */
     /* Measures one character in columns. Without this function, each character takes one. */
     int (*width)(const void *context, struct bytes character);
     const void *context;

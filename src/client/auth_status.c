@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 
-#include <semaphore.h>
 #include <stdlib.h>
 
 #include "rpc.pb-c.h"
@@ -77,44 +76,4 @@ void auth_status_ask(struct client *client, int64_t deadline, client_reply_fn *d
     *query = (struct query){client, deadline, done, context};
     client_call(client, CLIENT_STATUS, &request.base,
                 &(struct client_call_options){.deadline = deadline, .is_automatic = true}, on_status, query);
-}
-
-/* ---- the blocking form ---- */
-
-struct waiter {
-    int64_t deadline;
-    sem_t answered;
-    bool is_known, is_enabled;
-    uint64_t revision;
-};
-
-static void wake_waiter(void *context, struct client_reply *reply)
-{
-    struct waiter *waiter = context;
-    const Etcdserverpb__AuthStatusResponse *status = (const void *)reply->response;
-    if (status != NULL) {
-        waiter->is_known = true;
-        waiter->is_enabled = status->enabled;
-        waiter->revision = status->authrevision;
-    }
-    sem_post(&waiter->answered);
-}
-
-static void ask_for_waiter(void *context, struct client *client)
-{
-    struct waiter *waiter = context;
-    auth_status_ask(client, waiter->deadline, wake_waiter, waiter);
-}
-
-bool auth_status_wait(struct blocking_client *client, int64_t deadline, bool *is_enabled, uint64_t *revision)
-{
-    struct waiter waiter = {.deadline = deadline};
-    sem_init(&waiter.answered, 0, 0);
-    blocking_run(client, ask_for_waiter, &waiter);
-    while (sem_wait(&waiter.answered) != 0) continue; /* interrupted by a signal */
-    sem_destroy(&waiter.answered);
-
-    *is_enabled = waiter.is_enabled;
-    *revision = waiter.revision;
-    return waiter.is_known;
 }

@@ -13,13 +13,10 @@
 #ifndef CLIENT_AUTH_STATUS_H
 #define CLIENT_AUTH_STATUS_H
 
-#include "client/blocking.h"
+#include "client/client.h"
 
 /* Like client_call. The response is an Etcdserverpb__AuthStatusResponse. If the cluster may have a member of
  * 3.4, the error has the code GRPC_UNIMPLEMENTED. */
 void auth_status_ask(struct client *client, int64_t deadline, client_reply_fn *done, void *context);
-
-/* The blocking form of auth_status_ask. Returns false if the status could not be read. */
-bool auth_status_wait(struct blocking_client *client, int64_t deadline, bool *is_enabled, uint64_t *revision);
 
 #endif

@@ -8,9 +8,11 @@
  */
 #include "client/blocking.h"
 
+#include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
+#include "client/auth_status.h"
 #include "net/loop.h"
 
 #include <assert.h>
@@ -116,7 +118,7 @@ void blocking_run(struct blocking_client *blocking, void (*function)(void *conte
 /* Shared by the waiting thread and the loop; lives on the waiting thread's stack. */
 struct waiting_call {
     struct blocking_client *blocking;
-    enum { START_CALL, START_KEEP_ALIVE_ONCE, START_LOGIN } start;
+    enum { START_CALL, START_KEEP_ALIVE_ONCE, START_LOGIN, START_AUTH_STATUS } start;
     enum client_rpc rpc;
     const ProtobufCMessage *request;
     int64_t lease;
@@ -157,6 +159,9 @@ static void start_call(void *context, struct client *client)
     case START_LOGIN:
         client_login(client, on_reply, waiting);
         break;
+    case START_AUTH_STATUS:
+        auth_status_ask(client, waiting->options->deadline, on_reply, waiting);
+        break;
     }
 }
 
@@ -168,10 +173,10 @@ static void cancel_call(void *context, struct client *client)
 }
 
 /* Runs the call to its end. Moves the response to `arena`; if that is NULL, drops it. */
-static struct client_error *wait_for(struct waiting_call *waiting, struct arena *arena,
-                                     ProtobufCMessage **response)
+static struct client_error *wait_for(struct waiting_call *waiting, struct arena *arena, void *response)
 {
     struct blocking_client *blocking = waiting->blocking;
+    if (response != NULL) memset(response, 0, sizeof(void *));
     if (should_stop(blocking)) return client_error_canceled();
     blocking_run(blocking, start_call, waiting);
     bool canceled = false;
@@ -188,7 +193,7 @@ static struct client_error *wait_for(struct waiting_call *waiting, struct arena 
     }
     unlock(blocking);
     if (response != NULL) {
-        *response = (ProtobufCMessage *)(uintptr_t)waiting->response; /* ours now */
+        memcpy(response, &waiting->response, sizeof(void *)); /* ours now */
         arena_adopt(arena, waiting->arena);
     } else {
         arena_free(waiting->arena);
@@ -198,11 +203,33 @@ static struct client_error *wait_for(struct waiting_call *waiting, struct arena 
 
 struct client_error *blocking_call(struct blocking_client *blocking, enum client_rpc rpc,
                                    const ProtobufCMessage *request, const struct client_call_options *options,
-                                   struct arena *arena, ProtobufCMessage **response)
+                                   struct arena *arena, void *response)
 {
+    if (request == EMPTY_REQUEST) request = message_new(client_method(rpc)->request, arena);
     struct waiting_call waiting = {
         .blocking = blocking, .start = START_CALL, .rpc = rpc, .request = request, .options = options};
     return wait_for(&waiting, arena, response);
+}
+
+const Etcdserverpb__StatusResponse *blocking_status(struct blocking_client *blocking, const char *endpoint,
+                                                    int64_t timeout, struct arena *arena)
+{
+    const struct client_call_options options = {client_deadline_after(timeout), .endpoint = endpoint};
+    const Etcdserverpb__StatusResponse *status;
+    client_error_free(blocking_call(blocking, CLIENT_STATUS, EMPTY_REQUEST, &options, arena, &status));
+    return status;
+}
+
+const Etcdserverpb__AuthStatusResponse *blocking_auth_status(struct blocking_client *blocking,
+                                                             int64_t timeout, struct arena *arena)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(timeout)};
+    struct waiting_call waiting = {.blocking = blocking, .start = START_AUTH_STATUS, .options = &options};
+    const Etcdserverpb__AuthStatusResponse *status;
+    blocking_hold_interrupts(blocking);
+    client_error_free(wait_for(&waiting, arena, &status));
+    blocking_release_interrupts(blocking);
+    return status;
 }
 
 struct client_error *blocking_keep_alive_once(struct blocking_client *blocking, int64_t lease,

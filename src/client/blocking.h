@@ -14,6 +14,8 @@
 
 #include "client/client.h"
 
+#include "rpc.pb-c.h"
+
 struct blocking_client;
 
 /* Starts the thread, and logs in if the options name a user. Returns an error if the options are invalid. If
@@ -36,28 +38,26 @@ bool blocking_is_interrupted(const struct blocking_client *blocking);
 size_t blocking_endpoint_count(const struct blocking_client *blocking);
 const char *blocking_endpoint(const struct blocking_client *blocking, size_t index);
 
-/* Makes a unary call. On success, returns NULL and stores the response, of the method's response type, in
- * `arena`. The caller must free an error. `options` may be NULL for no deadline. */
-struct client_error *blocking_call(struct blocking_client *blocking, enum client_rpc rpc,
-                                   const ProtobufCMessage *request, const struct client_call_options *options,
-                                   struct arena *arena, ProtobufCMessage **response)
-    __attribute__((warn_unused_result));
-/* Like blocking_call, but stores the response in a variable of its own type:
+/* Stands for a request that has no fields set, in blocking_call and the functions built on it. */
+#define EMPTY_REQUEST NULL
+
+/* Makes a unary call. `options` may be NULL for no deadline. The caller must free an error.
+ *
+ * `response` is the address of a pointer to the method's response type, or NULL to drop the response. The pointer is
+ * set to the response in `arena`, or to NULL after an error:
  *
  *     Etcdserverpb__RangeResponse *response;
- *     error = blocking_call_into(blocking, CLIENT_RANGE, &request.base, &options, arena, &response);
+ *     error = blocking_call(blocking, CLIENT_RANGE, &request.base, &options, arena, &response);
  */
-static inline struct client_error *blocking_call_into(struct blocking_client *blocking, enum client_rpc rpc,
-                                                      const ProtobufCMessage *request,
-                                                      const struct client_call_options *options,
-                                                      struct arena *arena, void *response)
-{
-    ProtobufCMessage *message = NULL;
-    struct client_error *error = blocking_call(blocking, rpc, request, options, arena, &message);
-    memcpy(response, &message,
-           sizeof(message)); /* NOLINT(bugprone-sizeof-expression): the pointer is meant */
-    return error;
-}
+struct client_error *blocking_call(struct blocking_client *blocking, enum client_rpc rpc,
+                                   const ProtobufCMessage *request, const struct client_call_options *options,
+                                   struct arena *arena, void *response) __attribute__((warn_unused_result));
+/* Asks one endpoint (NULL: any) for its status. Returns NULL if the call fails or takes longer than `timeout`. */
+const Etcdserverpb__StatusResponse *blocking_status(struct blocking_client *blocking, const char *endpoint,
+                                                    int64_t timeout, struct arena *arena);
+/* The blocking form of auth_status_ask, which ignores interrupts. Returns NULL if the status could not be read. */
+const Etcdserverpb__AuthStatusResponse *blocking_auth_status(struct blocking_client *blocking,
+                                                             int64_t timeout, struct arena *arena);
 struct client_error *blocking_keep_alive_once(struct blocking_client *blocking, int64_t lease,
                                               const struct client_call_options *options, struct arena *arena,
                                               ProtobufCMessage **response)

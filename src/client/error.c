@@ -99,6 +99,23 @@ void client_error_format(struct buf *out, const struct client_error *error)
         buf_printf(out, "rpc error: code = Code(%d) desc = %s", (int)error->code, error->message);
 }
 
+const char *client_error_take_text(struct client_error *error, struct arena *arena)
+{
+    struct buf text = {0};
+    client_error_format(&text, error);
+    client_error_free(error);
+    return arena_take_text(arena, &text);
+}
+
+struct error *client_error_convert(struct client_error *error, enum error_kind kind)
+{
+    if (error == NULL) return NULL;
+    struct arena *arena = arena_new();
+    struct error *converted = error_new(kind, "%s", client_error_take_text(error, arena));
+    arena_free(arena);
+    return converted;
+}
+
 bool client_error_is_of_login(const struct client_error *error)
 {
     return client_error_is(error, API_ERROR_USER_EMPTY) || client_error_is(error, API_ERROR_AUTH_FAILED) ||

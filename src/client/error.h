@@ -7,6 +7,7 @@
 #define CLIENT_ERROR_H
 
 #include "api/errors.h"
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
 
@@ -40,6 +41,11 @@ void client_error_free(struct client_error *error);
 /* Formats the error like etcdctl: known errors of etcd and errors of this client as their text, others as
  * "rpc error: code = Unavailable desc = ...". */
 void client_error_format(struct buf *out, const struct client_error *error);
+/* Returns the formatted error as a string in the arena, and frees the error. */
+const char *client_error_take_text(struct client_error *error, struct arena *arena);
+/* Returns a plain error with the formatted text, and frees the client's error. NULL stays NULL. */
+struct error *client_error_convert(struct client_error *error, enum error_kind kind)
+    __attribute__((warn_unused_result));
 
 /* Whether the login is missing or not valid. NULL is allowed, here and below. */
 bool client_error_is_of_login(const struct client_error *error);

@@ -4,6 +4,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/memory.h"
+#include "client/messages.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@ static struct client_error *recipe_error(enum api_error known)
 static struct client_error *call(struct blocking_client *blocking, enum client_rpc rpc,
                                  const ProtobufCMessage *request, struct arena *arena, void *response)
 {
-    return blocking_call_into(blocking, rpc, request, NULL, arena, response);
+    return blocking_call(blocking, rpc, request, NULL, arena, response);
 }
 
 static Etcdserverpb__RangeRequest get_request(struct bytes key)
@@ -62,27 +63,6 @@ static Etcdserverpb__Compare create_revision_is(struct bytes key, int64_t revisi
     compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
     compare.create_revision = revision;
     return compare;
-}
-
-static Etcdserverpb__RequestOp range_operation(Etcdserverpb__RangeRequest *request)
-{
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    operation.request_range = request;
-    return operation;
-}
-
-static Etcdserverpb__RequestOp put_operation(Etcdserverpb__PutRequest *request)
-{
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    operation.request_put = request;
-    return operation;
-}
-
-static int64_t revision_of(const Etcdserverpb__ResponseHeader *header)
-{
-    return header == NULL ? 0 : header->revision;
 }
 
 /* Returns the first key in a range response within a transaction's response, or NULL. */
@@ -206,7 +186,7 @@ static struct client_error *wait_for_older(struct blocking_client *blocking, str
         bool none = error == NULL && response->n_kvs == 0;
         if (error == NULL && !none)
             error = wait_for_deletion(blocking, message_bytes(response->kvs[0]->key),
-                                      revision_of(response->header));
+                                      response_header(&response->base)->revision);
         arena_free(arena);
         if (error != NULL || none) return error;
     }
@@ -235,8 +215,8 @@ static struct client_error *register_key(struct recipe_session *session, struct 
     Etcdserverpb__PutRequest put = put_request(key, value, session->lease);
     Etcdserverpb__RangeRequest get = get_request(key),
                                oldest = oldest_request(prefix_of(hold->name, arena), arena);
-    Etcdserverpb__RequestOp put_op = put_operation(&put), get_op = range_operation(&get),
-                            oldest_op = range_operation(&oldest);
+    Etcdserverpb__RequestOp put_op = request_op(&put.base), get_op = request_op(&get.base),
+                            oldest_op = request_op(&oldest.base);
     Etcdserverpb__Compare *compares[] = {&compare};
     Etcdserverpb__RequestOp *success[] = {&put_op, &oldest_op}, *failure[] = {&get_op, &oldest_op};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -250,7 +230,7 @@ static struct client_error *register_key(struct recipe_session *session, struct 
     if (error == NULL) {
         const Mvccpb__KeyValue *own = response->succeeded ? NULL : first_kv(response, 0);
         const Mvccpb__KeyValue *owner = first_kv(response, 1);
-        hold->header_revision = revision_of(response->header);
+        hold->header_revision = response_header(&response->base)->revision;
         hold->revision = own == NULL ? hold->header_revision : own->create_revision;
         *first = owner == NULL || owner->create_revision == hold->revision;
         *value_differs = own != NULL && !bytes_equal(message_bytes(own->value), value);
@@ -277,7 +257,7 @@ static struct client_error *confirm(struct recipe_session *session, struct recip
     const Etcdserverpb__RangeResponse *response = NULL;
     struct client_error *error = call(session->blocking, CLIENT_RANGE, &get.base, arena, &response);
     if (error == NULL && response->n_kvs == 0) error = recipe_error(API_ERROR_SESSION_EXPIRED);
-    if (error == NULL) hold->header_revision = revision_of(response->header);
+    if (error == NULL) hold->header_revision = response_header(&response->base)->revision;
     arena_free(arena);
     return error;
 }
@@ -334,7 +314,7 @@ struct client_error *recipe_proclaim(struct recipe_session *session, struct reci
                                      struct bytes value)
 {
     Etcdserverpb__PutRequest put = put_request(buf_bytes(&hold->key), value, session->lease);
-    Etcdserverpb__RequestOp operation = put_operation(&put);
+    Etcdserverpb__RequestOp operation = request_op(&put.base);
     bool done = false;
     struct client_error *error = change_if_ours(session, hold, &operation, &done);
     if (error == NULL && !done) error = recipe_error(API_ERROR_ELECTION_NOT_LEADER);
@@ -344,10 +324,8 @@ struct client_error *recipe_proclaim(struct recipe_session *session, struct reci
 struct client_error *recipe_resign(struct recipe_session *session, struct recipe_hold *hold)
 {
     Etcdserverpb__DeleteRangeRequest delete = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
     delete.key = message_binary(buf_bytes(&hold->key));
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    operation.request_delete_range = &delete;
+    Etcdserverpb__RequestOp operation = request_op(&delete.base);
     bool done = false;
     if (session->lost) return NULL;
     blocking_hold_interrupts(session->blocking);
@@ -479,12 +457,13 @@ static struct client_error *observe_leader(struct observation *observation, cons
     struct client_error *error = call(observation->blocking, CLIENT_RANGE, &request.base, arena, &response);
     if (error == NULL && response->n_kvs > 0) {
         buf_append_bytes(&leader.key, message_bytes(response->kvs[0]->key));
-        leader.revision = revision_of(response->header) + 1;
+        leader.revision = response_header(&response->base)->revision + 1;
         observation->stop = !observation->changed(observation->context, response);
     } else if (error == NULL) {
         struct client_watch_options options = {.key = prefix,
                                                .range_end = key_prefix_end(prefix, arena),
-                                               .start_revision = revision_of(response->header) + 1,
+                                               .start_revision =
+                                                   response_header(&response->base)->revision + 1,
                                                .no_delete = true,
                                                .waits_for_leader = true};
         error = follow(observation, &options, on_first_put, &leader);

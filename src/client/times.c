@@ -32,9 +32,8 @@ static struct client_error *ask(struct inquiry *inquiry, const char *endpoint, i
 {
     const struct client_call_options options = {client_deadline_after(timeout), .endpoint = endpoint};
     const Cetcdpb__RevisionTimesResponse *response, *best = inquiry->best;
-    struct client_error *error =
-        blocking_call_into(inquiry->client, CLIENT_REVISION_TIMES, &inquiry->request.base, &options,
-                           inquiry->arena, &response);
+    struct client_error *error = blocking_call(inquiry->client, CLIENT_REVISION_TIMES, &inquiry->request.base,
+                                               &options, inquiry->arena, &response);
     if (error != NULL) return error;
     if (inquiry->request.time == 0) inquiry->request.time = response->now - inquiry->request.ago;
     if (best == NULL || is_certain(response) || response->revision > best->revision) inquiry->best = response;
@@ -50,15 +49,14 @@ static void ask_other(struct inquiry *inquiry, const char *endpoint)
 
 static void ask_others(struct inquiry *inquiry)
 {
-    const Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Etcdserverpb__MemberListResponse *list = NULL;
     size_t endpoints = blocking_endpoint_count(inquiry->client);
     for (size_t i = 0; i < endpoints && endpoints > 1; i++)
         ask_other(inquiry, blocking_endpoint(inquiry->client, i));
     if (is_certain(inquiry->best)) return;
     const struct client_call_options options = {.deadline = client_deadline_after(inquiry->timeout)};
-    client_error_free(blocking_call_into(inquiry->client, CLIENT_MEMBER_LIST, &request.base, &options,
-                                         inquiry->arena, &list));
+    client_error_free(
+        blocking_call(inquiry->client, CLIENT_MEMBER_LIST, EMPTY_REQUEST, &options, inquiry->arena, &list));
     for (size_t i = 0; list != NULL && list->n_members > 1 && i < list->n_members; i++)
         if (list->members[i]->n_clienturls > 0) ask_other(inquiry, list->members[i]->clienturls[0]);
 }
@@ -70,11 +68,7 @@ static struct error *explain_failure(const struct client_error *failure)
                          "this etcd does not know the times of its revisions: give a revision instead");
     if (failure->code == GRPC_FAILED_PRECONDITION) return error_new(ERROR_NOT_FOUND, "%s", failure->message);
     if (failure->code == GRPC_INVALID_ARGUMENT) return error_new(ERROR_INVALID, "%s", failure->message);
-    struct buf text = {0};
-    client_error_format(&text, failure);
-    struct error *error = error_new(ERROR_UNAVAILABLE, "%s", buf_string(&text));
-    buf_deinit(&text);
-    return error;
+    return client_error_convert(client_error_copy(failure), ERROR_UNAVAILABLE);
 }
 
 static struct error *explain_doubt(const Cetcdpb__RevisionTimesResponse *best, int64_t time)
@@ -157,7 +151,7 @@ void times_of_revisions(struct blocking_client *client, const int64_t *revisions
         request.revisions = (int64_t *)revisions + done;
         request.n_revisions = count - done < TIMES_REVISIONS_MAX ? count - done : TIMES_REVISIONS_MAX;
         client_error_free(
-            blocking_call_into(client, CLIENT_REVISION_TIMES, &request.base, &options, arena, &response));
+            blocking_call(client, CLIENT_REVISION_TIMES, &request.base, &options, arena, &response));
         for (size_t i = 0; i < request.n_revisions; i++) times[done++] = times_in_response(response, i);
     }
     arena_free(arena);

@@ -19,6 +19,7 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "client/messages.h"
 #include "rpc.pb-c.h"
 
 #include <assert.h>
@@ -389,11 +390,6 @@ static struct client_watch *find_watch(struct client_watch_hub *hub, int64_t id)
     return watch;
 }
 
-static int64_t header_revision(const Etcdserverpb__WatchResponse *response)
-{
-    return response->header == NULL ? 0 : response->header->revision;
-}
-
 /* All events up to `revision` have been delivered. */
 static void seen_up_to(struct client_watch *watch, int64_t revision)
 {
@@ -483,10 +479,10 @@ static void on_created(struct client_watch_hub *hub, Etcdserverpb__WatchResponse
     watch->state = WATCH_LIVE;
     watch->refusals = 0;
     HASH_ADD(by_id, hub->by_id, id, sizeof(watch->id), watch);
-    if (watch->next_revision == 0) seen_up_to(watch, header_revision(response));
+    if (watch->next_revision == 0) seen_up_to(watch, response_header(&response->base)->revision);
     bool first = !watch->created;
     watch->created = true;
-    int64_t revision = header_revision(response);
+    int64_t revision = response_header(&response->base)->revision;
     if (first && watch->options.created_notify) deliver(watch, response, arena);
     if (watch->options.reports_catch_up && watch->state == WATCH_LIVE) begin_catch_up(watch, revision);
 }
@@ -494,7 +490,7 @@ static void on_created(struct client_watch_hub *hub, Etcdserverpb__WatchResponse
 static void on_events(struct client_watch *watch, Etcdserverpb__WatchResponse *response, struct arena **arena)
 {
     if (response->n_events == 0) {
-        seen_up_to(watch, header_revision(response));
+        seen_up_to(watch, response_header(&response->base)->revision);
     } else {
         const Mvccpb__Event *last = response->events[response->n_events - 1];
         if (last->kv == NULL || last->kv->mod_revision < watch->next_revision) return; /* a repeated event */
