@@ -7,7 +7,7 @@
 #include "member/datadir.h"
 #include "net/address.h"
 #include "server/process/file_broker.h"
-#include "server/process/file_rules.h"
+#include "server/process/landlock.h"
 #include "server/process/syscall_filter.h"
 #include "server/server_internal.h"
 
@@ -127,12 +127,12 @@ static int read_beside_library(struct dl_phdr_info *library, size_t size, void *
     (void)size;
     if (strchr(library->dlpi_name, '/') == NULL) return 0;
     char *folder = fs_parent(library->dlpi_name);
-    file_rules_read(rules, folder);
+    landlock_allow_read(rules, folder);
     free(folder);
     return 0;
 }
 
-static void read_system(struct file_rules *rules)
+static void read_system(struct landlock *rules)
 {
     /* Allow all of /etc: its files get replaced, and a rule for a single file would not cover the
      * replacement. */
@@ -172,22 +172,23 @@ static void read_system(struct file_rules *rules)
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE",
                                             "OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY"};
 
-    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) file_rules_read(rules, fixed[i]);
-    for (size_t i = 0; i < ARRAY_COUNT(linked); i++) file_rules_read_linked(rules, linked[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) landlock_allow_read(rules, fixed[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(linked); i++) landlock_allow_read_linked(rules, linked[i]);
     for (size_t i = 0; i < ARRAY_COUNT(variables); i++) {
         const char *value = getenv(variables[i]);
         char *list = mem_strdup(value == NULL ? "" : value), *rest = list;
         for (const char *path; (path = strsep(&rest, ":")) != NULL;) {
-            file_rules_read(rules, path);
+            landlock_allow_read(rules, path);
             struct stat status;
-            if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) file_rules_read_renewed(rules, path);
+            if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode))
+                landlock_allow_read_renewed(rules, path);
         }
         free(list);
     }
     dl_iterate_phdr(read_beside_library, rules);
 }
 
-static void read_certificates(struct file_rules *rules, const struct options *options)
+static void read_certificates(struct landlock *rules, const struct options *options)
 {
     const struct options_tls *const sides[] = {&options->client_tls, &options->peer_tls};
     const char *const discovery[] = {options->discovery_cert, options->discovery_key,
@@ -196,9 +197,9 @@ static void read_certificates(struct file_rules *rules, const struct options *op
         const char *const files[] = {sides[i]->cert_file,        sides[i]->key_file,
                                      sides[i]->client_cert_file, sides[i]->client_key_file,
                                      sides[i]->trusted_ca_file,  sides[i]->crl_file};
-        for (size_t k = 0; k < ARRAY_COUNT(files); k++) file_rules_read_renewed(rules, files[k]);
+        for (size_t k = 0; k < ARRAY_COUNT(files); k++) landlock_allow_read_renewed(rules, files[k]);
     }
-    for (size_t i = 0; i < ARRAY_COUNT(discovery); i++) file_rules_read_renewed(rules, discovery[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(discovery); i++) landlock_allow_read_renewed(rules, discovery[i]);
 }
 
 /* ---- write access ---- */
@@ -211,7 +212,7 @@ static struct {
 
 /* Creates a folder, because Landlock can allow only what exists. A failure is reported later, when the data are
  * opened. */
-static void make_folder(struct file_rules *rules, const char *folder)
+static void make_folder(struct landlock *rules, const char *folder)
 {
     size_t first = made.count;
     for (size_t end = 1, size = strlen(folder); end <= size && made.count < MADE_MAX; end++) {
@@ -223,7 +224,7 @@ static void make_folder(struct file_rules *rules, const char *folder)
             free(path);
     }
     error_free(datadir_make_folder(fs_real(), folder));
-    if (made.count > first) file_rules_remove_folder(rules, made.paths[first]);
+    if (made.count > first) landlock_allow_rmdir(rules, made.paths[first]);
 }
 
 void confinement_undo_folders(void)
@@ -234,24 +235,24 @@ void confinement_undo_folders(void)
     }
 }
 
-static void write_data(struct file_rules *rules, const struct server *server)
+static void write_data(struct landlock *rules, const struct server *server)
 {
     datadir_init(&own_data, server->options->data_dir, server->options->wal_dir);
     make_folder(rules, own_data.root);
-    file_rules_write(rules, own_data.root);
+    landlock_allow_write(rules, own_data.root);
     if (server->options->wal_dir[0] != 0) {
         char *leftover = mem_printf("%s.tmp", own_data.wal), *parent = fs_parent(own_data.wal);
         if (!server->was_initialized) make_folder(rules, own_data.wal);
-        file_rules_write(rules, own_data.wal);
-        if (access(leftover, F_OK) == 0) file_rules_write(rules, parent);
+        landlock_allow_write(rules, own_data.wal);
+        if (access(leftover, F_OK) == 0) landlock_allow_write(rules, parent);
         free(parent);
         free(leftover);
     }
 
     const char *const folders[] = {own_data.root, own_data.member, own_data.snap, own_data.wal};
     for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
-        file_rules_write_linked(rules, folders[i]);
-        file_rules_expect_writing(rules, folders[i]);
+        landlock_allow_write_linked(rules, folders[i]);
+        landlock_expect_writing(rules, folders[i]);
     }
 }
 
@@ -294,7 +295,7 @@ static struct error *start_broker(struct buf *writable, const struct server *ser
 
 /* Allows writing to the folder for core dumps, because the kernel writes them with the process's own rights.
  * No rule is needed if core dumps are off, or go to a program or socket. */
-static void write_cores(struct file_rules *rules)
+static void write_cores(struct landlock *rules)
 {
     char pattern[PATH_MAX] = "core";
     struct rlimit limit;
@@ -310,10 +311,10 @@ static void write_cores(struct file_rules *rules)
     char *slash = strrchr(pattern, '/');
     if (slash != NULL) slash[1] = 0;
     if (access(slash != NULL ? pattern : ".", W_OK) == 0)
-        file_rules_write(rules, slash != NULL ? pattern : ".");
+        landlock_allow_write(rules, slash != NULL ? pattern : ".");
 }
 
-static void add_rules(struct file_rules *rules, const struct server *server)
+static void add_rules(struct landlock *rules, const struct server *server)
 {
     const struct options *options = server->options;
     read_system(rules);
@@ -329,16 +330,16 @@ void confinement_begin(const struct server *server)
     static struct refusals unshared;
     refusals = shared != MAP_FAILED ? shared : &unshared;
 
-    struct file_rules *rules = NULL;
-    struct error *of_files = file_rules_new(&rules);
+    struct landlock *rules = NULL;
+    struct error *of_files = landlock_new(&rules);
     struct buf writable = {0};
     if (of_files == NULL) {
         add_rules(rules, server);
-        buf_append_string(&writable, file_rules_writable(rules));
-        of_files = file_rules_try(rules);
+        buf_append_string(&writable, landlock_writable(rules));
+        of_files = landlock_try(rules);
     }
     if (of_files == NULL) of_files = start_broker(&writable, server);
-    if (of_files == NULL) of_files = file_rules_enforce(rules);
+    if (of_files == NULL) of_files = landlock_enforce(rules);
     if (of_files == NULL) path_call_set_router(route_call);
 
     struct error *of_calls = syscall_filter_enforce(note_call);
@@ -349,7 +350,7 @@ void confinement_begin(const struct server *server)
            LOG_STRING("writable", of_files == NULL ? buf_string(&writable) : "/"),
            LOG_STRING("system-calls", of_calls == NULL ? "limited" : of_calls->text));
 
-    if (rules != NULL) file_rules_free(rules);
+    if (rules != NULL) landlock_free(rules);
     buf_deinit(&writable);
     error_free(of_files);
     error_free(of_calls);

@@ -1,5 +1,5 @@
 /* confinement: sandboxes the server (--confine) before it reads anything from a client, a peer or its data. Landlock
- * limits it to the files that its options name and that system libraries need (process/file_rules.h), a helper
+ * limits it to the files that its options name and that system libraries need (process/landlock.h), a helper
  * process opens backups and logs for it (process/file_broker.h), and seccomp keeps it from starting programs
  * (process/syscall_filter.h). doc/SECURITY.md lists the paths.
  *

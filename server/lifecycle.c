@@ -86,7 +86,7 @@ static void stop_removed_member(struct loop *loop, struct loop_task *task)
     stop_for_good(CONTAINER(task, struct server, told_removed));
 }
 
-void events_told_removed(void *context)
+void lifecycle_told_removed(void *context)
 {
     struct server *server = context;
     if (!atomic_exchange(&server->was_told_removed, true)) loop_post(server->control, &server->told_removed);
@@ -152,7 +152,7 @@ static void on_signal(uv_signal_t *handle, int number)
     begin_stop(server);
 }
 
-void events_catch_signals(struct server *server)
+void lifecycle_catch_signals(struct server *server)
 {
     const int numbers[2] = {SIGTERM, SIGINT};
     for (size_t i = 0; i < 2; i++) {
@@ -162,7 +162,7 @@ void events_catch_signals(struct server *server)
     }
 }
 
-void events_init(struct server *server)
+void lifecycle_init(struct server *server)
 {
     server->published.run = serve_clients;
     server->removed.run = removal_begins;
@@ -170,7 +170,7 @@ void events_init(struct server *server)
     server->removal.run = removal_is_over;
 }
 
-void events_of_engine(struct server *server, struct engine_config *config)
+void lifecycle_connect_engine(struct server *server, struct engine_config *config)
 {
     config->on_reply = on_reply;
     config->on_watch = service_watch_on_message;

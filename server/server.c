@@ -57,7 +57,7 @@ static struct error *plan_threads(const struct server *server, struct thread_pla
 {
     enum {
         OF_ENGINE = 5,
-        OF_LEAST_CREW = 3,
+        OF_LEAST_WORKERS = 3,
         OF_BACKUPS = 5,
         OF_AUDIT = 2,
         OF_LIBUV = 4,
@@ -69,7 +69,7 @@ static struct error *plan_threads(const struct server *server, struct thread_pla
     *plan = (struct thread_plan){choose_io_loops(options), choose_helpers(), .has_allocator_thread = true,
                                  .has_recorder = true};
 
-    size_t least = OF_ENGINE + OF_LEAST_CREW + 1; /* with one I/O loop, and one thread in libuv's pool */
+    size_t least = OF_ENGINE + OF_LEAST_WORKERS + 1; /* with one I/O loop, and one thread in libuv's pool */
     if (options->backup_dir[0] != 0) least += OF_BACKUPS;
     if (options->audit_log_path[0] != 0) least += OF_AUDIT;
     size_t wanted = least + (plan->io_loops - 1) + (OF_LIBUV - 1) + plan->helpers + OF_ALLOCATOR + OF_LOOKUPS;
@@ -291,7 +291,7 @@ static struct error *make_peers(struct server *server)
         .pass_over_v2_keys = options_pass_over_v2_keys(options),
         .snap_metrics = &server->snap_metrics,
         .now = now_nanoseconds,
-        .on_removed = events_told_removed,
+        .on_removed = lifecycle_told_removed,
         .context = server,
     };
     io->peers = peers_new(&config);
@@ -424,10 +424,10 @@ static struct error *make_engine(struct server *server)
         .snap_metrics = &server->snap_metrics,
         .snap_directory = server->member.directory.snap,
         .logger = server->logger,
-        .crew = server->crew,
+        .pool = server->pool,
         .loop = server->peer.loop,
     };
-    events_of_engine(server, &config);
+    lifecycle_connect_engine(server, &config);
     startup_log_quota(server->options, server->logger);
     log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
              LOG_STRING("local-server-version", server->version),
@@ -584,7 +584,7 @@ static struct error *start_engine(struct server *server)
     TRY(start_archiver(server));
     parallel_leave_half(); /* only the start may take all processors */
     vitals_start(server);
-    loop_join_crew(server->peer.loop, server->crew, true); /* before the node posts to it */
+    loop_join_pool(server->peer.loop, server->pool, true); /* before the node posts to it */
     engine_start(server->engine);
     server->sampler = sampler_start(server);
     return NULL;
@@ -676,7 +676,7 @@ static struct error *start(struct server *server)
     if (!threads.has_recorder) flight_recorder_close();
     startup_lock_memory(server->options, server->logger);
     server->io_count = threads.io_loops;
-    server->crew = crew_new();
+    server->pool = thread_pool_new();
     server->control = loop_new();
     for (size_t i = 0; i < server->io_count; i++) server->io[i].loop = loop_new();
     server->peer.loop = loop_new();
@@ -699,8 +699,8 @@ static struct error *start(struct server *server)
     make_corruption_monitor(server);
     TRY(make_auto_maintenance(server));
     TRY(start_engine(server));
-    for (size_t i = 0; i < server->io_count; i++) loop_join_crew(server->io[i].loop, server->crew, false);
-    TRY(crew_start(server->crew, server->io_count + 2, "etcd-io"));
+    for (size_t i = 0; i < server->io_count; i++) loop_join_pool(server->io[i].loop, server->pool, false);
+    TRY(thread_pool_start(server->pool, server->io_count + 2, "etcd-io"));
     for (size_t i = 0; i < server->bound_count; i++)
         if (server->bound[i].traffic < TRAFFIC_GRPC_HTTP) listener_start(server->bound[i].listener);
     ports_answer_early(server);
@@ -718,7 +718,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     server->was_initialized = member_initialized;
     server->wal_metrics = (struct wal_metrics)WAL_METRICS_INIT;
     server->snap_metrics = (struct snap_metrics)SNAP_METRICS_INIT;
-    events_init(server);
+    lifecycle_init(server);
     struct error *error = start(server);
     *failure =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
@@ -729,7 +729,7 @@ struct error *server_run(const struct options *options, const struct logger *log
         LOG_AT(&flight_recorder_unlogged, LOG_FATAL, *failure, LOG_STRING("error", error->text));
         return error; /* the process ends, and the operating system cleans up */
     }
-    events_catch_signals(server);
+    lifecycle_catch_signals(server);
     fatal_signals_catch(server);
     housekeeping_start(server);
     server->compactor = compactor_new(&(const struct compactor_config){

@@ -83,8 +83,8 @@ struct server {
     struct member member;
     struct bootstrap bootstrap;
     struct engine *engine;
-    struct crew *crew;    /* runs the I/O loops and writes the log */
-    struct loop *control; /* runs on the calling thread */
+    struct thread_pool *pool; /* runs the I/O loops and writes the log */
+    struct loop *control;     /* runs on the calling thread */
     struct io io[IO_LOOPS_MAX];
     size_t io_count;
     struct peer_io peer;
@@ -163,12 +163,12 @@ void ports_log(const struct server *server, enum traffic traffic, const char *me
 
 /* ---- lifecycle.c ---- */
 
-void events_init(struct server *server);
+void lifecycle_init(struct server *server);
 /* Sets the engine's callbacks to those of the server. */
-void events_of_engine(struct server *server, struct engine_config *config);
-void events_catch_signals(struct server *server);
+void lifecycle_connect_engine(struct server *server, struct engine_config *config);
+void lifecycle_catch_signals(struct server *server);
 /* Another member reports that this one has been removed, and refuses to talk to it. Any thread. */
-void events_told_removed(void *context);
+void lifecycle_told_removed(void *context);
 
 /* ---- housekeeping.c ---- */
 

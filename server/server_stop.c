@@ -77,7 +77,7 @@ static void drain_connections(struct server *server)
 
 static void free_io(struct server *server)
 {
-    crew_stop(server->crew);
+    thread_pool_stop(server->pool);
     for (size_t i = 0; i < server->io_count; i++) {
         struct io *io = &server->io[i];
         loop_run_once(io->loop, 0); /* run the last posted tasks */
@@ -85,7 +85,7 @@ static void free_io(struct server *server)
         http1_server_free(io->http);
         loop_free(io->loop);
     }
-    crew_free(server->crew);
+    thread_pool_free(server->pool);
     gateway_limit_free(server->gateway_limit);
 }
 
@@ -93,7 +93,7 @@ static void free_io(struct server *server)
 static void halt_peers(struct server *server)
 {
     struct peer_io *io = &server->peer;
-    loop_leave_crew(io->loop);
+    loop_leave_pool(io->loop);
     do loop_run_once(io->loop, peers_are_busy(io->peers) ? 10 * MILLISECOND : 0);
     while (peers_are_busy(io->peers));
 }

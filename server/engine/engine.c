@@ -110,7 +110,7 @@ struct engine {
     struct stand_in stand_in;
     struct next_segment next_segment;
     struct engine_task log_done; /* makes the node look into `log_written` */
-    struct crew_job *log_job;
+    struct pool_job *log_job;
     struct mailbox log_writes;  /* struct node_log_write, linked by .mail */
     struct mailbox log_written; /* the same, when they are durable */
     struct engine_task stop_task;
@@ -270,7 +270,7 @@ static void hand_out_log_writes(struct engine *engine, struct mail *mail)
         mailbox_put(&engine->log_writes, mail);
         mail = next;
     }
-    crew_offer(engine->log_job);
+    thread_pool_offer(engine->log_job);
 }
 
 static void drop_peer_messages(struct mail *mail)
@@ -799,10 +799,10 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     alarm_clock_init(&engine->stand_in.alarm);
     alarm_clock_init(&engine->alarm);
     alarm_clock_watch(&engine->alarm, loop_uv(engine->config.loop), run_is_due, engine);
-    engine->log_job = crew_add(config->crew, &(const struct crew_job_config){.run = write_log,
-                                                                             .context = engine,
-                                                                             .descriptor = -1,
-                                                                             .blocks = true});
+    engine->log_job = thread_pool_add(config->pool, &(const struct pool_job_config){.run = write_log,
+                                                                                    .context = engine,
+                                                                                    .descriptor = -1,
+                                                                                    .blocks = true});
     *result = engine;
     return NULL;
 }
@@ -821,7 +821,7 @@ struct error *engine_stop(struct engine *engine)
     engine->stop_task.run = begin_stop;
     engine_post(engine, &engine->stop_task);
     pthread_join(engine->node_worker.thread, NULL);
-    crew_remove(engine->log_job);
+    thread_pool_remove(engine->log_job);
     write_log(engine);
     atomic_store(&engine->end_workers, true);
     worker_join(&engine->backend_worker);

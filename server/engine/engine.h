@@ -1,6 +1,6 @@
 /* engine: the threads around the node.
  *
- *     I/O loops ──engine_post_from──▶ ┌──────┐ ──log writes──▶ a thread of the crew (WAL)
+ *     I/O loops ──engine_post_from──▶ ┌──────┐ ──log writes──▶ a thread of the pool (WAL)
  *                                     │ node │ ──batches─────▶ backend thread (bolt commits)
  *     I/O loops ◀─────loop_post────── └──────┘ ◀────────────── both post their completions back
  *
@@ -10,7 +10,7 @@
  *
  * The node has a thread of its own, which works beside the others when there is much to do, and otherwise
  * sleeps. If nobody runs the node, a thread that brings only a few tasks runs it itself, instead of waking that
- * thread and being woken by it again. These are the crew (net/crew.h) and the loop for other members,
+ * thread and being woken by it again. These are the pool (net/thread_pool.h) and the loop for other members,
  * which also keeps the node's time: a heartbeat is made and sent with one wake-up.
  *
  * Such a thread does only work that is known to be short (node_run_briefly). If a run lasts longer than half a
@@ -37,7 +37,7 @@
 #include "wal/wal.h"
 #include "watch/watch.h"
 
-struct crew;
+struct thread_pool;
 struct engine;
 struct loop;
 struct member;
@@ -61,8 +61,8 @@ struct engine_config {
     struct snap_metrics *snap_metrics;
     const char *snap_directory; /* copied */
     const struct logger *logger;
-    struct crew *crew; /* writes the log */
-    struct loop *loop; /* begins the runs that are due; it must not be running during engine_new */
+    struct thread_pool *pool; /* writes the log */
+    struct loop *loop;        /* begins the runs that are due; it must not be running during engine_new */
     /* The node has completed a request, or a watch response is ready. They must pass it on to the right loop.
      * Node thread. */
     void (*on_reply)(void *context, struct node_request *request);

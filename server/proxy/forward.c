@@ -4,8 +4,8 @@
  * Messages are decoded only when the proxy needs their content: with --namespace, for the caches, and to know
  * whether the response can be large. Reads in a cache and MemberList (registry.h) are answered without a
  * member. */
-#include "api/answer.h"
 #include "api/message.h"
+#include "api/response_size.h"
 #include "client/relay.h"
 #include "server/proxy/keyspace.h"
 #include "server/proxy/leasing.h"
@@ -25,7 +25,7 @@ struct forward {
     ProtobufCMessage *request; /* decoded, without the prefix; NULL: it was not needed */
     struct client_relay *relay;
     struct blob *response; /* a unary call's response, held until its status arrives */
-    enum answer_kind kind;
+    enum response_kind kind;
     struct bytes sent;   /* the encoded request, if it waits or may have to be repeated */
     size_t tries;        /* attempts that returned an outdated revision */
     bool waits_for_room; /* waiting for buffer space on the client's connection */
@@ -118,7 +118,8 @@ static bool is_behind(struct forward *forward, struct bytes response)
  */
 static bool has_to_wait(struct forward *forward, size_t size)
 {
-    forward->waits_for_room = answer_is_repeatable(forward->kind) && !grpc_call_has_room(forward->call, size);
+    forward->waits_for_room =
+        response_is_repeatable(forward->kind) && !grpc_call_has_room(forward->call, size);
     if (forward->waits_for_room) grpc_call_wait_for_room(forward->call);
     return forward->waits_for_room;
 }
@@ -186,9 +187,9 @@ static void start(struct forward *forward, struct bytes message)
 static void start_when_there_is_room(struct forward *forward, struct bytes message)
 {
     size_t reserve = forward->id == API_METHOD_RANGE_STREAM ? STREAM_RESERVE : 0;
-    if (forward->kind == ANSWER_OF_WRITE) reserve = answer_reserve(forward->id, forward->request);
+    if (forward->kind == RESPONSE_OF_WRITE) reserve = response_reserve(forward->id, forward->request);
     forward->waits_for_room = !grpc_call_reserve_room(forward->call, reserve);
-    if (forward->waits_for_room || answer_is_repeatable(forward->kind))
+    if (forward->waits_for_room || response_is_repeatable(forward->kind))
         forward->sent = arena_copy(grpc_call_arena(forward->call), message);
     if (!forward->waits_for_room) start(forward, message);
 }
@@ -221,11 +222,11 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     bool may_answer = !proxy_has_users(call) && concerns_keys(forward);
     forward->is_cached = may_answer && !proxy->keeps_order;
     bool uses_caches = forward->is_cached || (may_answer && proxy->leasing != NULL);
-    if (uses_caches || answer_depends_on_request(forward->id)) {
+    if (uses_caches || response_depends_on_request(forward->id)) {
         forward->request = proxy_decode(call, forward->id, message, arena);
         if (forward->request == NULL) return;
     }
-    forward->kind = answer_kind_of(forward->id, forward->request);
+    forward->kind = response_kind_of(forward->id, forward->request);
 
     if (uses_caches) {
         if (is_read(forward) && (answer_as_owner(forward) || answer_from_cache(forward))) return;

@@ -12,9 +12,9 @@
  * A write that reaches into the leasing prefix would end tenures unknown to their owners, so its guard is the
  * range of all keys.
  */
-#include "api/answer.h"
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/response_size.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/proxy/leasing.h"
@@ -367,7 +367,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     write->request = proxy_decode(call, write->id, message, arena);
     if (write->request == NULL) return;
     grpc_call_set_context(call, write);
-    if (grpc_call_reserve_room(call, answer_reserve(write->id, write->request))) begin(call);
+    if (grpc_call_reserve_room(call, response_reserve(write->id, write->request))) begin(call);
 }
 
 static void call_on_cancel(struct grpc_call *call)

@@ -10,7 +10,7 @@
  *     deep in debt   (by more than one second's limit) the large answers of requests that were admitted
  *                    together wait or are refused, too
  *
- * Calls with small answers that do not touch keys are not limited (api/answer.h), so that clients can log in and
+ * Calls with small answers that do not touch keys are not limited (api/response_size.h), so that clients can log in and
  * keep their leases, and operators can repair the member. Any thread may use `struct rate_limiter`.
  */
 #ifndef SERVER_SERVICES_RATE_LIMIT_H

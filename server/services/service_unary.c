@@ -1,4 +1,4 @@
-/* Unary methods that the node answers, and the limits of their answers (api/answer.h).
+/* Unary methods that the node answers, and the limits of their answers (api/response_size.h).
  *
  *     read, list   node ─▶ size ─▶ rate ─▶ room ─▶ answer
  *     write        room ─▶ size ─▶ node ─▶ rate ─▶ answer
@@ -13,7 +13,7 @@
  */
 #include "server/services/service.h"
 
-#include "api/answer.h"
+#include "api/response_size.h"
 #include "base/container.h"
 #include "server/engine/rpc.h"
 #include "server/services/rate_limit.h"
@@ -28,7 +28,7 @@ struct unary {
     struct rpc rpc; /* must be first: call_observer reads the call's context as a struct rpc */
     struct grpc_call *call;
     enum api_method_id method;
-    enum answer_kind kind;
+    enum response_kind kind;
     struct rpc *asking;            /* the request pending at the node: `rpc`, the trial or NULL */
     struct rate_limit *rate_limit; /* NULL: the call is not limited */
     uint64_t trial_work;           /* the trial's read work, which is charged only if the write fails */
@@ -98,9 +98,9 @@ static bool is_too_long_a_list(const struct unary *unary)
 {
     const struct service_context *context = context_of(unary);
     struct bytes answer = blob_bytes(unary->rpc.request.response);
-    return unary->kind == ANSWER_OF_LIST &&
+    return unary->kind == RESPONSE_OF_LIST &&
            (exceeds(answer.size, context->max_range_bytes) ||
-            exceeds(answer_list_length(unary->method, answer), context->max_range_keys));
+            exceeds(response_list_length(unary->method, answer), context->max_range_keys));
 }
 
 /* Charges the request to the client's rate limit, or turns its result into a refusal. Returns how long to delay the
@@ -115,7 +115,7 @@ static int64_t pay(struct unary *unary)
         !has_failed(request) && node_response_size(request) > FREE_ANSWER && grpc_call_is_live(unary->call);
     int64_t delay = rate_limit_charge_request(unary->rate_limit, request,
                                               is_large ? CHARGE_UNLESS_DEEP_IN_DEBT : CHARGE_ALWAYS);
-    if (delay == 0 || !answer_is_repeatable(unary->kind)) return delay;
+    if (delay == 0 || !response_is_repeatable(unary->kind)) return delay;
     request->error = API_ERROR_RATE_LIMITED;
     return 0;
 }
@@ -136,7 +136,7 @@ static void on_answer(struct rpc *rpc)
 
     if (has_failed(request))
         fail(unary, request);
-    else if (answer_is_repeatable(unary->kind) && grpc_call_is_live(call) &&
+    else if (response_is_repeatable(unary->kind) && grpc_call_is_live(call) &&
              !grpc_call_has_room(call, node_response_size(request)))
         grpc_call_wait_for_room(call);
     else
@@ -157,8 +157,8 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
  * always allowed. */
 static bool needs_trial(const struct unary *unary)
 {
-    if (unary->kind != ANSWER_OF_WRITE || unary->rate_limit == NULL) return false;
-    uint64_t keys = answer_most_keys(unary->method, unary->rpc.request.message);
+    if (unary->kind != RESPONSE_OF_WRITE || unary->rate_limit == NULL) return false;
+    uint64_t keys = response_most_keys(unary->method, unary->rpc.request.message);
     return keys > 1 && (exceeds(keys, context_of(unary)->max_range_keys) ||
                         exceeds(keys < UINT32_MAX ? keys * KEY_BYTES_MAX : UINT64_MAX,
                                 context_of(unary)->max_range_bytes));
@@ -170,7 +170,7 @@ static bool needs_trial(const struct unary *unary)
 static bool reads_back_too_much(const struct unary *unary)
 {
     const struct node_request *request = &unary->rpc.request;
-    uint64_t bytes = answer_read_back(unary->method, request->message);
+    uint64_t bytes = response_read_back(unary->method, request->message);
     return bytes > request->raw.size && exceeds(bytes, context_of(unary)->max_range_bytes);
 }
 
@@ -204,7 +204,7 @@ static void begin_trial(struct unary *unary)
     struct arena *arena = grpc_call_arena(unary->call);
     struct rpc *trial = arena_zalloc(arena, sizeof(*trial));
     trial->request.operation = NODE_TXN;
-    trial->request.message = answer_trial(unary->method, unary->rpc.request.message, arena);
+    trial->request.message = response_trial(unary->method, unary->rpc.request.message, arena);
     trial->request.identity = unary->rpc.request.identity;
     trial->request.is_trial = true;
     ask(unary, trial, on_trial);
@@ -236,20 +236,21 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
     struct unary *unary = arena_zalloc(arena, sizeof(*unary));
     unary->call = call;
     unary->method = method->id;
-    unary->kind = answer_kind_of(method->id, message);
+    unary->kind = response_kind_of(method->id, message);
     unary->delay.run = on_delay_over;
     unary->rpc.request.operation = method->operation;
     unary->rpc.request.message = message;
     unary->rpc.request.raw = raw;
     service_identify(call, arena, &unary->rpc.request.identity);
 
-    if (context->limiter != NULL && unary->kind != ANSWER_SMALL) {
+    if (context->limiter != NULL && unary->kind != RESPONSE_SMALL) {
         unary->rate_limit = arena_alloc(arena, sizeof(*unary->rate_limit));
         rate_limit_init(unary->rate_limit, context->limiter, call, raw.size);
     }
 
     grpc_call_set_context(call, unary);
-    if (unary->kind != ANSWER_OF_WRITE || grpc_call_reserve_room(call, answer_reserve(method->id, message)))
+    if (unary->kind != RESPONSE_OF_WRITE ||
+        grpc_call_reserve_room(call, response_reserve(method->id, message)))
         service_unary_begin(call);
 }
 

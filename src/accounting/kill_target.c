@@ -31,7 +31,7 @@ static struct bytes network_address(const char *host, const char *port, struct a
         arena_printf(arena, "[%s]%s", inet_ntop(AF_INET6, &v6, text, sizeof(text)), port));
 }
 
-static void parse_network(struct target *target, const char *text, struct arena *arena)
+static void parse_network(struct kill_target *target, const char *text, struct arena *arena)
 {
     char *host = arena_strdup(arena, url_without_scheme(text));
     char *slash = strchr(host, '/'), *bracket = strchr(host, ']'), *colon = strchr(host, ':');
@@ -53,13 +53,13 @@ static void parse_network(struct target *target, const char *text, struct arena 
     if (is_local) target->addresses[1] = network_address("::1", port, arena);
 }
 
-struct target target_parse(const char *typed, struct arena *arena)
+struct kill_target kill_target_parse(const char *typed, struct arena *arena)
 {
     while (isspace((unsigned char)*typed)) typed++;
     size_t size = strlen(typed);
     while (size > 0 && isspace((unsigned char)typed[size - 1])) size--;
     const char *text = arena_string(arena, bytes_of(typed, size));
-    struct target target = {.text = text};
+    struct kill_target target = {.text = text};
     if (*text == '/')
         target.addresses[0] = socket_address(text, arena);
     else if (strncasecmp(text, "unix:", strlen("unix:")) == 0 ||
@@ -70,7 +70,7 @@ struct target target_parse(const char *typed, struct arena *arena)
     return target;
 }
 
-bool target_matches(const struct target *target, struct bytes address)
+bool kill_target_matches(const struct kill_target *target, struct bytes address)
 {
     return address.size > 0 &&
            (bytes_equal(address, target->addresses[0]) || bytes_equal(address, target->addresses[1]));

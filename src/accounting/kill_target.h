@@ -11,14 +11,14 @@
 
 #include "base/arena.h"
 
-struct target {
+struct kill_target {
     const char *text;          /* the argument without surrounding blanks */
     struct bytes addresses[2]; /* normalised like caller_names; only localhost has a second one */
 };
 
 /* Parses what the user typed. The result is allocated in `arena`. */
-struct target target_parse(const char *typed, struct arena *arena);
+struct kill_target kill_target_parse(const char *typed, struct arena *arena);
 /* Whether the target matches a caller's host or address. */
-bool target_matches(const struct target *target, struct bytes address);
+bool kill_target_matches(const struct kill_target *target, struct bytes address);
 
 #endif

@@ -235,7 +235,7 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
                               void (*visit)(void *context, void *owner), void *context, struct arena *arena)
 {
     Cetcdpb__Caller *found = NULL;
-    const struct target wanted = target_parse(target, arena);
+    const struct kill_target wanted = kill_target_parse(target, arena);
     struct ledger_connection *connection;
     const struct ledger_stream *stream;
 
@@ -243,9 +243,9 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         bool has_id = strcasecmp(client->id, wanted.text) == 0;
         if (has_id) found = name_of(client, arena);
-        bool is_meant = has_id || target_matches(&wanted, client->caller->names.host);
+        bool is_meant = has_id || kill_target_matches(&wanted, client->caller->names.host);
         LIST_FOREACH (connection, &client->connections, link)
-            if (is_meant || target_matches(&wanted, connection->caller->names.address))
+            if (is_meant || kill_target_matches(&wanted, connection->caller->names.address))
                 connection->matched_in = ledger->searches;
         LIST_FOREACH (stream, &client->streams, link) /* their connections may now belong to another client */
             if (is_meant) stream->connection->matched_in = ledger->searches;

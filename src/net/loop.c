@@ -49,7 +49,7 @@ struct loop {
     int64_t now; /* 0: read the clock */
     uint8_t *scratch, *second_scratch;
     struct local *locals;
-    struct crew_job *job; /* NULL: a single thread runs the loop */
+    struct pool_job *job; /* NULL: a single thread runs the loop */
     uv_thread_t started_thread;
     bool started;
     char name[16];
@@ -290,7 +290,7 @@ static void wake(struct loop *loop)
     if (!loop_is_current(loop) && loop->job == NULL)
         uv_async_send(&loop->wake);
     else if (!loop_is_current(loop))
-        crew_offer(loop->job);
+        thread_pool_offer(loop->job);
     else if (loop->has_taken_mail)
         loop_defer_to_next_turn(loop, &loop->own_mail);
     else
@@ -443,7 +443,7 @@ void loop_join(struct loop *loop)
     loop->started = false;
 }
 
-/* ---- in a crew ---- */
+/* ---- in a pool ---- */
 
 /* Whether libuv has work that its epoll descriptor does not signal, such as adding new handles to it. */
 static bool needs_turn(const uv_loop_t *uv)
@@ -461,7 +461,7 @@ static bool has_more(const uv_loop_t *uv)
     return needs_turn(uv) || poll(&events, 1, 0) > 0;
 }
 
-static void wake_crew(void *context)
+static void wake_pool(void *context)
 {
     struct loop *loop = context;
     uv_async_send(&loop->wake);
@@ -469,7 +469,7 @@ static void wake_crew(void *context)
 
 /* The mail comes before all other events, because it often brings the response to the only request. It is
  * taken in every turn: while this thread has the job, new mail causes no event. */
-static void run_in_crew(void *context)
+static void run_in_pool(void *context)
 {
     struct loop *loop = context;
     current = loop;
@@ -478,9 +478,9 @@ static void run_in_crew(void *context)
         run_deferred(loop);
         uv_run(&loop->uv, UV_RUN_NOWAIT);
         run_deferred(loop);
-    } while (!crew_is_needed() && has_more(&loop->uv));
+    } while (!thread_pool_has_next_job() && has_more(&loop->uv));
     current = NULL;
-    if (needs_turn(&loop->uv)) wake_crew(loop); /* it has work that is no event */
+    if (needs_turn(&loop->uv)) wake_pool(loop); /* it has work that is no event */
 }
 
 void loop_end_long_turn(struct loop *loop)
@@ -489,25 +489,25 @@ void loop_end_long_turn(struct loop *loop)
     loop->has_taken_mail = false;
     take_mail(loop);
     run_deferred(loop);
-    crew_pass_next_on();
+    thread_pool_hand_off_jobs();
 }
 
-void loop_join_crew(struct loop *loop, struct crew *crew, bool is_urgent)
+void loop_join_pool(struct loop *loop, struct thread_pool *pool, bool is_urgent)
 {
     assert(!loop->started && loop->job == NULL);
     while (needs_turn(&loop->uv)) loop_run_once(loop, 0); /* epoll must know all handles */
-    loop->job = crew_add(crew, &(const struct crew_job_config){.run = run_in_crew,
-                                                               .context = loop,
-                                                               .descriptor = uv_backend_fd(&loop->uv),
-                                                               .is_urgent = is_urgent,
-                                                               .wake = wake_crew});
+    loop->job = thread_pool_add(pool, &(const struct pool_job_config){.run = run_in_pool,
+                                                                      .context = loop,
+                                                                      .descriptor = uv_backend_fd(&loop->uv),
+                                                                      .is_urgent = is_urgent,
+                                                                      .wake = wake_pool});
 }
 
-void loop_leave_crew(struct loop *loop)
+void loop_leave_pool(struct loop *loop)
 {
-    crew_remove(loop->job);
+    thread_pool_remove(loop->job);
     loop->job = NULL;
-    uv_async_send(&loop->wake); /* for mail that the crew has left */
+    uv_async_send(&loop->wake); /* for mail that the pool has left */
 }
 
 void loop_stop(struct loop *loop)

@@ -7,7 +7,7 @@
  *
  * Create a loop with loop_new. Then there are three ways to run it. loop_start runs it on its own thread, to
  * be ended with loop_stop and loop_join. loop_run runs it on the calling thread until loop_stop. With
- * loop_join_crew, several threads take turns; net/crew.h explains how they wait. "The loop's thread" is the
+ * loop_join_pool, several threads take turns; net/thread_pool.h explains how they wait. "The loop's thread" is the
  * one that runs the loop at this moment. Close every object on the loop (listeners, connections, channels)
  * before loop_free, which runs the loop until the last close is done.
  */
@@ -17,7 +17,7 @@
 #include "base/duration.h"
 #include "base/error.h"
 #include "base/mailbox.h"
-#include "net/crew.h"
+#include "net/thread_pool.h"
 
 #include <stdint.h>
 #include <uv.h>
@@ -39,11 +39,11 @@ void loop_free(struct loop *loop);
 struct error *loop_start(struct loop *loop, const char *name) __attribute__((warn_unused_result));
 /* Waits for the thread started by loop_start. Call loop_stop first. */
 void loop_join(struct loop *loop);
-/* Lets the threads of a crew run the loop. Call it before crew_start, and loop_free only after crew_stop or
- * loop_leave_crew. */
-void loop_join_crew(struct loop *loop, struct crew *crew, bool is_urgent);
-/* Waits until no thread of the crew runs the loop, and none will. No other thread may post to it meanwhile. */
-void loop_leave_crew(struct loop *loop);
+/* Lets the threads of a pool run the loop. Call it before thread_pool_start, and loop_free only after thread_pool_stop or
+ * loop_leave_pool. */
+void loop_join_pool(struct loop *loop, struct thread_pool *pool, bool is_urgent);
+/* Waits until no thread of the pool runs the loop, and none will. No other thread may post to it meanwhile. */
+void loop_leave_pool(struct loop *loop);
 /* Runs the loop on this thread until loop_stop. May be called again later. */
 void loop_run(struct loop *loop);
 /* Runs one turn: waits for events, at most `timeout` nanoseconds (negative: no limit), and handles them. */
@@ -105,7 +105,7 @@ enum { LOOP_SLOW_PER_TURN = 4 };
 void loop_defer_slow(struct loop *loop, struct loop_deferred *deferred);
 void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred);
 
-/* Call this after handling an event, when no other callback is running. If a loop of a crew has been busy for
+/* Call this after handling an event, when no other callback is running. If a loop of a pool has been busy for
  * LOOP_TURN_MAX, the turn ends here: tasks and deferred work run before the next event. Otherwise the first
  * of a thousand busy connections would wait until the last has been read, and so would the log. */
 #define LOOP_TURN_MAX (200 * MICROSECOND)
@@ -119,7 +119,7 @@ uint8_t *loop_second_scratch(struct loop *loop);
 
 /* Memory of a module for each loop: `size` bytes, at first zero, that the first call for this key allocates
  * and loop_free frees. The key is the address of something static. Thread-local variables cannot replace
- * this, because the threads of a crew change at every turn. */
+ * this, because the threads of a pool change at every turn. */
 void *loop_local(struct loop *loop, const void *key, size_t size) __attribute__((returns_nonnull));
 
 /* The time of the loop's last clock reading: cheap, and at most one turn old. */

@@ -1,14 +1,14 @@
 #!/usr/bin/python3
-"""Tries every order in which threads can take the steps of src/net/crew.c, on a model of them.
+"""Tries every order in which threads can take the steps of src/net/thread_pool.c, on a model of them.
 
-Two threads of a crew share one job. Others offer work for it from outside, and its descriptor becomes readable. In no order
-may two threads have the job at once, or all threads sleep while there is work. Change the model together with crew.c: each
+Two threads of a pool share one job. Others offer work for it from outside, and its descriptor becomes readable. In no order
+may two threads have the job at once, or all threads sleep while there is work. Change the model together with thread_pool.c: each
 step below is one access to memory that threads share.
 """
 import sys
 from collections import namedtuple
 
-# watched: epoll reports the descriptor; readable: there is input, or a wake-up; seen: crew_job.is_seen; claims: its claim's
+# watched: epoll reports the descriptor; readable: there is input, or a wake-up; seen: pool_job.is_seen; claims: its claim's
 # count; work: offered and not done; threads: for each its next step and the number that it has counted.
 State = namedtuple("State", "watched readable seen claims work threads inputs")
 HAS_JOB = ("do_job", "run", "take_input", "return", "pass_on", "pass_on_counted")
@@ -34,7 +34,7 @@ def steps(state, step, counted):
         yield following, 0, state
     elif step == "do_job":
         yield "run", state.claims, state
-        yield "pass_on", 0, state  # crew_pass_next_on
+        yield "pass_on", 0, state  # thread_pool_hand_off_jobs
     elif step == "run":
         yield "take_input", counted, state._replace(work=False)
     elif step == "take_input":

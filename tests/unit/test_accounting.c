@@ -205,8 +205,8 @@ static void an_address_is_understood_however_it_is_written(void **state)
     struct arena *arena = arena_new();
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        const struct target target = target_parse(cases[i].typed, arena);
-        if (target_matches(&target, bytes_from_string(cases[i].address)) != cases[i].is_meant)
+        const struct kill_target target = kill_target_parse(cases[i].typed, arena);
+        if (kill_target_matches(&target, bytes_from_string(cases[i].address)) != cases[i].is_meant)
             fail_msg("%s and %s", cases[i].typed, cases[i].address);
     }
     arena_free(arena);

@@ -1,8 +1,8 @@
 /* Threads that share loops and other jobs, and the claims by which they share them. */
 #include "base/container.h"
 #include "base/duration.h"
-#include "net/crew.h"
 #include "net/loop.h"
+#include "net/thread_pool.h"
 #include "net/transport.h"
 
 #include <pthread.h>
@@ -23,7 +23,7 @@ enum { THREADS = 3, OFFERS = 20000, JOBS = 3 };
 /* `left` counts the work that waits. `done` is no atomic variable: only one thread at a time may change
  * it. */
 struct counter {
-    struct crew_job *job;
+    struct pool_job *job;
     atomic_size_t left;
     size_t done;
     struct counter *other; /* gets one more piece of work for each that is done */
@@ -32,7 +32,7 @@ struct counter {
 static void add_work(struct counter *counter)
 {
     atomic_fetch_add(&counter->left, 1);
-    crew_offer(counter->job);
+    thread_pool_offer(counter->job);
 }
 
 static void count(void *context)
@@ -54,30 +54,30 @@ static void *offer_much(void *context)
 static void no_offer_is_lost_and_one_thread_at_a_time_does_a_job(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct counter counters[JOBS] = {{.other = &counters[2]}, {.other = &counters[2]}, {0}};
     for (int i = 0; i < JOBS; i++)
-        counters[i].job = crew_add(crew, &(const struct crew_job_config){.run = count,
-                                                                         .context = &counters[i],
-                                                                         .descriptor = -1,
-                                                                         .blocks = i == 2});
-    assert_null(crew_start(crew, THREADS, "test"));
+        counters[i].job = thread_pool_add(pool, &(const struct pool_job_config){.run = count,
+                                                                                .context = &counters[i],
+                                                                                .descriptor = -1,
+                                                                                .blocks = i == 2});
+    assert_null(thread_pool_start(pool, THREADS, "test"));
     pthread_t senders[THREADS];
     for (int i = 0; i < THREADS; i++)
         assert_int_equal(pthread_create(&senders[i], NULL, offer_much, counters), 0);
     for (int i = 0; i < THREADS; i++) pthread_join(senders[i], NULL);
     for (int i = 0; i < JOBS; i++) {
-        crew_remove(counters[i].job);
+        thread_pool_remove(counters[i].job);
         count(&counters[i]); /* the rest is ours */
     }
     assert_int_equal(counters[0].done + counters[1].done, THREADS * OFFERS);
     assert_int_equal(counters[2].done, THREADS * OFFERS);
-    crew_stop(crew);
-    crew_free(crew);
+    thread_pool_stop(pool);
+    thread_pool_free(pool);
 }
 
 struct waiting {
-    struct crew_job *job;
+    struct pool_job *job;
     atomic_int asked[THREADS];
     sem_t answered[THREADS];
 };
@@ -107,7 +107,7 @@ static void *ask_much(void *context)
     const struct asker *asker = context;
     for (size_t i = 0; i < OFFERS; i++) {
         atomic_store(&asker->waiting->asked[asker->number], 1);
-        crew_offer(asker->waiting->job);
+        thread_pool_offer(asker->waiting->job);
         assert_posted(&asker->waiting->answered[asker->number]);
     }
     return NULL;
@@ -117,28 +117,29 @@ static void *ask_much(void *context)
 static void work_that_is_waited_for_is_done(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct waiting waiting = {0};
     struct asker askers[THREADS];
     pthread_t threads[THREADS];
-    waiting.job =
-        crew_add(crew, &(const struct crew_job_config){.run = answer, .context = &waiting, .descriptor = -1});
-    assert_null(crew_start(crew, THREADS, "test"));
+    waiting.job = thread_pool_add(pool, &(const struct pool_job_config){.run = answer,
+                                                                        .context = &waiting,
+                                                                        .descriptor = -1});
+    assert_null(thread_pool_start(pool, THREADS, "test"));
     for (int i = 0; i < THREADS; i++) {
         sem_init(&waiting.answered[i], 0, 0);
         askers[i] = (struct asker){&waiting, i};
         assert_int_equal(pthread_create(&threads[i], NULL, ask_much, &askers[i]), 0);
     }
     for (int i = 0; i < THREADS; i++) pthread_join(threads[i], NULL);
-    crew_stop(crew);
-    crew_free(crew);
+    thread_pool_stop(pool);
+    thread_pool_free(pool);
     for (int i = 0; i < THREADS; i++) sem_destroy(&waiting.answered[i]);
 }
 
 /* ---- loops ---- */
 
 struct slow_disk {
-    struct crew_job *job;
+    struct pool_job *job;
     sem_t is_waiting, is_ready;
     struct loop *loop;
     struct loop_task request, answer;
@@ -158,7 +159,7 @@ static void on_request(struct loop *loop, struct loop_task *task)
 {
     struct slow_disk *disk = CONTAINER(task, struct slow_disk, request);
     assert_true(loop_is_current(loop));
-    crew_offer(disk->job);
+    thread_pool_offer(disk->job);
 }
 
 static void on_answer(struct loop *loop, struct loop_task *task)
@@ -183,14 +184,16 @@ static void set_timer(struct loop *loop, struct loop_task *task)
 static void a_slow_disk_does_not_stop_the_loops(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct slow_disk disk = {.loop = loop_new(), .request.run = on_request, .timer.run = on_time};
     sem_t *const semaphores[] = {&disk.is_waiting, &disk.is_ready, &disk.is_answered, &disk.is_time};
     for (int i = 0; i < 4; i++) sem_init(semaphores[i], 0, 0);
-    disk.job = crew_add(crew, &(const struct crew_job_config){
-                                  .run = wait_for_disk, .context = &disk, .descriptor = -1, .blocks = true});
-    loop_join_crew(disk.loop, crew, false);
-    assert_null(crew_start(crew, 2, "test"));
+    disk.job = thread_pool_add(pool, &(const struct pool_job_config){.run = wait_for_disk,
+                                                                     .context = &disk,
+                                                                     .descriptor = -1,
+                                                                     .blocks = true});
+    loop_join_pool(disk.loop, pool, false);
+    assert_null(thread_pool_start(pool, 2, "test"));
     for (int round = 0; round < 100; round++) {
         loop_post(disk.loop, &disk.request);
         sem_wait(&disk.is_waiting);
@@ -201,10 +204,10 @@ static void a_slow_disk_does_not_stop_the_loops(void **state)
         sem_post(&disk.is_ready);
         sem_wait(&disk.is_answered);
     }
-    crew_remove(disk.job);
-    crew_stop(crew);
+    thread_pool_remove(disk.job);
+    thread_pool_stop(pool);
     loop_free(disk.loop);
-    crew_free(crew);
+    thread_pool_free(pool);
     for (int i = 0; i < 4; i++) sem_destroy(semaphores[i]);
 }
 
@@ -249,10 +252,10 @@ static void expect_visitor(struct loop *loop, struct loop_task *task)
 static void a_loop_watches_what_its_last_callback_has_opened(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct loop *loop = loop_new();
-    loop_join_crew(loop, crew, false);
-    assert_null(crew_start(crew, 2, "test"));
+    loop_join_pool(loop, pool, false);
+    assert_null(thread_pool_start(pool, 2, "test"));
     int ends[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
     struct visitor visitor = {.timer.run = let_in, .task.run = expect_visitor, .socket = ends[0]};
@@ -263,9 +266,9 @@ static void a_loop_watches_what_its_last_callback_has_opened(void **state)
     assert_posted(&visitor.is_read);
     close(ends[1]);
     assert_posted(&visitor.is_closed);
-    crew_stop(crew);
+    thread_pool_stop(pool);
     loop_free(loop);
-    crew_free(crew);
+    thread_pool_free(pool);
     sem_destroy(&visitor.is_read);
     sem_destroy(&visitor.is_closed);
 }
@@ -299,22 +302,22 @@ static void end_work(struct loop *loop, struct loop_task *task)
 static void a_busy_loop_takes_its_mail(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct loop *loop = loop_new();
     static struct busy busy = {.begin.run = begin_work, .end.run = end_work, .work.run = stay_busy};
     sem_init(&busy.has_begun, 0, 0);
     sem_init(&busy.has_ended, 0, 0);
-    loop_join_crew(loop, crew, false);
-    assert_null(crew_start(crew, 2, "test"));
+    loop_join_pool(loop, pool, false);
+    assert_null(thread_pool_start(pool, 2, "test"));
     for (int round = 0; round < 100; round++) {
         loop_post(loop, &busy.begin);
         assert_posted(&busy.has_begun);
         loop_post(loop, &busy.end);
         assert_posted(&busy.has_ended);
     }
-    crew_stop(crew);
+    thread_pool_stop(pool);
     loop_free(loop);
-    crew_free(crew);
+    thread_pool_free(pool);
     sem_destroy(&busy.has_begun);
     sem_destroy(&busy.has_ended);
 }
@@ -327,7 +330,7 @@ struct rush {
     struct loop *loop;
     struct loop_task begin;
     struct loop_deferred flush;
-    struct crew_job *disk;
+    struct pool_job *disk;
     int ends[SENDERS][2];
     size_t read, flushed;
     sem_t is_written, is_closed;
@@ -352,7 +355,7 @@ static void read_slowly(void *context, struct bytes bytes)
     if (rush->read++ > 0) assert_posted(&rush->is_written);
     for (int64_t end = clock_monotonic() + LOOP_TURN_MAX; clock_monotonic() < end;) continue;
     loop_defer(rush->loop, &rush->flush);
-    crew_offer(rush->disk);
+    thread_pool_offer(rush->disk);
 }
 
 static void leave_rush(void *context, const struct error *error)
@@ -375,17 +378,17 @@ static void begin_rush(struct loop *loop, struct loop_task *task)
 static void responses_and_the_disk_do_not_wait_until_all_connections_are_read(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     struct rush rush = {.begin.run = begin_rush, .flush.run = flush_rush};
     sem_init(&rush.is_written, 0, 0);
     sem_init(&rush.is_closed, 0, 0);
-    rush.disk = crew_add(crew, &(const struct crew_job_config){.run = write_for_rush,
-                                                               .context = &rush,
-                                                               .descriptor = -1,
-                                                               .blocks = true});
+    rush.disk = thread_pool_add(pool, &(const struct pool_job_config){.run = write_for_rush,
+                                                                      .context = &rush,
+                                                                      .descriptor = -1,
+                                                                      .blocks = true});
     rush.loop = loop_new();
-    loop_join_crew(rush.loop, crew, false);
-    assert_null(crew_start(crew, 2, "test"));
+    loop_join_pool(rush.loop, pool, false);
+    assert_null(thread_pool_start(pool, 2, "test"));
     for (size_t i = 0; i < SENDERS; i++) {
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rush.ends[i]), 0);
         assert_int_equal(write(rush.ends[i][1], "x", 1), 1);
@@ -393,17 +396,17 @@ static void responses_and_the_disk_do_not_wait_until_all_connections_are_read(vo
     }
     loop_post(rush.loop, &rush.begin);
     for (size_t i = 0; i < SENDERS; i++) assert_posted(&rush.is_closed);
-    crew_stop(crew);
+    thread_pool_stop(pool);
     assert_int_equal(rush.flushed, SENDERS);
     loop_free(rush.loop);
-    crew_free(crew);
+    thread_pool_free(pool);
     sem_destroy(&rush.is_written);
     sem_destroy(&rush.is_closed);
 }
 
 /* Two jobs that give each other and themselves more work, until a second thread has joined in. */
 struct pair {
-    struct crew_job *jobs[2];
+    struct pool_job *jobs[2];
     atomic_int threads;
     sem_t is_shared;
 };
@@ -414,29 +417,29 @@ static void keep_both_busy(void *context)
     struct pair *pair = context;
     if (!is_counted && atomic_fetch_add(&pair->threads, 1) == 1) sem_post(&pair->is_shared);
     is_counted = true;
-    for (size_t i = 0; i < 2 && atomic_load(&pair->threads) < 2; i++) crew_offer(pair->jobs[i]);
+    for (size_t i = 0; i < 2 && atomic_load(&pair->threads) < 2; i++) thread_pool_offer(pair->jobs[i]);
 }
 
 static void one_thread_does_not_keep_two_busy_jobs(void **state)
 {
     (void)state;
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     static struct pair pair;
-    const struct crew_job_config config = {.run = keep_both_busy, .context = &pair, .descriptor = -1};
+    const struct pool_job_config config = {.run = keep_both_busy, .context = &pair, .descriptor = -1};
     sem_init(&pair.is_shared, 0, 0);
-    for (size_t i = 0; i < 2; i++) pair.jobs[i] = crew_add(crew, &config);
-    assert_null(crew_start(crew, THREADS, "test"));
-    crew_offer(pair.jobs[0]);
+    for (size_t i = 0; i < 2; i++) pair.jobs[i] = thread_pool_add(pool, &config);
+    assert_null(thread_pool_start(pool, THREADS, "test"));
+    thread_pool_offer(pair.jobs[0]);
     assert_posted(&pair.is_shared);
-    crew_stop(crew);
-    crew_free(crew);
+    thread_pool_stop(pool);
+    thread_pool_free(pool);
     sem_destroy(&pair.is_shared);
 }
 
 /* ---- the urgent job ---- */
 
 struct hurry {
-    struct crew_job *urgent, *slow, *disk;
+    struct pool_job *urgent, *slow, *disk;
     sem_t is_done, may_end;
     pthread_t urgent_thread, disk_thread;
 };
@@ -451,7 +454,7 @@ static void do_urgent(void *context)
 static void offer_and_hang(void *context)
 {
     struct hurry *hurry = context;
-    crew_offer(hurry->urgent);
+    thread_pool_offer(hurry->urgent);
     sem_wait(&hurry->may_end);
 }
 
@@ -459,32 +462,35 @@ static void offer_both(void *context)
 {
     struct hurry *hurry = context;
     hurry->disk_thread = pthread_self();
-    crew_offer(hurry->slow);
-    crew_offer(hurry->urgent);
+    thread_pool_offer(hurry->slow);
+    thread_pool_offer(hurry->urgent);
 }
 
-static struct crew *start_hurry(struct hurry *hurry, void (*slow)(void *context))
+static struct thread_pool *start_hurry(struct hurry *hurry, void (*slow)(void *context))
 {
-    struct crew *crew = crew_new();
+    struct thread_pool *pool = thread_pool_new();
     sem_init(&hurry->is_done, 0, 0);
     sem_init(&hurry->may_end, 0, 0);
-    hurry->urgent = crew_add(crew, &(const struct crew_job_config){.run = do_urgent,
-                                                                   .context = hurry,
-                                                                   .descriptor = -1,
-                                                                   .is_urgent = true});
+    hurry->urgent = thread_pool_add(pool, &(const struct pool_job_config){.run = do_urgent,
+                                                                          .context = hurry,
+                                                                          .descriptor = -1,
+                                                                          .is_urgent = true});
     hurry->slow =
-        crew_add(crew, &(const struct crew_job_config){.run = slow, .context = hurry, .descriptor = -1});
-    hurry->disk = crew_add(crew, &(const struct crew_job_config){
-                                     .run = offer_both, .context = hurry, .descriptor = -1, .blocks = true});
-    assert_null(crew_start(crew, 3, "test"));
-    return crew;
+        thread_pool_add(pool,
+                        &(const struct pool_job_config){.run = slow, .context = hurry, .descriptor = -1});
+    hurry->disk = thread_pool_add(pool, &(const struct pool_job_config){.run = offer_both,
+                                                                        .context = hurry,
+                                                                        .descriptor = -1,
+                                                                        .blocks = true});
+    assert_null(thread_pool_start(pool, 3, "test"));
+    return pool;
 }
 
-static void end_hurry(struct hurry *hurry, struct crew *crew)
+static void end_hurry(struct hurry *hurry, struct thread_pool *pool)
 {
     sem_post(&hurry->may_end);
-    crew_stop(crew);
-    crew_free(crew);
+    thread_pool_stop(pool);
+    thread_pool_free(pool);
     sem_destroy(&hurry->is_done);
     sem_destroy(&hurry->may_end);
 }
@@ -493,10 +499,10 @@ static void the_urgent_job_does_not_wait_for_the_job_that_has_offered_it_work(vo
 {
     (void)state;
     struct hurry hurry = {0};
-    struct crew *crew = start_hurry(&hurry, offer_and_hang);
-    crew_offer(hurry.slow);
+    struct thread_pool *pool = start_hurry(&hurry, offer_and_hang);
+    thread_pool_offer(hurry.slow);
     assert_posted(&hurry.is_done);
-    end_hurry(&hurry, crew);
+    end_hurry(&hurry, pool);
 }
 
 static void hang(void *context)
@@ -508,11 +514,11 @@ static void after_the_disk_the_same_thread_does_the_urgent_job_first(void **stat
 {
     (void)state;
     struct hurry hurry = {0};
-    struct crew *crew = start_hurry(&hurry, hang);
-    crew_offer(hurry.disk);
+    struct thread_pool *pool = start_hurry(&hurry, hang);
+    thread_pool_offer(hurry.disk);
     assert_posted(&hurry.is_done);
     assert_true(pthread_equal(hurry.urgent_thread, hurry.disk_thread));
-    end_hurry(&hurry, crew);
+    end_hurry(&hurry, pool);
 }
 
 int main(void)

@@ -1,6 +1,6 @@
-/* crew: a small thread pool whose threads share several jobs, such as running event loops and writing the log.
+/* thread_pool: a small thread pool whose threads share several jobs, such as running event loops and writing the log.
  *
- * One thread at a time does a job, but every thread of the crew can. If a thread adds work to a job that
+ * One thread at a time does a job, but every thread of the pool can. If a thread adds work to a job that
  * nobody does, it does this job next. So a request that is alone is served by one thread from its first byte
  * to the last byte of the response, and no other thread has to wake up for it. This is how threads wait here:
  *
@@ -14,53 +14,53 @@
  *   - Work for a job that somebody does is only announced with an atomic counter (base/claim.h). Under load, threads
  *     therefore wake each other rarely.
  *
- * The crew needs as many threads as it has jobs, so that one is always free for a job that nobody does.
+ * The pool needs as many threads as it has jobs, so that one is always free for a job that nobody does.
  */
-#ifndef NET_CREW_H
-#define NET_CREW_H
+#ifndef NET_THREAD_POOL_H
+#define NET_THREAD_POOL_H
 
 #include "base/error.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
-struct crew;
-struct crew_job;
+struct thread_pool;
+struct pool_job;
 
-struct crew *crew_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct error *crew_start(struct crew *crew, size_t threads, const char *name)
+struct thread_pool *thread_pool_new(void) __attribute__((returns_nonnull, warn_unused_result));
+struct error *thread_pool_start(struct thread_pool *pool, size_t threads, const char *name)
     __attribute__((warn_unused_result));
 /* Waits until the threads have finished their jobs, and ends them. No job runs afterwards. */
-void crew_stop(struct crew *crew);
-/* Frees the crew and its jobs. Stop it first. */
-void crew_free(struct crew *crew);
+void thread_pool_stop(struct thread_pool *pool);
+/* Frees the pool and its jobs. Stop it first. */
+void thread_pool_free(struct thread_pool *pool);
 
-struct crew_job_config {
-    /* Does the pending work. It is called again if crew_offer was called in the meantime. */
+struct pool_job_config {
+    /* Does the pending work. It is called again if thread_pool_offer was called in the meantime. */
     void (*run)(void *context);
     void *context;
-    /* The job may block on a disk. At most one job of a crew may set this. Its `run` must return right after
+    /* The job may block on a disk. At most one job of a pool may set this. Its `run` must return right after
      * offering work to another job. */
     bool blocks;
-    bool is_urgent; /* the job never waits for another; at most one in a crew */
-    /* For work that arrives without crew_offer, such as socket input. `descriptor` is readable while work is
+    bool is_urgent; /* the job never waits for another; at most one in a pool */
+    /* For work that arrives without thread_pool_offer, such as socket input. `descriptor` is readable while work is
      * pending, and `wake` makes it readable from any thread. Other jobs set `descriptor` to -1. */
     int descriptor;
     void (*wake)(void *context);
 };
 
-/* Adds a job, which the crew owns. Call this before crew_start. */
-struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *config)
+/* Adds a job, which the pool owns. Call this before thread_pool_start. */
+struct pool_job *thread_pool_add(struct thread_pool *pool, const struct pool_job_config *config)
     __attribute__((returns_nonnull));
-/* Call this on any thread after adding work for the job. If the calling thread belongs to the crew and no
+/* Call this on any thread after adding work for the job. If the calling thread belongs to the pool and no
  * thread is running the job, the calling thread runs it next. */
-void crew_offer(struct crew_job *job);
+void thread_pool_offer(struct pool_job *job);
 /* Whether another job is queued for the calling thread. If so, the current job should return soon. */
-bool crew_is_needed(void);
+bool thread_pool_has_next_job(void);
 /* Hands the calling thread's queued jobs to other threads. Call it when the current job will take long. */
-void crew_pass_next_on(void);
+void thread_pool_hand_off_jobs(void);
 /* Waits until no thread is running the job, and keeps it from running again. The caller must handle any
- * remaining work. Do not call it on a thread of the crew. */
-void crew_remove(struct crew_job *job);
+ * remaining work. Do not call it on a thread of the pool. */
+void thread_pool_remove(struct pool_job *job);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/process/file_rules.h"
+#include "server/process/landlock.h"
 
 #include "base/array.h"
 #include "base/buf.h"
@@ -45,14 +45,14 @@ struct __attribute__((packed)) path_beneath {
     int32_t folder;
 };
 
-/* A file that file_rules_try opens to test that the rules allow it. */
+/* A file that landlock_try opens to test that the rules allow it. */
 struct sample {
     char *path;
     bool is_created; /* true: test creating the file; false: test reading it */
     bool is_refused;
 };
 
-struct file_rules {
+struct landlock {
     int set;
     uint64_t handled;
     struct buf writable;
@@ -60,7 +60,7 @@ struct file_rules {
     size_t sample_count;
 };
 
-struct error *file_rules_new(struct file_rules **rules)
+struct error *landlock_new(struct landlock **rules)
 {
     if (!optional_call_is_allowed(OPTIONAL_LANDLOCK))
         return error_new(ERROR_INVALID,
@@ -73,11 +73,11 @@ struct error *file_rules_new(struct file_rules **rules)
     int set = (int)syscall(SYSCALL_LANDLOCK_CREATE_RULESET, &handled, sizeof(handled), 0L);
     if (set < 0) return error_system(errno, "Landlock");
     *rules = mem_zalloc(1, sizeof(**rules));
-    **rules = (struct file_rules){.set = set, .handled = handled};
+    **rules = (struct landlock){.set = set, .handled = handled};
     return NULL;
 }
 
-void file_rules_free(struct file_rules *rules)
+void landlock_free(struct landlock *rules)
 {
     close(rules->set);
     buf_deinit(&rules->writable);
@@ -86,12 +86,12 @@ void file_rules_free(struct file_rules *rules)
     free(rules);
 }
 
-const char *file_rules_writable(struct file_rules *rules)
+const char *landlock_writable(struct landlock *rules)
 {
     return buf_string(&rules->writable);
 }
 
-struct error *file_rules_enforce(struct file_rules *rules)
+struct error *landlock_enforce(struct landlock *rules)
 {
     if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
         syscall(SYSCALL_LANDLOCK_RESTRICT_SELF, (long)rules->set, 0L) == 0)
@@ -101,9 +101,9 @@ struct error *file_rules_enforce(struct file_rules *rules)
 
 /* ---- testing the rules before enforcing them ---- */
 
-/* Adds a file for file_rules_try to read. Only regular files are added: opening a pipe or a device could have
+/* Adds a file for landlock_try to read. Only regular files are added: opening a pipe or a device could have
  * side effects. */
-static void add_sample_to_read(struct file_rules *rules, const char *path)
+static void add_sample_to_read(struct landlock *rules, const char *path)
 {
     struct stat status;
     if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
@@ -124,14 +124,14 @@ static bool is_refused(const struct sample *sample)
  * struct error, or NULL. */
 static void *run_trial(void *context)
 {
-    struct file_rules *rules = context;
-    TRY(file_rules_enforce(rules));
+    struct landlock *rules = context;
+    TRY(landlock_enforce(rules));
     for (size_t i = 0; i < rules->sample_count; i++)
         rules->samples[i].is_refused = is_refused(&rules->samples[i]);
     return NULL;
 }
 
-struct error *file_rules_try(struct file_rules *rules)
+struct error *landlock_try(struct landlock *rules)
 {
     pthread_t thread;
     void *error = NULL;
@@ -187,7 +187,7 @@ static char *find_anchor(const char *path)
 }
 
 /* Adds a rule. Returns false if the path does not exist. */
-static bool allow(struct file_rules *rules, const char *path, uint64_t rights)
+static bool allow(struct landlock *rules, const char *path, uint64_t rights)
 {
     struct stat status;
     char *anchor = find_anchor(path);
@@ -223,7 +223,7 @@ static char *resolve(const char *path)
     return real;
 }
 
-static void allow_nearest(struct file_rules *rules, const char *folder, uint64_t rights)
+static void allow_nearest(struct landlock *rules, const char *folder, uint64_t rights)
 {
     char *path = resolve(folder);
     for (bool is_top = false; !is_top && !allow(rules, path, rights);) {
@@ -237,23 +237,23 @@ static void allow_nearest(struct file_rules *rules, const char *folder, uint64_t
 
 /* ---- reading ---- */
 
-void file_rules_read(struct file_rules *rules, const char *path)
+void landlock_allow_read(struct landlock *rules, const char *path)
 {
     if (allow(rules, path, READ_FILE)) add_sample_to_read(rules, path);
 }
 
-void file_rules_read_linked(struct file_rules *rules, const char *path)
+void landlock_allow_read_linked(struct landlock *rules, const char *path)
 {
     char *target = resolve(path), *folder = fs_parent(target);
     if (strcmp(folder, "/") != 0) allow_nearest(rules, folder, READ_FILE);
-    file_rules_read(rules, path);
+    landlock_allow_read(rules, path);
     free(folder);
     free(target);
 }
 
 /* Allows reading the top-level folder that contains `folder`, such as /opt, /var/lib or /home/USER. The rule
  * then survives the replacement of any folder below that one. */
-static void read_top_folder(struct file_rules *rules, const char *folder)
+static void read_top_folder(struct landlock *rules, const char *folder)
 {
     char *top = resolve(folder), *end = strchrnul(top + 1, '/');
     static const char *const divided[] = {"/dev/", "/home/", "/var/"};
@@ -264,7 +264,7 @@ static void read_top_folder(struct file_rules *rules, const char *folder)
     free(top);
 }
 
-void file_rules_read_renewed(struct file_rules *rules, const char *path)
+void landlock_allow_read_renewed(struct landlock *rules, const char *path)
 {
     if (path[0] == 0) return;
     add_sample_to_read(rules, path);
@@ -278,20 +278,20 @@ void file_rules_read_renewed(struct file_rules *rules, const char *path)
 
 /* ---- writing ---- */
 
-void file_rules_write(struct file_rules *rules, const char *folder)
+void landlock_allow_write(struct landlock *rules, const char *folder)
 {
     allow_nearest(rules, folder, WRITING);
 }
 
 /* The test file is named .touch, like the file that etcd creates to check that a folder is writable. */
-void file_rules_expect_writing(struct file_rules *rules, const char *folder)
+void landlock_expect_writing(struct landlock *rules, const char *folder)
 {
     ARRAY_ADD(rules->samples, rules->sample_count,
               (struct sample){.path = mem_printf("%s/.touch", folder), .is_created = true});
 }
 
 /* For a link to a file, the file's whole folder is allowed, because files are replaced by renaming a copy. */
-void file_rules_write_linked(struct file_rules *rules, const char *folder)
+void landlock_allow_write_linked(struct landlock *rules, const char *folder)
 {
     DIR *listing = opendir(folder);
     if (listing == NULL) return;
@@ -300,7 +300,8 @@ void file_rules_write_linked(struct file_rules *rules, const char *folder)
         char *path = mem_printf("%s/%s", folder, entry->d_name);
         if (lstat(path, &status) == 0 && S_ISLNK(status.st_mode)) {
             char *target = resolve(path), *parent = fs_parent(target);
-            file_rules_write(rules, stat(target, &status) == 0 && S_ISDIR(status.st_mode) ? target : parent);
+            landlock_allow_write(rules,
+                                 stat(target, &status) == 0 && S_ISDIR(status.st_mode) ? target : parent);
             free(parent);
             free(target);
         }
@@ -309,7 +310,7 @@ void file_rules_write_linked(struct file_rules *rules, const char *folder)
     closedir(listing);
 }
 
-void file_rules_remove_folder(struct file_rules *rules, const char *path)
+void landlock_allow_rmdir(struct landlock *rules, const char *path)
 {
     char *folder = fs_parent(path);
     (void)allow(rules, folder, REMOVE_FOLDER);

@@ -1,4 +1,4 @@
-#include "api/answer.h"
+#include "api/response_size.h"
 
 #include "base/arena.h"
 #include "base/array.h"
@@ -13,35 +13,36 @@ static bool are_ranges(Etcdserverpb__RequestOp *const *operations, size_t count)
     return true;
 }
 
-bool answer_depends_on_request(enum api_method_id method)
+bool response_depends_on_request(enum api_method_id method)
 {
     return method == API_METHOD_PUT || method == API_METHOD_DELETE_RANGE || method == API_METHOD_TXN ||
            method == API_METHOD_LEASE_TIME_TO_LIVE;
 }
 
-enum answer_kind answer_kind_of(enum api_method_id method, const void *request)
+enum response_kind response_kind_of(enum api_method_id method, const void *request)
 {
     const Etcdserverpb__TxnRequest *txn = request;
     switch (method) {
     case API_METHOD_RANGE:
-        return ANSWER_OF_READ;
+        return RESPONSE_OF_READ;
     case API_METHOD_PUT:
     case API_METHOD_DELETE_RANGE:
-        return ANSWER_OF_WRITE;
+        return RESPONSE_OF_WRITE;
     case API_METHOD_TXN:
         return are_ranges(txn->success, txn->n_success) && are_ranges(txn->failure, txn->n_failure)
-                   ? ANSWER_OF_READ
-                   : ANSWER_OF_WRITE;
+                   ? RESPONSE_OF_READ
+                   : RESPONSE_OF_WRITE;
     case API_METHOD_LEASE_TIME_TO_LIVE:
-        return ((const Etcdserverpb__LeaseTimeToLiveRequest *)request)->keys ? ANSWER_OF_LIST : ANSWER_SMALL;
+        return ((const Etcdserverpb__LeaseTimeToLiveRequest *)request)->keys ? RESPONSE_OF_LIST
+                                                                             : RESPONSE_SMALL;
     default:
-        return api_method(method)->list_field != 0 ? ANSWER_OF_LIST : ANSWER_SMALL;
+        return api_method(method)->list_field != 0 ? RESPONSE_OF_LIST : RESPONSE_SMALL;
     }
 }
 
-uint64_t answer_list_length(enum api_method_id method, struct bytes answer)
+uint64_t response_list_length(enum api_method_id method, struct bytes response)
 {
-    struct wire_reader reader = wire_reader_of(answer);
+    struct wire_reader reader = wire_reader_of(response);
     struct wire_field field;
     uint32_t list_field = api_method(method)->list_field;
     uint64_t length = 0;
@@ -49,7 +50,7 @@ uint64_t answer_list_length(enum api_method_id method, struct bytes answer)
     return length;
 }
 
-/* ---- what a write reads for its answer ---- */
+/* ---- what a write reads for its response ---- */
 
 struct reads {
     size_t count;
@@ -162,29 +163,29 @@ static void add_write(struct reads *success, struct reads *failure, enum api_met
     }
 }
 
-uint64_t answer_most_keys(enum api_method_id method, const void *request)
+uint64_t response_most_keys(enum api_method_id method, const void *request)
 {
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.most_keys > failure.most_keys ? success.most_keys : failure.most_keys;
 }
 
-uint64_t answer_read_back(enum api_method_id method, const void *request)
+uint64_t response_read_back(enum api_method_id method, const void *request)
 {
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.read_back > failure.read_back ? success.read_back : failure.read_back;
 }
 
-size_t answer_reserve(enum api_method_id method, const void *request)
+size_t response_reserve(enum api_method_id method, const void *request)
 {
     enum { BYTES_PER_KEY = 1 << 20, KEYS_MAX = 16 };
-    uint64_t keys = answer_most_keys(method, request);
+    uint64_t keys = response_most_keys(method, request);
     return (size_t)(keys < KEYS_MAX ? keys : KEYS_MAX) * BYTES_PER_KEY;
 }
 
-const Etcdserverpb__TxnRequest *answer_trial(enum api_method_id method, const void *request,
-                                             struct arena *arena)
+const Etcdserverpb__TxnRequest *response_trial(enum api_method_id method, const void *request,
+                                               struct arena *arena)
 {
     struct reads success = {.arena = arena}, failure = {.arena = arena};
     add_write(&success, &failure, method, request);

@@ -1,6 +1,6 @@
 /* tests/source/interleavings.py checks all interleavings of the steps in this file. Keep that model in sync
  * with the code. */
-#include "net/crew.h"
+#include "net/thread_pool.h"
 
 #include "base/claim.h"
 #include "base/list.h"
@@ -17,45 +17,45 @@
 
 enum { THREADS_MAX = 16 };
 
-struct crew_job {
-    struct crew_job_config config;
-    struct crew *crew;
+struct pool_job {
+    struct pool_job_config config;
+    struct thread_pool *pool;
     struct claim claim;  /* the thread that holds this claim runs the job */
     int eventfd;         /* -1 if the job has a descriptor of its own */
     atomic_bool is_seen; /* epoll has reported the descriptor, and reports it again only after `watch` */
     atomic_bool is_removed;
     sem_t removed;
-    STAILQ_ENTRY(crew_job) taken; /* in the list of the thread that has the claim */
-    SLIST_ENTRY(crew_job) link;
+    STAILQ_ENTRY(pool_job) taken; /* in the list of the thread that has the claim */
+    SLIST_ENTRY(pool_job) link;
 };
 
-struct crew {
+struct thread_pool {
     int epoll, stop; /* `stop` is an eventfd */
     pthread_t threads[THREADS_MAX];
     size_t thread_count;
-    SLIST_HEAD(, crew_job) jobs;
+    SLIST_HEAD(, pool_job) jobs;
 };
 
-/* The jobs that a thread of a crew has taken on. */
+/* The jobs that a thread of a pool has taken on. */
 static _Thread_local struct {
-    struct crew *crew; /* NULL: this thread is not in a crew */
-    STAILQ_HEAD(, crew_job) next;
-    struct crew_job *last; /* a job that may block, and therefore runs last */
-    struct crew_job *now;
+    struct thread_pool *pool; /* NULL: this thread is not in a pool */
+    STAILQ_HEAD(, pool_job) next;
+    struct pool_job *last; /* a job that may block, and therefore runs last */
+    struct pool_job *now;
 } own;
 
 /* ---- threads ---- */
 
-static void watch(struct crew_job *job, int operation)
+static void watch(struct pool_job *job, int operation)
 {
     struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = job};
     int descriptor = job->eventfd >= 0 ? job->eventfd : job->config.descriptor;
-    int status = epoll_ctl(job->crew->epoll, operation, descriptor, &event);
+    int status = epoll_ctl(job->pool->epoll, operation, descriptor, &event);
     assert(status == 0);
     (void)status;
 }
 
-static void take_on(struct crew_job *job)
+static void take_on(struct pool_job *job)
 {
     assert(!job->config.blocks || own.last == NULL);
     if (job->config.blocks)
@@ -66,9 +66,9 @@ static void take_on(struct crew_job *job)
         STAILQ_INSERT_TAIL(&own.next, job, taken);
 }
 
-static struct crew_job *next_taken(void)
+static struct pool_job *next_taken(void)
 {
-    struct crew_job *job = STAILQ_FIRST(&own.next);
+    struct pool_job *job = STAILQ_FIRST(&own.next);
     if (job != NULL) {
         STAILQ_REMOVE_HEAD(&own.next, taken);
     } else {
@@ -78,7 +78,7 @@ static struct crew_job *next_taken(void)
     return job;
 }
 
-static void wake_another(struct crew_job *job)
+static void wake_another(struct pool_job *job)
 {
     if (job->eventfd >= 0)
         eventfd_write(job->eventfd, 1);
@@ -88,23 +88,23 @@ static void wake_another(struct crew_job *job)
 
 /* Re-arms the job's descriptor in epoll. Call it after returning the claim: a thread that saw the event while another
  * one held the claim relies on this. */
-static void watch_again(struct crew_job *job)
+static void watch_again(struct pool_job *job)
 {
     if (atomic_exchange(&job->is_seen, false)) watch(job, EPOLL_CTL_MOD);
 }
 
 /* Hands the job to another thread: releases the claim, including claims made meanwhile, and wakes a
  * thread. */
-static void pass_on(struct crew_job *job)
+static void pass_on(struct pool_job *job)
 {
     while (!claim_return(&job->claim, claim_count(&job->claim))) continue;
     watch_again(job);
     wake_another(job);
 }
 
-static void do_job(struct crew_job *job)
+static void do_job(struct pool_job *job)
 {
-    /* Count the claims before checking for removal, because crew_remove also claims the job. */
+    /* Count the claims before checking for removal, because thread_pool_remove also claims the job. */
     size_t seen = claim_count(&job->claim);
     if (atomic_load(&job->is_removed)) {
         sem_post(&job->removed); /* the claim is never returned, so the job cannot run again */
@@ -113,7 +113,7 @@ static void do_job(struct crew_job *job)
     own.now = job;
     job->config.run(job->config.context);
     bool is_done = claim_return(&job->claim, seen);
-    if (!is_done && (!crew_is_needed() || job->config.blocks)) {
+    if (!is_done && (!thread_pool_has_next_job() || job->config.blocks)) {
         take_on(job);
         return;
     }
@@ -123,12 +123,12 @@ static void do_job(struct crew_job *job)
         pass_on(job);
 }
 
-/* Returns false if the crew stops. */
-static bool wait_for_job(struct crew *crew)
+/* Returns false if the pool stops. */
+static bool wait_for_job(struct thread_pool *pool)
 {
     struct epoll_event event;
-    if (epoll_wait(crew->epoll, &event, 1, -1) != 1) return true; /* interrupted by a signal */
-    struct crew_job *job = event.data.ptr;
+    if (epoll_wait(pool->epoll, &event, 1, -1) != 1) return true; /* interrupted by a signal */
+    struct pool_job *job = event.data.ptr;
     if (job == NULL) return false;
     eventfd_t ignored;
     if (job->eventfd >= 0) eventfd_read(job->eventfd, &ignored);
@@ -139,54 +139,54 @@ static bool wait_for_job(struct crew *crew)
 
 static void *thread_main(void *argument)
 {
-    struct crew *crew = argument;
-    own.crew = crew;
+    struct thread_pool *pool = argument;
+    own.pool = pool;
     STAILQ_INIT(&own.next);
     do {
-        struct crew_job *job;
+        struct pool_job *job;
         while ((job = next_taken()) != NULL) do_job(job);
-    } while (wait_for_job(crew));
+    } while (wait_for_job(pool));
     return NULL;
 }
 
 /* ---- jobs ---- */
 
-void crew_offer(struct crew_job *job)
+void thread_pool_offer(struct pool_job *job)
 {
     if (!claim_take(&job->claim)) return;
-    if (own.crew == job->crew && (!job->config.is_urgent || own.now->config.blocks))
+    if (own.pool == job->pool && (!job->config.is_urgent || own.now->config.blocks))
         take_on(job);
     else
         pass_on(job);
 }
 
-bool crew_is_needed(void)
+bool thread_pool_has_next_job(void)
 {
     return own.last != NULL || !STAILQ_EMPTY(&own.next);
 }
 
-void crew_pass_next_on(void)
+void thread_pool_hand_off_jobs(void)
 {
-    struct crew_job *job;
+    struct pool_job *job;
     while ((job = next_taken()) != NULL) pass_on(job);
 }
 
-struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *config)
+struct pool_job *thread_pool_add(struct thread_pool *pool, const struct pool_job_config *config)
 {
-    struct crew_job *job = mem_zalloc(1, sizeof(*job));
+    struct pool_job *job = mem_zalloc(1, sizeof(*job));
     job->config = *config;
-    job->crew = crew;
+    job->pool = pool;
     job->eventfd = config->descriptor >= 0 ? -1 : eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     claim_init(&job->claim, false);
     int failure = sem_init(&job->removed, 0, 0);
     assert(failure == 0);
     (void)failure;
-    SLIST_INSERT_HEAD(&crew->jobs, job, link);
+    SLIST_INSERT_HEAD(&pool->jobs, job, link);
     watch(job, EPOLL_CTL_ADD);
     return job;
 }
 
-void crew_remove(struct crew_job *job)
+void thread_pool_remove(struct pool_job *job)
 {
     atomic_store(&job->is_removed, true);
     if (!claim_take(&job->claim)) sem_wait(&job->removed);
@@ -194,47 +194,47 @@ void crew_remove(struct crew_job *job)
 
 /* ---- life cycle ---- */
 
-struct crew *crew_new(void)
+struct thread_pool *thread_pool_new(void)
 {
-    struct crew *crew = mem_zalloc(1, sizeof(*crew));
+    struct thread_pool *pool = mem_zalloc(1, sizeof(*pool));
     struct epoll_event event = {.events = EPOLLIN};
-    crew->epoll = epoll_create1(EPOLL_CLOEXEC);
-    crew->stop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int status = epoll_ctl(crew->epoll, EPOLL_CTL_ADD, crew->stop, &event);
+    pool->epoll = epoll_create1(EPOLL_CLOEXEC);
+    pool->stop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int status = epoll_ctl(pool->epoll, EPOLL_CTL_ADD, pool->stop, &event);
     assert(status == 0);
     (void)status;
-    return crew;
+    return pool;
 }
 
-struct error *crew_start(struct crew *crew, size_t threads, const char *name)
+struct error *thread_pool_start(struct thread_pool *pool, size_t threads, const char *name)
 {
-    assert(crew->thread_count == 0 && threads <= THREADS_MAX);
-    while (crew->thread_count < threads) {
-        pthread_t *thread = &crew->threads[crew->thread_count];
-        int status = thread_start(thread, name, thread_main, crew);
+    assert(pool->thread_count == 0 && threads <= THREADS_MAX);
+    while (pool->thread_count < threads) {
+        pthread_t *thread = &pool->threads[pool->thread_count];
+        int status = thread_start(thread, name, thread_main, pool);
         if (status != 0) return error_system(status, "start thread %s", name);
-        crew->thread_count++;
+        pool->thread_count++;
     }
     return NULL;
 }
 
-void crew_stop(struct crew *crew)
+void thread_pool_stop(struct thread_pool *pool)
 {
-    eventfd_write(crew->stop, 1);
-    while (crew->thread_count > 0) pthread_join(crew->threads[--crew->thread_count], NULL);
+    eventfd_write(pool->stop, 1);
+    while (pool->thread_count > 0) pthread_join(pool->threads[--pool->thread_count], NULL);
 }
 
-void crew_free(struct crew *crew)
+void thread_pool_free(struct thread_pool *pool)
 {
-    assert(crew->thread_count == 0);
-    while (!SLIST_EMPTY(&crew->jobs)) {
-        struct crew_job *job = SLIST_FIRST(&crew->jobs);
-        SLIST_REMOVE_HEAD(&crew->jobs, link);
+    assert(pool->thread_count == 0);
+    while (!SLIST_EMPTY(&pool->jobs)) {
+        struct pool_job *job = SLIST_FIRST(&pool->jobs);
+        SLIST_REMOVE_HEAD(&pool->jobs, link);
         if (job->eventfd >= 0) close(job->eventfd);
         sem_destroy(&job->removed);
         free(job);
     }
-    close(crew->stop);
-    close(crew->epoll);
-    free(crew);
+    close(pool->stop);
+    close(pool->epoll);
+    free(pool);
 }
