@@ -118,9 +118,10 @@ static void tables_draw_cells_in_their_fields(void **state)
     struct table_layout layout;
     canvas_resize(&canvas, 12, 2, glyphs_get(true));
     table_layout(&layout, columns, 2, 1, 11);
-    table_draw_header(&canvas, &layout, columns, 0);
-    table_draw_cell(&canvas, &layout, columns, 0, 1, STYLE_NORMAL, "longer than this");
-    table_draw_cell(&canvas, &layout, columns, 1, 1, STYLE_NORMAL, "7");
+    table_draw_header(&canvas, &layout, 0);
+    const struct table_row row = {&canvas, &layout, .y = 1};
+    table_put(&row, 0, STYLE_NORMAL, "longer than this");
+    table_put(&row, 1, STYLE_NORMAL, "7");
     expect_row(&canvas, 0, " NAME     N");
     expect_row(&canvas, 1, " long~    7");
     canvas_deinit(&canvas);

@@ -153,33 +153,28 @@ void page_table(struct page *page, struct table_layout *layout, const struct tab
                 size_t count)
 {
     table_layout(layout, columns, count, 2, page->width - 3);
-    int y = page_line(page);
-    if (y >= 0) table_draw_header(page->canvas, layout, columns, y);
+    table_draw_header(page->canvas, layout, page_line(page));
 }
 
 void sheet_draw_header(const struct sheet *sheet, const struct table_layout *layout, struct canvas *canvas,
                        int y)
 {
-    const struct view_type *type = sheet->view.type;
-    table_draw_header(canvas, layout, type->columns, y);
-    for (size_t place = 0; place < layout->count; place++) {
-        if (layout->shown[place].column + 1 != sheet->sort) continue;
-        int x = layout->shown[place].x, width = layout->shown[place].width;
-        size_t size = strlen(type->columns[sheet->sort - 1].title);
-        /* The sign follows the title if there is room, and replaces the blank before it otherwise. */
-        bool right = type->columns[sheet->sort - 1].align == TABLE_RIGHT;
-        x = right ? x + width - (int)size - 1 : x + (int)size;
-        canvas_text(canvas, x, y, STYLE_KEY,
-                    sheet->descends ? canvas->glyphs->opened : canvas->glyphs->rising);
-    }
+    table_draw_header(canvas, layout, y);
+    if (y < 0 || sheet->sort == 0) return;
+    struct table_slot sorted = table_slot(layout, sheet->sort - 1);
+    if (sorted.width == 0) return;
+
+    /* The sign stands before a title that is aligned to the right, and after any other. */
+    int size = (int)strlen(sorted.title);
+    int x = sorted.align == TABLE_RIGHT ? sorted.x + sorted.width - size - 1 : sorted.x + size;
+    canvas_text(canvas, x, y, STYLE_KEY, sheet->descends ? canvas->glyphs->opened : canvas->glyphs->rising);
 }
 
 void page_own_table(struct page *page, const struct sheet *sheet, struct table_layout *layout)
 {
     table_layout_without(layout, sheet->view.type->columns, sheet->view.type->column_count, sheet->hidden, 2,
                          page->width - 3);
-    int y = page_line(page);
-    if (y >= 0) sheet_draw_header(sheet, layout, page->canvas, y);
+    sheet_draw_header(sheet, layout, page->canvas, page_line(page));
 }
 
 void page_since(struct page *page, const struct model *model, const char *label,

@@ -37,10 +37,8 @@ void table_layout(struct table_layout *layout, const struct table_column *column
         more = more < 0 ? 0 : more;
         more = more > left ? (left < 0 ? 0 : left) : more;
         left -= more;
-        size_t place = layout->count++;
-        layout->shown[place].column = i;
-        layout->shown[place].x = x;
-        layout->shown[place].width = columns[i].width + more;
+        layout->shown[layout->count++] =
+            (struct table_slot){i, columns[i].title, columns[i].align, x, columns[i].width + more};
         x += columns[i].width + more + 1;
     }
 }
@@ -71,26 +69,32 @@ static void draw_number(struct canvas *canvas, int x, int y, int width, enum sty
         canvas_printf(canvas, x, y, style, "%s%s", canvas->glyphs->ellipsis, digits + count - width + 1);
 }
 
-void table_draw_cell(struct canvas *canvas, const struct table_layout *layout,
-                     const struct table_column *columns, size_t place, int y, enum style style,
-                     const char *text)
-{
-    assert(place < layout->count);
-    int x = layout->shown[place].x, width = layout->shown[place].width;
-    bool is_right = columns[layout->shown[place].column].align == TABLE_RIGHT;
-    if (is_right && (int)strlen(text) > width && text[strspn(text, "0123456789,")] == 0)
-        draw_number(canvas, x, y, width, style, text);
-    else if (is_right)
-        canvas_right(canvas, x, y, width, style, text);
-    else if (columns[layout->shown[place].column].align == TABLE_NAME)
-        canvas_middle(canvas, x, y, width, style, bytes_from_string(text));
-    else
-        canvas_left(canvas, x, y, width, style, text);
-}
-
-void table_draw_header(struct canvas *canvas, const struct table_layout *layout,
-                       const struct table_column *columns, int y)
+struct table_slot table_slot(const struct table_layout *layout, size_t column)
 {
     for (size_t i = 0; i < layout->count; i++)
-        table_draw_cell(canvas, layout, columns, i, y, STYLE_HEADING, columns[layout->shown[i].column].title);
+        if (layout->shown[i].column == column) return layout->shown[i];
+    return (struct table_slot){.width = 0};
+}
+
+void table_put(const struct table_row *row, size_t column, enum style style, const char *text)
+{
+    struct table_slot slot = table_slot(row->layout, column);
+    if (row->y < 0 || slot.width == 0) return;
+
+    if (slot.align == TABLE_LEFT)
+        canvas_left(row->canvas, slot.x, row->y, slot.width, style, text);
+    else if (slot.align == TABLE_NAME)
+        canvas_middle(row->canvas, slot.x, row->y, slot.width, style, bytes_from_string(text));
+    else if ((int)strlen(text) > slot.width && text[strspn(text, "0123456789,")] == 0)
+        draw_number(row->canvas, slot.x, row->y, slot.width, style, text);
+    else
+        canvas_right(row->canvas, slot.x, row->y, slot.width, style, text);
+    if (row->is_live) canvas_live(row->canvas, slot.x, row->y, slot.width);
+}
+
+void table_draw_header(struct canvas *canvas, const struct table_layout *layout, int y)
+{
+    const struct table_row row = {canvas, layout, .y = y};
+    for (size_t i = 0; i < layout->count; i++)
+        table_put(&row, layout->shown[i].column, STYLE_HEADING, layout->shown[i].title);
 }

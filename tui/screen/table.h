@@ -20,12 +20,25 @@ struct table_column {
     int rank; /* lower ranks are shown first */
 };
 
+/* The place of a column on the canvas. */
+struct table_slot {
+    size_t column; /* index in the constant table */
+    const char *title;
+    enum table_align align;
+    int x, width;
+};
+
 struct table_layout {
     size_t count;
-    struct {
-        size_t column; /* index in the constant table */
-        int x, width;
-    } shown[TABLE_COLUMNS_MAX];
+    struct table_slot shown[TABLE_COLUMNS_MAX];
+};
+
+/* A row that is being drawn. */
+struct table_row {
+    struct canvas *canvas;
+    const struct table_layout *layout;
+    int y;        /* negative: the row is off the screen, and table_put draws nothing */
+    bool is_live; /* cells are bold for a frame when they change; see canvas_live */
 };
 
 /* Columns keep their order, with one blank between them. Columns of the first rank are shown at any width. */
@@ -35,11 +48,10 @@ void table_layout(struct table_layout *layout, const struct table_column *column
  * shown. */
 void table_layout_without(struct table_layout *layout, const struct table_column *columns, size_t count,
                           uint32_t hidden, int x, int width);
-void table_draw_header(struct canvas *canvas, const struct table_layout *layout,
-                       const struct table_column *columns, int y);
-/* Draws one cell, given by its position in the layout. */
-void table_draw_cell(struct canvas *canvas, const struct table_layout *layout,
-                     const struct table_column *columns, size_t place, int y, enum style style,
-                     const char *text);
+/* Returns the place of a column, for drawing something other than text. A column that is not shown has width 0. */
+struct table_slot table_slot(const struct table_layout *layout, size_t column);
+void table_draw_header(struct canvas *canvas, const struct table_layout *layout, int y);
+/* Draws a cell of the row, if its column is shown. */
+void table_put(const struct table_row *row, size_t column, enum style style, const char *text);
 
 #endif

@@ -1,6 +1,7 @@
 /* Four views that show who uses the cluster: the client list, one client's details, the kinds of requests, and the
  * slow log. Each merges the responses of all members. */
 #include "accounting/summary.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "tools/triage/load_text.h"
@@ -120,11 +121,6 @@ static const struct table_column slow_columns[] = {
     [SLOW_CLIENT] = {"CLIENT", 22, 0, TABLE_LEFT, 0},
 };
 
-struct table {
-    const struct table_column *columns;
-    struct table_layout layout;
-};
-
 static bool is_text(const struct table_column *column)
 {
     return column->align != TABLE_RIGHT && column->width >= 20;
@@ -133,13 +129,11 @@ static bool is_text(const struct table_column *column)
 /* Lays out the table and writes its header. On a screen wider than 80, a quarter of the extra width widens the text
  * columns, and the rest adds more columns. */
 static void begin_table(struct page *page, const struct sheet *sheet, const struct table_column *columns,
-                        size_t count, struct table *table)
+                        size_t count, struct table_layout *layout)
 {
     enum { NARROW = 77 };
     bool is_own = columns == sheet->view.type->columns;
     int width = page->width - 3, texts = 0, shift = 0;
-    struct table_layout *layout = &table->layout;
-    table->columns = columns;
     table_layout_without(layout, columns, count, is_own ? sheet->hidden : 0, 2,
                          width > NARROW ? (3 * width + NARROW) / 4 : width);
     for (size_t i = 0; i < layout->count; i++) texts += is_text(&columns[layout->shown[i].column]);
@@ -151,12 +145,9 @@ static void begin_table(struct page *page, const struct sheet *sheet, const stru
         shift += left / texts;
     }
     int y = page_line(page);
-    if (y >= 0 && is_own) sheet_draw_header(sheet, layout, page->canvas, y);
-    if (y >= 0 && !is_own) table_draw_header(page->canvas, layout, columns, y);
+    if (is_own) sheet_draw_header(sheet, layout, page->canvas, y);
+    if (!is_own) table_draw_header(page->canvas, layout, y);
 }
-
-#define BEGIN_TABLE(page, sheet, columns, table)                                                             \
-    begin_table(page, sheet, columns, sizeof(columns) / sizeof((columns)[0]), table)
 
 /* ---- Cells ---- */
 
@@ -251,15 +242,15 @@ static enum style style_of(const struct row *row, size_t column, double number)
     return column == COLUMN_NAME && row->connection == NULL ? STYLE_ACCENT : STYLE_NORMAL;
 }
 
-static void draw_row(const struct cells *cells, struct page *page, const struct table *table,
+static void draw_row(const struct cells *cells, struct page *page, const struct table_layout *table,
                      const struct row *row, int y)
 {
     struct buf text = {0};
-    for (size_t place = 0; y >= 0 && place < table->layout.count; place++) {
-        size_t column = table->layout.shown[place].column;
+    for (size_t place = 0; y >= 0 && place < table->count; place++) {
+        size_t column = table->shown[place].column;
         buf_clear(&text);
         enum style style = style_of(row, column, write_cell(cells, row, column, &text));
-        table_draw_cell(page->canvas, &table->layout, table->columns, place, y, style, buf_string(&text));
+        table_put(&(struct table_row){page->canvas, table, .y = y}, column, style, buf_string(&text));
     }
     buf_deinit(&text);
 }
@@ -515,7 +506,7 @@ static void write_list(const struct sheet *sheet, struct page *page, const struc
 {
     const struct clients *own = (const struct clients *)sheet;
     const struct cells cells = {own, model, page->glyphs->ellipsis};
-    struct table table;
+    struct table_layout table;
     if (own->row_count > 0)
         begin_table(page, sheet, sheet->view.type->columns, sheet->view.type->column_count, &table);
     for (size_t i = 0; i < own->row_count; i++) {
@@ -576,7 +567,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     const struct cells cells = {own, model, page->glyphs->ellipsis};
     const Cetcdpb__Client *client = client_on_page(own);
     struct buf totals = {0};
-    struct table table;
+    struct table_layout table;
     if (client == NULL)
         page_empty(page, sheet, completeness(&sheet->view, model), "the members no longer track this client");
     if (client == NULL) return;
@@ -592,7 +583,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     buf_deinit(&totals);
 
     page_line(page);
-    BEGIN_TABLE(page, sheet, kind_columns, &table);
+    begin_table(page, sheet, kind_columns, ARRAY_COUNT(kind_columns), &table);
     for (size_t i = 0; i < client->n_requests; i++)
         draw_row(&cells, page, &table,
                  &(struct row){.kind = client->requests[i], .load = client->requests[i]->load},
@@ -601,7 +592,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     size_t shown = client->n_connections < CONNECTIONS_SHOWN ? client->n_connections : CONNECTIONS_SHOWN;
     if (shown > 0) {
         page_line(page);
-        BEGIN_TABLE(page, sheet, connection_columns, &table);
+        begin_table(page, sheet, connection_columns, ARRAY_COUNT(connection_columns), &table);
     }
     for (size_t i = 0; i < shown; i++)
         draw_row(&cells, page, &table,

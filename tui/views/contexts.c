@@ -14,7 +14,9 @@ struct contexts_view {
     const char *user;
 };
 
-static const struct table_column columns[] = {
+enum { COLUMN_MARK, COLUMN_NAME, COLUMN_USER, COLUMN_ENDPOINTS, COLUMNS };
+
+static const struct table_column columns[COLUMNS] = {
     {"", 1, 0, TABLE_LEFT, 0},
     {"CONTEXT", 22, 0, TABLE_LEFT, 0},
     {"USER", 12, 0, TABLE_LEFT, 1},
@@ -70,14 +72,13 @@ static void write_row(const struct contexts_view *list, struct page *page, const
 {
     bool is_present = list->present != NULL && strcmp(list->present, context->name) == 0;
     const char *user = is_present ? list->user : context->values[CONTEXT_USER];
-    const char *cells[] = {is_present ? "*" : "",
-                           strcmp(context->name, "-") == 0 ? "- (as started)" : context->name,
-                           user != NULL ? user : "", address_of(context)};
+    enum style style = is_present ? STYLE_ACCENT : STYLE_NORMAL;
 
-    int y = page_row(page, NULL);
-    for (size_t i = 0; y >= 0 && i < layout->count; i++)
-        table_draw_cell(page->canvas, layout, columns, i, y, is_present ? STYLE_ACCENT : STYLE_NORMAL,
-                        cells[layout->shown[i].column]);
+    const struct table_row row = {page->canvas, layout, .y = page_row(page, NULL)};
+    table_put(&row, COLUMN_MARK, style, is_present ? "*" : "");
+    table_put(&row, COLUMN_NAME, style, strcmp(context->name, "-") == 0 ? "- (as started)" : context->name);
+    table_put(&row, COLUMN_USER, style, user != NULL ? user : "");
+    table_put(&row, COLUMN_ENDPOINTS, style, address_of(context));
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
@@ -90,7 +91,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     }
 
     struct table_layout layout;
-    page_table(page, &layout, columns, sizeof(columns) / sizeof(columns[0]));
+    page_table(page, &layout, columns, COLUMNS);
     for (size_t i = 0; i < list->contexts.count; i++)
         if (is_shown(sheet, &list->contexts.items[i]))
             write_row(list, page, &layout, &list->contexts.items[i]);

@@ -12,7 +12,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { BAR = 5, PART, FULL_IN };
+enum { MEMBER, DB, IN_USE, FREE, QUOTA, BAR, PART, FULL_IN };
 
 static const struct table_column columns[] = {
     {"MEMBER", 12, 20, TABLE_LEFT, 0}, {"DB", 6, 0, TABLE_RIGHT, 1},      {"IN-USE", 6, 0, TABLE_RIGHT, 2},
@@ -61,30 +61,23 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
 
 static void write_row(struct page *page, const struct table_layout *layout, const struct model_member *member)
 {
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    const struct model_label label = model_member_label(member);
+    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
+    if (row.y < 0) return;
+
     int64_t left = model_quota_full_in(member);
-    const struct unit_text db = units_bytes(bytes_of_member(member, member->db_size)),
-                           used = units_bytes(bytes_of_member(member, member->db_in_use)),
-                           rest = units_percent(free_part(member)), quota = units_bytes(quota_of(member)),
-                           part = units_percent(member->quota_used);
-    const char *const cells[COLUMNS] = {label.text, db.text,
-                                        used.text,  rest.text,
-                                        quota.text, "",
-                                        part.text,  left > 0 ? units_age(left).text : page->glyphs->none};
     bool is_full = member->quota_used >= MODEL_QUOTA_HIGH;
-    for (size_t place = 0; place < layout->count; place++) {
-        size_t column = layout->shown[place].column;
-        enum style style = column == 0                 ? STYLE_ACCENT
-                           : column == PART && is_full ? STYLE_WARNING
-                                                       : STYLE_NORMAL;
-        table_draw_cell(page->canvas, layout, columns, place, y, style, cells[column]);
-        canvas_live(page->canvas, layout->shown[place].x, y, layout->shown[place].width);
-        if (column == BAR)
-            bar_draw_gauge(page->canvas, layout->shown[place].x, y, layout->shown[place].width,
-                           is_full ? STYLE_WARNING : STYLE_GRAPH, member->quota_used);
-    }
+    table_put(&row, MEMBER, STYLE_ACCENT, model_member_label(member).text);
+    table_put(&row, DB, STYLE_NORMAL, units_bytes(bytes_of_member(member, member->db_size)).text);
+    table_put(&row, IN_USE, STYLE_NORMAL, units_bytes(bytes_of_member(member, member->db_in_use)).text);
+    table_put(&row, FREE, STYLE_NORMAL, units_percent(free_part(member)).text);
+    table_put(&row, QUOTA, STYLE_NORMAL, units_bytes(quota_of(member)).text);
+    table_put(&row, PART, is_full ? STYLE_WARNING : STYLE_NORMAL, units_percent(member->quota_used).text);
+    table_put(&row, FULL_IN, STYLE_NORMAL, left > 0 ? units_age(left).text : page->glyphs->none);
+
+    struct table_slot bar = table_slot(layout, BAR);
+    bar_draw_gauge(page->canvas, bar.x, row.y, bar.width, is_full ? STYLE_WARNING : STYLE_GRAPH,
+                   member->quota_used);
+    canvas_live(page->canvas, bar.x, row.y, bar.width);
 }
 
 static void write_alarms(const struct sheet *sheet, struct page *page, const struct model *model)

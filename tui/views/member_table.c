@@ -320,12 +320,11 @@ void member_table_draw(const struct model *model, const struct model_member *mem
         if (column == COLUMN_NAME) /* cut the middle, because host names differ at their end */
             canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
         else
-            table_draw_cell(canvas, layout, member_table_columns, place, y, cell.style, cell.text);
+            table_put(&(struct table_row){canvas, layout, y, cell.is_live}, column, cell.style, cell.text);
         /* A report omits the empty part of the gauge, which scripts would count as another field. */
         if (column == COLUMN_USE && member->is_fresh)
             (is_report ? bar_draw : bar_draw_gauge)(canvas, x, y, BAR_WIDTH,
                                                     cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
                                                     member->quota_used);
-        if (cell.is_live) canvas_live(canvas, x, y, width);
     }
 }

@@ -53,14 +53,12 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
                       const struct model_member *member)
 {
     char id[ID_SIZE];
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    for (size_t place = 0; place < layout->count; place++) {
-        size_t column = layout->shown[place].column;
+    const struct table_row row = {page->canvas, layout, .y = page_row(page, NULL)};
+    for (size_t column = 0; column < COLUMNS; column++) {
         enum style style = column == 0                     ? STYLE_ACCENT
                            : column == 2 && !member->is_up ? view_absence_style(member)
                                                            : STYLE_NORMAL;
-        table_draw_cell(page->canvas, layout, columns, place, y, style, cell_text(model, member, column, id));
+        table_put(&row, column, style, cell_text(model, member, column, id));
     }
 }
 

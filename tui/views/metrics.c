@@ -174,11 +174,10 @@ static void write_sample(struct page *page, const struct table_layout *layout, c
                   bytes_from_string(sample->name));
     snprintf(text, sizeof(text), fabs(sample->value) >= 1e5 && fabs(sample->value) < 1e12 ? "%.0f" : "%.6g",
              sample->value);
-    table_draw_cell(page->canvas, layout, columns, 1, y, STYLE_NORMAL, text);
-    canvas_live(page->canvas, layout->shown[1].x, y, layout->shown[1].width);
+    table_put(&(struct table_row){page->canvas, layout, y, .is_live = true}, 1, STYLE_NORMAL, text);
     if (isnan(sample->rate) || sample->rate == 0) return;
     snprintf(text, sizeof(text), "%+.3g/s", sample->rate);
-    table_draw_cell(page->canvas, layout, columns, 2, y, STYLE_DIM, text);
+    table_put(&(struct table_row){page->canvas, layout, .y = y}, 2, STYLE_DIM, text);
 }
 
 /* Turns to the first member at the start, and when the shown one has left. */

@@ -191,24 +191,20 @@ static void draw_log(const struct raft_view *raft, const struct model *model,
 static void write_member(struct page *page, const struct raft_view *raft, const struct table_layout *layout,
                          const struct model *model, const struct model_member *member)
 {
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    for (size_t place = 0; place < layout->count; place++) {
-        enum column column = (enum column)layout->shown[place].column;
-        int x = layout->shown[place].x, width = layout->shown[place].width;
+    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
+    if (row.y < 0) return;
+
+    struct table_slot bar = table_slot(layout, COLUMN_LOG);
+    draw_log(raft, model, member, page->canvas, bar.x, row.y, bar.width);
+    for (enum column column = 0; column < COLUMNS; column++) {
         char text[CELL];
-        if (column == COLUMN_LOG) {
-            draw_log(raft, model, member, page->canvas, x, y, width);
-            continue;
-        }
         cell_text(raft, model, member, page->glyphs, column, text);
         bool lags = column == COLUMN_STATE && strcmp(text, "leader") != 0 && strcmp(text, "replicate") != 0;
         enum style style = column == COLUMN_MEMBER ? STYLE_ACCENT
                            : !member->is_up        ? view_absence_style(member)
                            : lags                  ? STYLE_WARNING
                                                    : STYLE_NORMAL;
-        table_draw_cell(page->canvas, layout, columns, place, y, style, text);
-        canvas_live(page->canvas, x, y, width);
+        if (column != COLUMN_LOG) table_put(&row, column, style, text);
     }
 }
 
@@ -218,21 +214,16 @@ static void write_commit(struct page *page, const struct raft_view *raft, const 
 {
     int y = page_line(page);
     uint64_t commit = furthest(model);
-    for (size_t place = 0; y >= 0 && commit > 0 && place < layout->count; place++) {
-        if (layout->shown[place].column != COLUMN_LOG) continue;
-        struct stretch stretch = stretch_of(raft, model);
-        int x = layout->shown[place].x, width = layout->shown[place].width;
-        int at = column_of(&stretch, commit, width);
-        char text[64];
-        snprintf(text, sizeof(text), "committed %s", units_grouped((int64_t)commit).text);
-        int size = (int)strlen(text);
-        if (at > 0) at--;
-        canvas_text(page->canvas, x + at, y, STYLE_GOOD, page->glyphs->rising);
-        if (at > size)
-            canvas_text(page->canvas, x + at - size - 1, y, STYLE_DIM, text);
-        else
-            canvas_text(page->canvas, x + at + 2, y, STYLE_DIM, text);
-    }
+    struct table_slot bar = table_slot(layout, COLUMN_LOG);
+    if (y < 0 || commit == 0 || bar.width == 0) return;
+
+    struct stretch stretch = stretch_of(raft, model);
+    int at = column_of(&stretch, commit, bar.width);
+    char text[64];
+    int size = snprintf(text, sizeof(text), "committed %s", units_grouped((int64_t)commit).text);
+    if (at > 0) at--;
+    canvas_text(page->canvas, bar.x + at, y, STYLE_GOOD, page->glyphs->rising);
+    canvas_text(page->canvas, bar.x + (at > size ? at - size - 1 : at + 2), y, STYLE_DIM, text);
 }
 
 static void write_terms(struct page *page, const struct raft_view *raft)

@@ -200,30 +200,28 @@ static void layout(struct view *view, const struct model *model, int width, int 
 static void draw_row(const struct sizes_view *own, struct canvas *canvas, const struct table_layout *table,
                      int y, const struct size_row *row)
 {
+    if (y < 0) return;
+    const struct table_row line = {canvas, table, .y = y};
     const struct usage *usage = row != NULL ? &row->usage : &own->rest;
-    const struct unit_text unknown = {"?"};
-    double share = share_of(usage, &own->directory->usage);
-    const struct unit_text cells[COLUMNS] = {
-        [COLUMN_TOTAL] = units_bytes((double)usage_size(usage)),
-        [COLUMN_NOW] = units_bytes((double)usage->bytes),
-        [COLUMN_HISTORY] = own->sizes.since != 0 ? units_bytes((double)usage->history_bytes) : unknown,
-        [COLUMN_GROWTH] = own->sizes.since != 0 ? growth_text(usage) : unknown,
-        [COLUMN_KEYS] = units_count((double)usage->keys),
-    };
+    enum style style = row != NULL ? STYLE_NORMAL : STYLE_DIM;
+    bool has_history = own->sizes.since != 0;
+    table_put(&line, COLUMN_TOTAL, style, units_bytes((double)usage_size(usage)).text);
+    table_put(&line, COLUMN_NOW, style, units_bytes((double)usage->bytes).text);
+    table_put(&line, COLUMN_HISTORY, style,
+              has_history ? units_bytes((double)usage->history_bytes).text : "?");
+    table_put(&line, COLUMN_GROWTH, style, has_history ? growth_text(usage).text : "?");
+    table_put(&line, COLUMN_KEYS, style, units_count((double)usage->keys).text);
 
-    for (size_t place = 0; place < table->count; place++) {
-        size_t column = table->shown[place].column;
-        int x = table->shown[place].x, width = table->shown[place].width;
-        if (column == COLUMN_SHARE) {
-            bar_draw(canvas, x, y, BAR_COLUMN, STYLE_ACCENT, share);
-            canvas_right(canvas, x + BAR_COLUMN, y, width - BAR_COLUMN, STYLE_DIM, units_percent(share).text);
-        } else if (column == COLUMN_NAME && row != NULL) {
-            draw_name(canvas, x, y, width, own->directory, row);
-        } else {
-            table_draw_cell(canvas, table, columns, place, y, row != NULL ? STYLE_NORMAL : STYLE_DIM,
-                            column == COLUMN_NAME ? "(smaller ones)" : cells[column].text);
-        }
-    }
+    struct table_slot name = table_slot(table, COLUMN_NAME), bar = table_slot(table, COLUMN_SHARE);
+    if (row != NULL)
+        draw_name(canvas, name.x, y, name.width, own->directory, row);
+    else
+        table_put(&line, COLUMN_NAME, style, "(smaller ones)");
+
+    if (bar.width == 0) return;
+    double share = share_of(usage, &own->directory->usage);
+    bar_draw(canvas, bar.x, y, BAR_COLUMN, STYLE_ACCENT, share);
+    canvas_right(canvas, bar.x + BAR_COLUMN, y, bar.width - BAR_COLUMN, STYLE_DIM, units_percent(share).text);
 }
 
 static struct completeness completeness(const struct view *view, const struct model *model)
@@ -266,12 +264,9 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         page_note(page, STYLE_DIM, "at rev %s, %s ago; %s", units_grouped(own->sizes.revision).text, age.text,
                   own->sizes.is_upstream ? "upstream etcd does not report history" : "without history");
     page_own_table(page, sheet, &table);
-    for (size_t i = 0; i < own->count; i++) {
-        int y = page_row(page, NULL);
-        if (y >= 0) draw_row(own, page->canvas, &table, y, own->rows[i]);
-    }
-    int y = usage_size(&own->rest) > 0 ? page_line(page) : -1;
-    if (y >= 0) draw_row(own, page->canvas, &table, y, NULL);
+    for (size_t i = 0; i < own->count; i++)
+        draw_row(own, page->canvas, &table, page_row(page, NULL), own->rows[i]);
+    if (usage_size(&own->rest) > 0) draw_row(own, page->canvas, &table, page_line(page), NULL);
     if (own->count == 0 && usage_size(&own->rest) == 0)
         page_empty(page, sheet, completeness(&sheet->view, model),
                    model->access.is_limited ? "no readable key has this prefix" : "no key has this prefix");

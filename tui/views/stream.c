@@ -276,30 +276,16 @@ static void draw_event(const struct stream_view *own, const struct pane *pane, s
                        const struct table_layout *table, const struct names *names, size_t row)
 {
     const struct stream_event *event = visible_event(pane, row);
-    int y = HEADER + PANE_HEADER + (int)row;
-    for (size_t place = 0; place < table->count; place++) {
-        int x = table->shown[place].x, width = table->shown[place].width;
-        switch ((enum column)table->shown[place].column) {
-        case COLUMN_TIME:
-            canvas_left(canvas, x, y, width, STYLE_DIM, time_of(event, own->wall).text);
-            break;
-        case COLUMN_REVISION:
-            canvas_right(canvas, x, y, width, STYLE_NORMAL, units_grouped(event->after.mod_revision).text);
-            break;
-        case COLUMN_KIND:
-            canvas_left(canvas, x, y, width, style_of(event->kind), stream_kind_name(event->kind));
-            break;
-        case COLUMN_KEY:
-            short_names_draw(names, row, canvas, x, y, width, STYLE_NORMAL);
-            break;
-        case COLUMN_AUTHOR:
-            draw_author(own, canvas, x, y, width, "", event);
-            break;
-        default:
-            draw_value(canvas, x, y, width, event);
-            break;
-        }
-    }
+    const struct table_row line = {canvas, table, .y = HEADER + PANE_HEADER + (int)row};
+    table_put(&line, COLUMN_TIME, STYLE_DIM, time_of(event, own->wall).text);
+    table_put(&line, COLUMN_REVISION, STYLE_NORMAL, units_grouped(event->after.mod_revision).text);
+    table_put(&line, COLUMN_KIND, style_of(event->kind), stream_kind_name(event->kind));
+
+    struct table_slot key = table_slot(table, COLUMN_KEY), author = table_slot(table, COLUMN_AUTHOR),
+                      value = table_slot(table, COLUMN_VALUE);
+    short_names_draw(names, row, canvas, key.x, line.y, key.width, STYLE_NORMAL);
+    if (author.width > 0) draw_author(own, canvas, author.x, line.y, author.width, "", event);
+    draw_value(canvas, value.x, line.y, value.width, event);
 }
 
 static void draw_pane_header(const struct stream_view *own, const struct pane *pane, struct canvas *canvas,
@@ -392,7 +378,7 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, co
     draw_pane_header(own, pane, canvas, has_focus);
     if (window->events.count > 0 || state.state == COMPLETENESS_COMPLETE)
         view_draw_completeness(canvas, pane->x + 1, HEADER + 1, pane->width - 1, &state);
-    table_draw_header(canvas, &table, columns, y - 1);
+    table_draw_header(canvas, &table, y - 1);
 
     struct names names = {.count = 0};
     while (visible_event(pane, names.count) != NULL)

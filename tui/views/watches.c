@@ -49,54 +49,36 @@ static struct watches *watches_of(struct view *view)
 
 /* ---- One's own ---- */
 
-static void stream_cell(const struct stream *stream, enum stream_column column, struct buf *text)
-{
-    const struct stream_event *last =
-        stream->recent.count == 0 ? NULL : event_queue_at(&stream->recent, stream->recent.count - 1);
-    switch (column) {
-    case STREAM_NAME:
-        stream_name(stream, text);
-        break;
-    case STREAM_RATE:
-        buf_append_string(text, units_whole(ring_at(&stream->rates, 0)).text);
-        break;
-    case STREAM_COUNT:
-        buf_append_string(text, units_whole((double)stream->count).text);
-        break;
-    case STREAM_TIME:
-        if (last != NULL) buf_append_string(text, last->wall == 0 ? "earlier" : units_clock(last->wall).text);
-        break;
-    case STREAM_LAST:
-        if (watch_feed_has_failed(&stream->feed))
-            buf_printf(text, "ended: %s", stream->feed.why);
-        else if (last != NULL)
-            buf_printf(text, "%s ", stream_kind_name(last->kind));
-        if (!watch_feed_has_failed(&stream->feed) && last != NULL)
-            buf_append_bytes(text, buf_bytes(&last->key));
-        break;
-    default:
-        break;
-    }
-}
-
 static void write_stream(struct page *page, const struct table_layout *layout, const struct stream *stream)
 {
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    for (size_t place = 0; place < layout->count; place++) {
-        enum stream_column column = (enum stream_column)layout->shown[place].column;
-        int x = layout->shown[place].x, width = layout->shown[place].width;
-        struct buf text = {0};
-        stream_cell(stream, column, &text);
-        enum style style = column == STREAM_NAME ? STYLE_ACCENT : STYLE_NORMAL;
-        if (column == STREAM_LAST && watch_feed_has_failed(&stream->feed)) style = STYLE_BAD;
-        if (column == STREAM_TREND)
-            sparkline_draw(page->canvas, x, y, width, 1, &stream->rates, 1);
-        else
-            table_draw_cell(page->canvas, layout, stream_columns, place, y, style, buf_string(&text));
-        canvas_live(page->canvas, x, y, width);
-        buf_deinit(&text);
+    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
+    if (row.y < 0) return;
+
+    struct buf name = {0}, event = {0};
+    stream_name(stream, &name);
+    table_put(&row, STREAM_NAME, STYLE_ACCENT, buf_string(&name));
+    table_put(&row, STREAM_RATE, STYLE_NORMAL, units_whole(ring_at(&stream->rates, 0)).text);
+    table_put(&row, STREAM_COUNT, STYLE_NORMAL, units_whole((double)stream->count).text);
+    buf_deinit(&name);
+
+    struct table_slot trend = table_slot(layout, STREAM_TREND);
+    sparkline_draw(page->canvas, trend.x, row.y, trend.width, 1, &stream->rates, 1);
+    canvas_live(page->canvas, trend.x, row.y, trend.width);
+
+    const struct stream_event *last =
+        stream->recent.count == 0 ? NULL : event_queue_at(&stream->recent, stream->recent.count - 1);
+    bool has_failed = watch_feed_has_failed(&stream->feed);
+    if (has_failed) {
+        buf_printf(&event, "ended: %s", stream->feed.why);
+    } else if (last != NULL) {
+        buf_printf(&event, "%s ", stream_kind_name(last->kind));
+        buf_append_bytes(&event, buf_bytes(&last->key));
     }
+    if (last != NULL)
+        table_put(&row, STREAM_TIME, STYLE_NORMAL,
+                  last->wall == 0 ? "earlier" : units_clock(last->wall).text);
+    table_put(&row, STREAM_LAST, has_failed ? STYLE_BAD : STYLE_NORMAL, buf_string(&event));
+    buf_deinit(&event);
 }
 
 static void write_streams(const struct watches *watches, struct page *page)
@@ -139,19 +121,12 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
 
 static void write_row(struct page *page, const struct table_layout *layout, const struct model_member *member)
 {
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    for (size_t place = 0; place < layout->count; place++) {
-        size_t column = layout->shown[place].column;
+    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
+    table_put(&row, 0, STYLE_ACCENT, model_member_label(member).text);
+    for (size_t column = 1; column < COLUMNS; column++) {
         double value = value_of(member, column);
         bool warn = column == COLUMN_SLOW && value > 0;
-        struct model_label label = model_member_label(member);
-        table_draw_cell(page->canvas, layout, columns, place, y,
-                        warn          ? STYLE_WARNING
-                        : column == 0 ? STYLE_ACCENT
-                                      : STYLE_NORMAL,
-                        column == 0 ? label.text : units_whole(value).text);
-        canvas_live(page->canvas, layout->shown[place].x, y, layout->shown[place].width);
+        table_put(&row, column, warn ? STYLE_WARNING : STYLE_NORMAL, units_whole(value).text);
     }
 }
 
