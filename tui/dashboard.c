@@ -398,11 +398,8 @@ static bool lend_to_etcdctl(struct dashboard *dashboard, const struct line_state
                             : arena_printf(arena, "etcdctl %s", repl_without_secret(statement->text, arena));
     struct error *error = terminal_lend(&dashboard->frontend.terminal, (char **)(uintptr_t)arguments,
                                         options->environment, title);
-    bool is_lent = error == NULL;
-    if (!is_lent) app_message(dashboard->frontend.app, MODEL_ALERT, "%s", error->text);
-    error_free(error);
     arena_free(arena);
-    return is_lent;
+    return app_succeeds(dashboard->frontend.app, MODEL_ALERT, error);
 }
 
 static void on_terminal(void *context, const struct line_statement *statement)
@@ -437,14 +434,8 @@ static void edge_drop(void *context, struct feed *feed)
 
 static bool edge_save(void *context, struct stream *stream, const char *path)
 {
-    struct dashboard *dashboard = context;
-    struct arena *arena = arena_new();
-    struct error *error = stream_file_save(stream, repl_expand_home(path, arena));
-    arena_free(arena);
-    if (error == NULL) return true;
-    app_message(dashboard->frontend.app, MODEL_ALERT, "%s", error->text);
-    error_free(error);
-    return false;
+    struct app *app = ((struct dashboard *)context)->frontend.app;
+    return app_succeeds(app, MODEL_ALERT, stream_file_save(stream, repl_expand_home(path, app_scratch(app))));
 }
 
 static void edge_reload(void *context)

@@ -1,7 +1,7 @@
 #include "tui/frontend.h"
 
 #include "fs/output_file.h"
-#include "tui/app/runner.h"
+#include "shell/repl/repl_session.h"
 #include "tui/rewind.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
@@ -42,9 +42,7 @@ static void edge_quit(void *context)
 static void edge_keep_settings(void *context)
 {
     struct frontend *frontend = context;
-    struct error *error = settings_save(&frontend->options->settings);
-    if (error != NULL) app_message(frontend->app, MODEL_WARNING, "%s", error->text);
-    error_free(error);
+    (void)app_succeeds(frontend->app, MODEL_WARNING, settings_save(&frontend->options->settings));
 }
 
 static void edge_go_back(void *context, int64_t wall, int64_t step)
@@ -81,9 +79,7 @@ static void edge_picture(void *context, const char *path)
     struct buf picture = {0};
     frontend_draw(frontend, &canvas);
     svg_write(&canvas, &picture);
-    struct arena *arena = arena_new();
-    struct error *error = output_file_write(repl_expand_home(path, arena), 0, buf_bytes(&picture));
-    arena_free(arena);
+    struct error *error = output_file_write(repl_expand_home(path, app_scratch(app)), 0, buf_bytes(&picture));
 
     if (error == NULL)
         app_message(app, MODEL_NOTE, "the picture was saved to %s", path);
@@ -129,10 +125,6 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.redraw = screen_redraw;
     all.set_theme = screen_set_theme;
     all.has_editor = is_set("VISUAL") || is_set("EDITOR");
-    all.place = runner_place;
-    all.writes = runner_writes;
-    all.is_complete = runner_is_complete;
-    all.read_watch = runner_read_watch;
 
     bool read_only = options_forbid_changes(options) || edges->terminal == NULL;
     *frontend = (struct frontend){.options = options, .loop = loop};

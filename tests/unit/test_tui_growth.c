@@ -3,7 +3,6 @@
 #include "base/duration.h"
 #include "tools/triage/judge/refresh.h"
 #include "tui/app/app.h"
-#include "tui/app/runner.h"
 #include "tui/app/settings.h"
 
 #include <setjmp.h>
@@ -147,9 +146,7 @@ static void use_without_end_needs_no_more_memory(void **state)
     (void)state;
     struct model *model = model_new(SECOND);
     struct settings settings = {.count = 0};
-    const struct app_edges edges = {.follow = ignore_stream,
-                                    .drop = ignore_stream,
-                                    .is_complete = runner_is_complete};
+    const struct app_edges edges = {.follow = ignore_stream, .drop = ignore_stream};
     struct app *app = app_new(model, &edges, glyphs_get(false), true, &settings);
     struct canvas canvas = {.width = 0};
     for (size_t i = 0; i < MEMBERS; i++) {

@@ -24,6 +24,21 @@ const struct view_type *app_current_tab(const struct app *app)
 
 /* ---- For views ---- */
 
+struct arena *app_scratch(struct app *app)
+{
+    return app->scratch;
+}
+
+const char *app_format(struct app *app, const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    return arena_take_text(app->scratch, &text);
+}
+
 bool app_file_exists(const struct app *app, const char *path)
 {
     return app->edges.file_exists(path);
@@ -141,6 +156,14 @@ void app_message(struct app *app, enum model_severity severity, const char *form
     app->message_age = 0;
 }
 
+bool app_succeeds(struct app *app, enum model_severity severity, struct error *error)
+{
+    if (error == NULL) return true;
+    app_message(app, severity, "%s", error->text);
+    error_free(error);
+    return false;
+}
+
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
 {
     /* Terminals drop a longer text without a word. */
@@ -191,6 +214,7 @@ struct app *app_new(const struct model *model, const struct app_edges *edges, co
 {
     struct app *app = mem_zalloc(1, sizeof(*app));
     app->settings = settings;
+    app->scratch = arena_new();
     app->model = app->present = model;
     app->edges = *edges;
     app->feeds = (struct feed_source){edges->context, edges->follow, edges->drop};
@@ -221,6 +245,7 @@ void app_free(struct app *app)
 {
     if (app == NULL) return;
     deinit(app);
+    arena_free(app->scratch);
     free(app);
 }
 
@@ -259,6 +284,7 @@ void app_renew(struct app *app, const struct model *model, bool read_only)
                        .edges = app->edges,
                        .feeds = app->feeds,
                        .settings = app->settings,
+                       .scratch = app->scratch,
                        .glyphs = app->glyphs,
                        .read_only = read_only,
                        .commands = app->commands,

@@ -53,11 +53,6 @@ struct app_edges {
     void (*terminal)(void *context);                        /* lends it to etcdctl's interactive shell */
     /* See contexts_read. NULL: the cluster cannot be changed. */
     struct error *(*read_contexts)(struct contexts *contexts, struct arena *arena);
-    enum app_place (*place)(const char *line);
-    bool (*writes)(const char *line);
-    bool (*is_complete)(const char *line); /* a command with all the words that it needs */
-    /* Makes the stream for a `watch` command line. Returns NULL with the reason if the line is invalid. */
-    struct stream *(*read_watch)(const char *line, struct buf *reason);
     /* The source of all feeds. */
     void (*follow)(void *context, struct feed *feed);
     void (*drop)(void *context, struct feed *feed);
@@ -168,6 +163,11 @@ void app_command_ended(struct app *app, struct app_outcome outcome);
 
 /* ---- For views ---- */
 
+/* Memory for the strings of one action, such as a command line or a question. The next input frees it. */
+struct arena *app_scratch(struct app *app);
+/* Formats a string in app_scratch. */
+const char *app_format(struct app *app, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
 const struct model *app_model(const struct app *app);
 /* The model of now, also while the past is shown. */
 const struct model *app_present(const struct app *app);
@@ -204,8 +204,8 @@ void app_run(struct app *app, const struct app_job *job);
 void app_remember_command(struct app *app, const char *line);
 /* Opens the command line with this text in it. */
 void app_begin_command(struct app *app, struct bytes text);
-/* Appends a word to a command line, in quotes if it needs them. */
-void app_append_word(struct buf *line, struct bytes word);
+/* Returns a word for a command line, in quotes if it needs them. It is allocated in app_scratch. */
+const char *app_word(struct app *app, struct bytes word);
 /* Like app_command; `judge` appends what the hashes that the command has read mean. */
 void app_command_judged(struct app *app, const char *line,
                         void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict));
@@ -221,6 +221,8 @@ void app_save_stream(struct app *app, struct stream *stream);
 /* Shows a text in the status line, until the next key. A note also goes after a few seconds. */
 void app_message(struct app *app, enum model_severity severity, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Shows the error in the status line, and frees it. Returns true if there is no error. */
+bool app_succeeds(struct app *app, enum model_severity severity, struct error *error);
 /* Copies the text to the terminal's clipboard and says "copied" and what follows here, or why it did not. */
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -240,6 +242,6 @@ void app_ask(struct app *app, void (*yes)(struct view *view, struct app *app), c
 /* Asks before an operation on so many things. `yes` is called after the user has typed their number. For 1 it
  * is like app_ask. */
 void app_ask_number(struct app *app, void (*yes)(struct view *view, struct app *app), int64_t number,
-                    const char *format, ...) __attribute__((format(printf, 4, 5)));
+                    const char *question);
 
 #endif

@@ -70,7 +70,7 @@ void app_run(struct app *app, const struct app_job *job)
 
 void app_command(struct app *app, const char *line)
 {
-    start(app, &(struct app_job){.line = line}, !app->edges.writes(line), NULL);
+    start(app, &(struct app_job){.line = line}, !runner_writes(line), NULL);
 }
 
 void app_command_judged(struct app *app, const char *line,
@@ -171,12 +171,7 @@ static void open_form(struct app *app, const char *line)
 
 bool app_command_watches(struct app *app, const struct words *words)
 {
-    if (!script_is_own(words)) {
-        struct arena *arena = arena_new();
-        bool is_started = app_watch_line(app, runner_quote(words, arena)) != NULL;
-        arena_free(arena);
-        return is_started;
-    }
+    if (!script_is_own(words)) return app_watch_line(app, runner_quote(words, app->scratch)) != NULL;
 
     uint64_t number = 0;
     if (words->count > 1 &&
@@ -193,17 +188,16 @@ bool app_command_watches(struct app *app, const struct words *words)
 /* The transaction form and watch streams open immediately, so that they receive any keys typed ahead. */
 void app_enter_line(struct app *app, const char *line)
 {
-    struct arena *arena = arena_new();
     struct script script;
     const char *rest;
     const struct own_command *own = find_own(line, &rest);
-    enum app_place place = app->edges.place(line);
+    enum app_place place = runner_place(line);
 
     if (own != NULL && own->in_shell != NULL && rest[0] != 0)
-        start_typed(app, arena_printf(arena, "%s %s", own->in_shell, rest));
+        start_typed(app, app_format(app, "%s %s", own->in_shell, rest));
     else if (own != NULL)
         own->enter(app, rest);
-    else if (place == APP_WATCH && repl_parse_ahead(line, arena, &script) == LINE_COMPLETE)
+    else if (place == APP_WATCH && repl_parse_ahead(line, app->scratch, &script) == LINE_COMPLETE)
         app_command_watches(app, &script.statements[0].line.words);
     else if (place != APP_FORM)
         start_typed(app, line);
@@ -211,7 +205,6 @@ void app_enter_line(struct app *app, const char *line)
         app_message(app, MODEL_WARNING, REPL_READ_ONLY);
     else
         open_form(app, line);
-    arena_free(arena);
 }
 
 /* ---- Output and questions of the running command ---- */
@@ -273,18 +266,15 @@ void app_command_asks_value(struct app *app, const char *prompt, struct bytes te
     borrow_page(app);
     view_pager_set_asking(pager_of(app), true);
 
-    struct buf line = {0};
-    if (text.size > 0) value_format_line(text, &line);
     const struct app_field field = {
         .label = prompt,
         .hint = "Enter goes on, Esc cancels. In quotes, \"\" is empty and \\n breaks a line.",
-        .text = buf_bytes(&line),
+        .text = bytes_from_string(value_line_text(text, app->scratch)),
         .style = FIELD_TEXT,
         .takes_lines = true,
         .check = value_check_line};
     app_prompt(app, &field, 1, give_value);
     app->form.is_for_command = true;
-    buf_deinit(&line);
 }
 
 static void return_page(struct app *app)

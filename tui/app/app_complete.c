@@ -12,18 +12,19 @@
 
 #include <inttypes.h>
 
-void app_append_word(struct buf *line, struct bytes word)
+const char *app_word(struct app *app, struct bytes word)
 {
-    struct buf quoted = {0};
+    struct buf quoted = {0}, out = {0};
     text_go_quote(&quoted, word);
     bool is_plain =
         word.size > 0 && quoted.size == word.size + 2 && strpbrk(buf_string(&quoted), " ';|<>&#$`{[") == NULL;
-    if (is_plain) buf_append_bytes(line, word);
+    if (is_plain) buf_append_bytes(&out, word);
 
     /* Escape $ and the backtick: even in quotes, they would begin a variable or a command. */
     for (size_t i = 0; !is_plain && i < quoted.size; i++)
-        buf_printf(line, quoted.data[i] == '$' || quoted.data[i] == '`' ? "\\x%02x" : "%c", quoted.data[i]);
+        buf_printf(&out, quoted.data[i] == '$' || quoted.data[i] == '`' ? "\\x%02x" : "%c", quoted.data[i]);
     buf_deinit(&quoted);
+    return arena_take_text(app->scratch, &out);
 }
 
 /* Returns the text before the cursor, and sets *partial to its last word, which is to be completed. */
@@ -51,11 +52,11 @@ static void finish(struct app *app, struct candidates *candidates, bool is_open)
     completeness_write(completeness, candidates->choices);
 }
 
-static void offer_choices(struct candidates *candidates, struct arena *arena, const char *choices)
+static void offer_choices(struct app *app, struct candidates *candidates, const char *choices)
 {
     for (const char *at = choices; at != NULL && *at != 0; at += strspn(at, " ")) {
         size_t size = strcspn(at, " ");
-        candidates_offer(candidates, arena_string(arena, bytes_of(at, size)));
+        candidates_offer(candidates, arena_string(app->scratch, bytes_of(at, size)));
         at += size;
     }
 }
@@ -76,28 +77,27 @@ static void offer_names(struct candidates *candidates, const struct command *com
 }
 
 /* Offers the members' ids and names. The list of choices shows each id with its name. */
-static void offer_members(struct candidates *candidates, struct arena *arena, const struct model *model)
+static void offer_members(struct app *app, struct candidates *candidates, const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         size_t before = candidates->count;
         if (!member->listed) continue;
-        candidates_offer(candidates, arena_printf(arena, "%" PRIx64, member->id));
+        candidates_offer(candidates, app_format(app, "%" PRIx64, member->id));
         if (candidates->count > before && member->name[0] != 0)
             buf_printf(candidates->choices, " (%s)", member->name);
         if (candidates->count == before) candidates_offer(candidates, member->name);
     }
 }
 
-static void offer_kind(struct app *app, struct candidates *candidates, struct arena *arena,
-                       enum word_kind kind)
+static void offer_kind(struct app *app, struct candidates *candidates, enum word_kind kind)
 {
     const struct model *model = app->model;
-    if (kind == WORD_MEMBER) offer_members(candidates, arena, model);
-    if (kind == WORD_PERMISSION) offer_choices(candidates, arena, "read write readwrite");
+    if (kind == WORD_MEMBER) offer_members(app, candidates, model);
+    if (kind == WORD_PERMISSION) offer_choices(app, candidates, "read write readwrite");
     if (kind == WORD_COMMAND) offer_names(candidates, &command_root);
     for (size_t i = 0; kind == WORD_LEASE && i < model->lease_id_count; i++)
-        candidates_offer(candidates, arena_printf(arena, "%016" PRIx64, (uint64_t)model->lease_ids[i]));
+        candidates_offer(candidates, app_format(app, "%016" PRIx64, (uint64_t)model->lease_ids[i]));
     if (kind == WORD_MEMBER) app->completion.completeness = view_members_completeness(NULL, model);
     if (kind == WORD_LEASE) app->completion.completeness = fetched_leases(model);
     if (kind != WORD_KEY && kind != WORD_USER && kind != WORD_ROLE) return;
@@ -117,50 +117,46 @@ static void offer_kind(struct app *app, struct candidates *candidates, struct ar
                                    : completeness_of_prefix(&model->access, candidates->partial);
 }
 
-static void offer_value(struct app *app, struct candidates *candidates, struct arena *arena,
-                        const struct flag *flag)
+static void offer_value(struct app *app, struct candidates *candidates, const struct flag *flag)
 {
-    offer_choices(candidates, arena, flag->choices);
-    if (strcmp(flag->name, "lease") == 0) offer_kind(app, candidates, arena, WORD_LEASE);
+    offer_choices(app, candidates, flag->choices);
+    if (strcmp(flag->name, "lease") == 0) offer_kind(app, candidates, WORD_LEASE);
 }
 
-static void offer_flags(struct app *app, struct candidates *candidates, struct arena *arena,
-                        const struct flag_set *flags)
+static void offer_flags(struct app *app, struct candidates *candidates, const struct flag_set *flags)
 {
     for (size_t i = 0; i < flags->count; i++) {
         const struct flag *flag = flags->values[i].flag;
-        struct bytes start = bytes_from_string(arena_printf(arena, "--%s=", flag->name)),
+        struct bytes start = bytes_from_string(app_format(app, "--%s=", flag->name)),
                      typed = candidates->partial;
         if (bytes_starts_with(typed, start)) {
             candidates->partial = bytes_skip(typed, start.size);
-            offer_value(app, candidates, arena, flag);
+            offer_value(app, candidates, flag);
             return;
         }
-        candidates_offer(candidates, arena_printf(arena, "--%s", flag->name));
+        candidates_offer(candidates, app_format(app, "--%s", flag->name));
     }
 }
 
-static void offer(struct app *app, struct candidates *candidates, struct arena *arena,
-                  const struct words *words)
+static void offer(struct app *app, struct candidates *candidates, const struct words *words)
 {
     if (words->count == 1 && strcmp(word_string(words, 0), "theme") == 0)
         for (const struct theme *theme = themes; theme->name != NULL; theme++)
             candidates_offer(candidates, theme->name);
     if (words->count == 1 && script_is_own(words)) {
-        offer_choices(candidates, arena, repl_meta_choices(word_string(words, 0)));
-        offer_kind(app, candidates, arena, repl_meta_takes(word_string(words, 0)));
+        offer_choices(app, candidates, repl_meta_choices(word_string(words, 0)));
+        offer_kind(app, candidates, repl_meta_takes(word_string(words, 0)));
     }
 
-    struct next_word next = completions_next_word(words, candidates->partial, arena);
-    if (next.value_of != NULL) offer_value(app, candidates, arena, next.value_of);
-    if (next.flags != NULL) offer_flags(app, candidates, arena, next.flags);
+    struct next_word next = completions_next_word(words, candidates->partial, app->scratch);
+    if (next.value_of != NULL) offer_value(app, candidates, next.value_of);
+    if (next.flags != NULL) offer_flags(app, candidates, next.flags);
     if (next.child_of != NULL) offer_names(candidates, next.child_of);
-    offer_kind(app, candidates, arena, next.kind);
+    offer_kind(app, candidates, next.kind);
 }
 
 void app_complete(struct app *app)
 {
-    struct arena *arena = arena_new();
     struct candidates candidates = {.choices = &app->prompt.choices};
     struct bytes before = before_cursor(app, &candidates.partial);
     struct words words = {0};
@@ -172,13 +168,12 @@ void app_complete(struct app *app)
     app->completion.id++; /* drops the answer for an earlier Tab */
     app->prompt.is_suggested = false;
     if (app->prompt_use == USE_FIELD)
-        offer_kind(app, &candidates, arena, app->form.fields[app->form.at].takes);
-    else if (line_words_before(bytes_of(before.data, before.size - candidates.partial.size), arena, &words,
-                               &in_file) &&
+        offer_kind(app, &candidates, app->form.fields[app->form.at].takes);
+    else if (line_words_before(bytes_of(before.data, before.size - candidates.partial.size), app->scratch,
+                               &words, &in_file) &&
              !in_file)
-        offer(app, &candidates, arena, &words);
+        offer(app, &candidates, &words);
     finish(app, &candidates, false);
-    arena_free(arena);
 }
 
 /* ---- Fetching names from the cluster ---- */
@@ -199,12 +194,10 @@ bool app_complete_request(struct app *app, struct key_request *request)
 }
 
 /* Offers the name as a completion, unless it would need quotes. */
-static void offer_plain(struct candidates *candidates, struct bytes name)
+static void offer_plain(struct app *app, struct candidates *candidates, struct bytes name)
 {
-    struct buf word = {0};
-    app_append_word(&word, name);
-    if (word.size == name.size) candidates_offer(candidates, buf_string(&word));
-    buf_deinit(&word);
+    const char *word = app_word(app, name);
+    if (strlen(word) == name.size) candidates_offer(candidates, word);
 }
 
 static bool needs_next_page(struct app *app, const struct key_answer *answer)
@@ -220,9 +213,9 @@ static bool needs_next_page(struct app *app, const struct key_answer *answer)
 }
 
 /* Offers the fetched keys. Returns whether the last one ends in a slash, so that no blank may follow it. */
-static bool offer_keys(struct candidates *candidates, const struct completions *keys)
+static bool offer_keys(struct app *app, struct candidates *candidates, const struct completions *keys)
 {
-    for (size_t i = 0; i < keys->count; i++) offer_plain(candidates, keys->words[i]);
+    for (size_t i = 0; i < keys->count; i++) offer_plain(app, candidates, keys->words[i]);
     if (keys->is_cut || candidates->count < keys->count) {
         if (candidates->count == 0) buf_append_bytes(&candidates->common, candidates->partial);
         if (candidates->common.size > keys->common.size) candidates->common.size = keys->common.size;
@@ -256,11 +249,11 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
     const Etcdserverpb__AuthUserListResponse *users = (const void *)answer->message;
     const Etcdserverpb__AuthRoleListResponse *roles = (const void *)answer->message;
     for (size_t i = 0; answer->kind == KEY_REQUEST_USERS && i < users->n_users; i++)
-        offer_plain(&candidates, bytes_from_string(users->users[i]));
+        offer_plain(app, &candidates, bytes_from_string(users->users[i]));
     for (size_t i = 0; answer->kind == KEY_REQUEST_ROLES && i < roles->n_roles; i++)
-        offer_plain(&candidates, bytes_from_string(roles->roles[i]));
+        offer_plain(app, &candidates, bytes_from_string(roles->roles[i]));
     app->completion.completeness = is_of_keys
                                        ? completeness_of_prefix(&app->model->access, candidates.partial)
                                        : completeness_complete();
-    finish(app, &candidates, is_of_keys && offer_keys(&candidates, app->completion.keys));
+    finish(app, &candidates, is_of_keys && offer_keys(app, &candidates, app->completion.keys));
 }

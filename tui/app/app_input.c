@@ -49,17 +49,6 @@ void app_prompt(struct app *app, const struct app_field *fields, size_t count,
     start_field(app);
 }
 
-static void start_question(struct app *app, void (*yes)(struct view *view, struct app *app),
-                           const char *format, va_list arguments)
-{
-    vsnprintf(app->question, sizeof(app->question), format, arguments);
-    app->question_yes = yes;
-    app->question_is_command = false;
-    app->asking_view = app_current(app);
-    app->mode = MODE_QUESTION;
-    app->message[0] = 0;
-}
-
 bool app_may_ask(const struct app *app, const struct view *view)
 {
     return app->mode == MODE_VIEW && app_current(app) == view;
@@ -69,20 +58,22 @@ void app_ask(struct app *app, void (*yes)(struct view *view, struct app *app), c
 {
     va_list arguments;
     va_start(arguments, format);
-    start_question(app, yes, format, arguments);
+    vsnprintf(app->question, sizeof(app->question), format, arguments);
     va_end(arguments);
+
+    app->question_yes = yes;
+    app->question_is_command = false;
+    app->asking_view = app_current(app);
+    app->mode = MODE_QUESTION;
+    app->message[0] = 0;
 }
 
 void app_ask_number(struct app *app, void (*yes)(struct view *view, struct app *app), int64_t number,
-                    const char *format, ...)
+                    const char *question)
 {
-    va_list arguments;
-    va_start(arguments, format);
-    start_question(app, yes, format, arguments);
-    va_end(arguments);
+    app_ask(app, yes, "%s", question);
     if (number <= 1) return;
-    char label[sizeof(app->question) + 64];
-    snprintf(label, sizeof(label), "%s Type %" PRId64 " to confirm: ", app->question, number);
+    const char *label = app_format(app, "%s Type %" PRId64 " to confirm: ", app->question, number);
     app->question_number = number;
     app_start_prompt(app, USE_NUMBER, label, BYTES_EMPTY);
 }
@@ -366,6 +357,7 @@ void app_handle(struct app *app, const struct input *input)
 {
     struct view *view = app_current(app);
     uint32_t key = input->key;
+    arena_reset(app->scratch);
     app->message[0] = 0;
     /* Redo the layout, because the previous key may have changed the rows since the last frame. */
     if (app->width > 0 && app->mode == MODE_VIEW) app_layout(app);

@@ -81,6 +81,7 @@ struct app {
     int64_t past_step; /* how far one step back in time goes, as set by the user; 0: automatic */
     struct app_edges edges;
     struct settings *settings;
+    struct arena *scratch;
     char *sought; /* the last searched text, for n and N; or NULL */
     bool is_paused;
     char place[96]; /* position in a recording */

@@ -45,11 +45,8 @@ const char *app_login_advice(const struct app *app)
 
 void app_log_in_as(struct app *app, const char *user)
 {
-    struct buf line = {0};
-    buf_append_string(&line, "\\login ");
-    app_append_word(&line, bytes_from_string(user));
-    app_run(app, &(struct app_job){.line = buf_string(&line), .title = "login"});
-    buf_deinit(&line);
+    const char *line = app_format(app, "\\login %s", app_word(app, bytes_from_string(user)));
+    app_run(app, &(struct app_job){.line = line, .title = "login"});
 }
 
 static void take_user(struct view *view, struct app *app, const char *const *answers)

@@ -2,6 +2,7 @@
  * lists the ways to change the selected row. Enter runs the highlighted item. */
 #include "tui/app/app_internal.h"
 
+#include "tui/app/runner.h"
 #include "tui/screen/panel.h"
 
 #include <ctype.h>
@@ -118,7 +119,7 @@ static void add_own_lines(struct menu *menu, const char *typed)
 
 static void add_line(struct app *app, const char *line, const char *typed)
 {
-    bool is_complete = app->edges.is_complete(line) || app_is_own_line(typed);
+    bool is_complete = runner_is_complete(line) || app_is_own_line(typed);
     add(&app->menu, (struct menu_item){.line = line,
                                        .name = "run",
                                        .help = line,

@@ -88,18 +88,16 @@ static void take_time(struct view *view, struct app *app, const char *const *ans
 {
     struct moment moment;
     int64_t now = app->present->wall + (app->edges.has_no_present ? 0 : app->present->interval);
-    struct error *error = moment_parse(answers[0], now, &moment);
     (void)view;
-    if (error != NULL)
-        app_message(app, MODEL_WARNING, "%s", error->text);
-    else if (moment.time > now)
+    if (!app_succeeds(app, MODEL_WARNING, moment_parse(answers[0], now, &moment))) return;
+
+    if (moment.time > now)
         app_message(app, MODEL_WARNING, "nothing is recorded after %s",
                     moment_brief(app->present->wall, 0).text);
     else
         app_go_back(app, moment.time == now
                              ? APP_NOW
                              : moment.time - (moment.is_relative ? now - app->present->wall : 0));
-    error_free(error);
 }
 
 void app_ask_for_time(struct view *view, struct app *app)

@@ -1,10 +1,9 @@
 /* The user's watch streams: creating, ending and saving them. */
 #include "tui/app/app_internal.h"
 
-#include "base/memory.h"
+#include "tui/app/runner.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 const struct feed_source *app_feeds(const struct app *app)
 {
@@ -92,7 +91,7 @@ struct stream *app_watch_line(struct app *app, const char *line)
 {
     if (app_refuses_in_past(app, "watch")) return NULL;
     struct buf reason = {0};
-    struct stream *stream = app->edges.read_watch(line, &reason);
+    struct stream *stream = runner_read_watch(line, &reason);
     if (stream == NULL) app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
     buf_deinit(&reason);
     return stream != NULL ? open_readable(app, stream) : NULL;
@@ -121,10 +120,10 @@ static bool is_listed(const struct app *app, const struct stream *stream)
 static void take_watch(struct view *view, struct app *app, const char *const *answers)
 {
     const char *text = answers[0] + strspn(answers[0], " ");
-    char *line = mem_printf("watch %s%s", text[0] == '-' ? "" : "--prefix ", text[0] == 0 ? "\"\"" : text);
+    const char *line =
+        app_format(app, "watch %s%s", text[0] == '-' ? "" : "--prefix ", text[0] == 0 ? "\"\"" : text);
     struct stream *stream = app_watch_line(app, line);
     (void)view;
-    free(line);
     if (stream == NULL || stream == app->asked_stream || !is_listed(app, app->asked_stream)) return;
     app_unwatch(app, app->asked_stream);
     for (size_t i = 0; i < app->streams.count; i++)
@@ -133,19 +132,17 @@ static void take_watch(struct view *view, struct app *app, const char *const *an
 
 void app_ask_for_stream(struct app *app, struct stream *replaced)
 {
-    struct buf key = {0};
-    if (replaced != NULL && replaced->key.size > 0 && replaced->key.data[0] != 0)
-        app_append_word(&key, buf_bytes(&replaced->key));
+    bool has_key = replaced != NULL && replaced->key.size > 0 && replaced->key.data[0] != 0;
+    const char *key = has_key ? app_word(app, buf_bytes(&replaced->key)) : "";
     app->asked_stream = replaced;
     app_prompt(app,
                &(struct app_field){.label = "watch the prefix",
                                    .hint =
                                        "Empty: all keys. From the past: /app --rev=1200, or /app --at=10m.",
-                                   .text = buf_bytes(&key),
+                                   .text = bytes_from_string(key),
                                    .may_be_empty = true,
                                    .takes = WORD_KEY},
                1, take_watch);
-    buf_deinit(&key);
 }
 
 static void take_path(struct view *view, struct app *app, const char *const *answers)

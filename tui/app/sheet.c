@@ -434,9 +434,7 @@ void sheet_order_members(struct sheet *sheet, const struct model *model, sheet_v
 
 static void remember(const struct sheet *sheet, struct app *app, const char *what, const char *value)
 {
-    char name[64];
-    snprintf(name, sizeof(name), "%s.%s", sheet->view.type->name, what);
-    app_remember(app, name, value);
+    app_remember(app, app_format(app, "%s.%s", sheet->view.type->name, what), value);
 }
 
 static void remember_sort(const struct sheet *sheet, struct app *app)

@@ -406,9 +406,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 
 static void run_on(struct app *app, const char *command, const char *name)
 {
-    struct arena *arena = arena_new();
-    app_command(app, arena_printf(arena, "%s -- %s", command, field_word(arena, name)));
-    arena_free(arena);
+    app_command(app, app_format(app, "%s -- %s", command, field_word(app, name)));
 }
 
 static void set_subject(struct auth *auth, enum list list, const char *name, bool is_awaited)
@@ -465,18 +463,15 @@ static void run_add_role(struct view *view, struct app *app)
 static void change_rights(struct auth *auth, struct app *app, const char *verb, const char *typed,
                           const char *permission)
 {
-    struct arena *arena = arena_new();
-    const char *subject = field_word(arena, auth->subject);
+    const char *subject = field_word(app, auth->subject);
     char last = typed[strlen(typed) - 1];
-    struct bytes key = auth->subject_list == LIST_ROLES ? field_bytes(arena, typed) : BYTES_EMPTY;
+    struct bytes key = auth->subject_list == LIST_ROLES ? field_bytes(app, typed) : BYTES_EMPTY;
     if (auth->subject_list == LIST_USERS)
-        app_command(app,
-                    arena_printf(arena, "user %s-role -- %s %s", verb, subject, field_word(arena, typed)));
+        app_command(app, app_format(app, "user %s-role -- %s %s", verb, subject, field_word(app, typed)));
     else
-        app_command(app, arena_printf(arena, "role %s-permission%s -- %s %s %s", verb,
-                                      last == '/' || last == '*' ? " --prefix" : "", subject, permission,
-                                      field_quoted(arena, bytes_of(key.data, key.size - (last == '*')))));
-    arena_free(arena);
+        app_command(app, app_format(app, "role %s-permission%s -- %s %s %s", verb,
+                                    last == '/' || last == '*' ? " --prefix" : "", subject, permission,
+                                    field_quoted(app, bytes_of(key.data, key.size - (last == '*')))));
 }
 
 static void grant(struct view *view, struct app *app, const char *const *answers)
@@ -502,11 +497,10 @@ static void ask_for_rights(struct auth *auth, struct app *app, bool grants)
     enum list list;
     const struct entry *entry = selected_entry(auth, &list);
     if (entry == NULL) return;
-    char label[MODEL_TEXT];
-    snprintf(label, sizeof(label), "%s to %s %.64s", list == LIST_USERS ? "role" : "keys",
-             grants ? "grant to" : "revoke from", entry->name);
+    const char *label = app_format(app, "%s to %s %.64s", list == LIST_USERS ? "role" : "keys",
+                                   grants ? "grant to" : "revoke from", entry->name);
     struct app_field fields[] = {
-        {.label = label, .hint = KEYS_HINT, .takes = WORD_KEY, .check = field_check_bytes},
+        {.label = label, .hint = KEYS_HINT, .takes = WORD_KEY, .check = value_check_line},
         {.label = "read, write or readwrite",
          .text = BYTES_LITERAL("read"),
          .takes = WORD_PERMISSION,

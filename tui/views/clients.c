@@ -3,11 +3,11 @@
 #include "accounting/summary.h"
 #include "base/array.h"
 #include "base/duration.h"
-#include "base/text.h"
 #include "tools/triage/load_text.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/data/poll.h"
+#include "tui/views/field.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
@@ -662,12 +662,7 @@ static const char *target_of(const struct clients *own)
 static void run_kill(struct view *view, struct app *app)
 {
     const char *target = target_of(clients_of(view));
-    struct buf line = {0};
-    if (target == NULL) return;
-    buf_append_string(&line, "client kill -- ");
-    text_go_quote(&line, bytes_from_string(target));
-    app_command(app, buf_string(&line));
-    buf_deinit(&line);
+    if (target != NULL) app_command(app, app_format(app, "client kill -- %s", field_word(app, target)));
 }
 
 static void run_copy(struct view *view, struct app *app)

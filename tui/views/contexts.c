@@ -107,8 +107,8 @@ static void choose(struct sheet *sheet, struct app *app)
         const struct context *context = &list->contexts.items[i];
         if (!is_shown(sheet, context) || row++ != sheet->selected) continue;
 
-        app_run(app, &(struct app_job){.line = arena_printf(list->arena, "\\connect %s",
-                                                            field_word(list->arena, context->name))});
+        app_run(app,
+                &(struct app_job){.line = app_format(app, "\\connect %s", field_word(app, context->name))});
         return;
     }
 }

@@ -116,11 +116,8 @@ static void run_revert(struct view *view, struct app *app)
         app_message(app, MODEL_NOTE, "select a key to restore it");
         return;
     }
-    struct buf line = {0};
-    buf_printf(&line, "revert --rev=%" PRId64 " -- ", deleted->revision - 1);
-    app_append_word(&line, buf_bytes(&deleted->key));
-    app_command(app, buf_string(&line));
-    buf_deinit(&line);
+    const char *key = app_word(app, buf_bytes(&deleted->key));
+    app_command(app, app_format(app, "revert --rev=%" PRId64 " -- %s", deleted->revision - 1, key));
 }
 
 /* Ends the view's watches once the user has left it. */

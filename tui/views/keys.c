@@ -1,4 +1,5 @@
 /* The keys as a tree, and the value of the selected key beside it. */
+#include "api/keys.h"
 #include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
@@ -433,10 +434,7 @@ static void run_reload(struct view *view, struct app *app)
 
 static void take_prefix(struct view *view, struct app *app, const char *const *answers)
 {
-    struct arena *arena = arena_new();
-    (void)app;
-    open_prefix(keys_of(view), field_bytes(arena, answers[0]));
-    arena_free(arena);
+    open_prefix(keys_of(view), field_bytes(app, answers[0]));
 }
 
 static void run_open_prefix(struct view *view, struct app *app)
@@ -445,17 +443,14 @@ static void run_open_prefix(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys);
     struct bytes initial = key_node_path(keyspace_root(keys->keyspace));
     if (node != NULL && node->is_directory) initial = key_node_path(node);
-    struct buf text = {0};
-    if (initial.size > 0) value_format_line(initial, &text);
     app_prompt(app,
                &(struct app_field){.label = "prefix",
                                    .hint = "Empty: all keys.",
-                                   .text = buf_bytes(&text),
+                                   .text = field_text(app, initial),
                                    .may_be_empty = true,
                                    .takes = WORD_KEY,
-                                   .check = field_check_bytes},
+                                   .check = value_check_line},
                1, take_prefix);
-    buf_deinit(&text);
 }
 
 static void take_search(struct view *view, struct app *app, const char *const *answers)
@@ -528,14 +523,12 @@ static void run_transaction(struct view *view, struct app *app)
 static void run_watch(struct view *view, struct app *app)
 {
     const struct key_node *node = keys_selected_node(keys_of(view));
-    struct buf end = {0};
     if (node == NULL) {
         app_open(app, &view_watches);
         return;
     }
-    if (node->is_directory) key_request_prefix_end(key_node_path(node), &end);
-    app_watch(app, key_node_path(node), buf_bytes(&end));
-    buf_deinit(&end);
+    struct bytes key = key_node_path(node);
+    app_watch(app, key, node->is_directory ? key_prefix_end(key, app_scratch(app)) : BYTES_EMPTY);
 }
 
 static void run_deleted(struct view *view, struct app *app)

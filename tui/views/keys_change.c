@@ -20,14 +20,10 @@ static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
 }
 
 /* Formats the key that is being changed for a question or a message, and cuts it if it is long. */
-static const char *shown(struct arena *arena, const struct keys_view *keys)
+static const char *shown_key(const struct keys_view *keys)
 {
-    struct buf out = {0};
-    value_format_line(buf_bytes(&keys->change_key), &out);
-    const char *text =
-        arena_printf(arena, "%.*s%s", PATH_SHOWN, buf_string(&out), out.size > PATH_SHOWN ? "..." : "");
-    buf_deinit(&out);
-    return text;
+    const char *key = value_line_text(buf_bytes(&keys->change_key), app_scratch(keys->app));
+    return app_format(keys->app, "%.*s%s", PATH_SHOWN, key, strlen(key) > PATH_SHOWN ? "..." : "");
 }
 
 static void run_transaction(struct app *app, const char *text, struct app_job job)
@@ -63,32 +59,28 @@ static bool can_guard(const struct keys_view *keys)
 static void store_new_key(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct arena *arena = arena_new();
-    const char *key = field_quoted(arena, buf_bytes(&keys->change_key)), *name = shown(arena, keys);
-    const char *guard = can_guard(keys) ? arena_printf(arena, "create(%s) = \"0\"\n", key) : "";
+    const char *key = field_quoted(app, buf_bytes(&keys->change_key)), *name = shown_key(keys);
+    const char *guard = can_guard(keys) ? app_format(app, "create(%s) = \"0\"\n", key) : "";
     run_transaction(app,
-                    arena_printf(arena, "%s\nput -- %s %s\n\n\n", guard, key,
-                                 field_quoted(arena, field_bytes(arena, buf_string(&keys->unsaved[1])))),
-                    (struct app_job){.title = arena_printf(arena, "add %s", name),
-                                     .done = arena_printf(arena, "added %s", name),
-                                     .conflict = arena_printf(arena, "%s already exists; e edits it", name),
+                    app_format(app, "%s\nput -- %s %s\n\n\n", guard, key,
+                               field_quoted(app, field_bytes(app, buf_string(&keys->unsaved[1])))),
+                    (struct app_job){.title = app_format(app, "add %s", name),
+                                     .done = app_format(app, "added %s", name),
+                                     .conflict = app_format(app, "%s already exists; e edits it", name),
                                      .retry = "a has your text",
                                      .then = added});
-    arena_free(arena);
 }
 
 static void add(struct view *view, struct app *app, const char *const *answers)
 {
     struct keys_view *keys = keys_of(view);
-    struct arena *arena = arena_new();
-    prepare(keys, field_bytes(arena, answers[0]), false);
+    prepare(keys, field_bytes(app, answers[0]), false);
     for (size_t i = 0; i < 2; i++) buf_append_string(&keys->unsaved[i], answers[i]);
     if (can_guard(keys))
         store_new_key(view, app);
     else
         app_ask(app, store_new_key, "you may not read %s, so it may exist. Write it anyway?",
-                shown(arena, keys));
-    arena_free(arena);
+                shown_key(keys));
 }
 
 void keys_add(struct view *view, struct app *app)
@@ -97,24 +89,21 @@ void keys_add(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys);
     if (node == NULL || !node->is_directory)
         node = node != NULL ? node->parent : keyspace_root(keys->keyspace);
-    struct buf prefix = {0};
-    if (node->path_size > 0) value_format_line(key_node_path(node), &prefix);
+    struct bytes key = buf_bytes(&keys->unsaved[0]);
 
     const struct app_field fields[] = {{.label = "new key",
-                                        .text = buf_bytes(keys->unsaved[0].size > 0 ? &keys->unsaved[0]
-                                                                                    : &prefix),
+                                        .text = key.size > 0 ? key : field_text(app, key_node_path(node)),
                                         .style = FIELD_PATH,
                                         .takes = WORD_KEY,
-                                        .check = field_check_bytes},
+                                        .check = value_check_line},
                                        {.label = "value",
                                         .hint = FIELD_QUOTES,
                                         .text = buf_bytes(&keys->unsaved[1]),
                                         .may_be_empty = true,
                                         .takes_lines = true,
-                                        .check = field_check_bytes}};
+                                        .check = value_check_line}};
     app_prompt(app, fields, 2, add);
     for (size_t i = 0; i < 2; i++) buf_clear(&keys->unsaved[i]);
-    buf_deinit(&prefix);
 }
 
 /* ---- Editing ---- */
@@ -130,21 +119,16 @@ static void edited(struct view *view, struct app *app, const struct app_outcome 
 /* Runs `edit`, which shows a diff and asks for confirmation. If `typed` is NULL, it opens the user's editor. */
 static void edit(struct keys_view *keys, struct app *app, const char *typed)
 {
-    struct arena *arena = arena_new();
-    const char *value =
-        typed == NULL ? ""
-                      : arena_printf(arena, " --mod-revision=%" PRId64 " --value %s", keys->change_revision,
-                                     field_quoted(arena, field_bytes(arena, typed)));
-    app_run(app,
-            &(struct app_job){.line = arena_printf(arena, "edit%s%s -- %s",
-                                                   keys->revealed.size > 0 || keys->values.shows_secrets
-                                                       ? " --show-secrets"
-                                                       : "",
-                                                   value, field_quoted(arena, buf_bytes(&keys->change_key))),
-                              .title = arena_printf(arena, "edit %s", shown(arena, keys)),
-                              .retry = typed != NULL ? "e has your text" : NULL,
-                              .then = edited});
-    arena_free(arena);
+    const char *key = field_quoted(app, buf_bytes(&keys->change_key)), *value = "";
+    const char *secrets = keys->revealed.size > 0 || keys->values.shows_secrets ? " --show-secrets" : "";
+    if (typed != NULL)
+        value = app_format(app, " --mod-revision=%" PRId64 " --value %s", keys->change_revision,
+                           field_quoted(app, field_bytes(app, typed)));
+
+    app_run(app, &(struct app_job){.line = app_format(app, "edit%s%s -- %s", secrets, value, key),
+                                   .title = app_format(app, "edit %s", shown_key(keys)),
+                                   .retry = typed != NULL ? "e has your text" : NULL,
+                                   .then = edited});
 }
 
 /* Refuses a value with a zero byte, because the value is passed as an option of the command. */
@@ -153,7 +137,7 @@ static const char *check_value(struct bytes answer)
     struct buf value = {0};
     bool has_zero = value_parse_line(answer, &value) && bytes_contains_byte(buf_bytes(&value), 0);
     buf_deinit(&value);
-    return has_zero ? "a NUL byte needs :put or an editor" : field_check_bytes(answer);
+    return has_zero ? "a NUL byte needs :put or an editor" : value_check_line(answer);
 }
 
 static void take_value(struct view *view, struct app *app, const char *const *answers)
@@ -176,15 +160,12 @@ void keys_edit(struct view *view, struct app *app)
     }
 
     struct bytes value = buf_bytes(&keys->detail.now.value);
-    struct buf line = {0};
+    struct bytes line = field_text(app, value);
     if (keys->unsaved_edit.size > 0 &&
-        bytes_equal(buf_bytes(&keys->change_key), buf_bytes(&keys->detail.key))) {
-        line = keys->unsaved_edit;
-        keys->unsaved_edit = (struct buf){0};
-    } else {
-        value_format_line(value, &line);
+        bytes_equal(buf_bytes(&keys->change_key), buf_bytes(&keys->detail.key)))
+        line = arena_take_bytes(app_scratch(app), &keys->unsaved_edit);
+    else
         prepare(keys, buf_bytes(&keys->detail.key), false);
-    }
 
     /* A user without $EDITOR may not know vi, so a value of one line is edited in a prompt. */
     if (app_has_editor(app) || value.size > LINE_MOST || bytes_contains_byte(value, '\n') ||
@@ -194,13 +175,12 @@ void keys_edit(struct view *view, struct app *app)
         app_prompt(app,
                    &(struct app_field){.label = "value",
                                        .hint = "Set $EDITOR to edit in your own editor.",
-                                       .text = buf_bytes(&line),
+                                       .text = line,
                                        .style = FIELD_TEXT,
                                        .may_be_empty = true,
                                        .takes_lines = true,
                                        .check = check_value},
                    1, take_value);
-    buf_deinit(&line);
 }
 
 /* ---- Reverting ---- */
@@ -224,11 +204,9 @@ static const char *check_revision(struct bytes answer)
 
 static void revert(struct view *view, struct app *app, const char *const *answers)
 {
-    struct arena *arena = arena_new();
-    app_command(app, arena_printf(arena, "revert --overwrite --rev=%" PRId64 " -- %s",
-                                  revision_of(bytes_from_string(answers[0])),
-                                  field_quoted(arena, buf_bytes(&keys_of(view)->change_key))));
-    arena_free(arena);
+    app_command(app, app_format(app, "revert --overwrite --rev=%" PRId64 " -- %s",
+                                revision_of(bytes_from_string(answers[0])),
+                                field_quoted(app, buf_bytes(&keys_of(view)->change_key))));
 }
 
 void keys_revert(struct view *view, struct app *app)
@@ -257,14 +235,11 @@ void keys_revert(struct view *view, struct app *app)
 /* Runs `mv` or `cp`. Both show what they would overwrite, and ask for confirmation. */
 static void transfer(struct keys_view *keys, struct app *app, const char *command, const char *typed)
 {
-    struct arena *arena = arena_new();
-    struct bytes target = field_bytes(arena, typed);
-    const char *line =
-        arena_printf(arena, "%s%s -- %s %s", command, keys->changes_prefix ? " --prefix" : "",
-                     field_quoted(arena, buf_bytes(&keys->change_key)), field_quoted(arena, target));
+    struct bytes target = field_bytes(app, typed);
+    const char *line = app_format(app, "%s%s -- %s %s", command, keys->changes_prefix ? " --prefix" : "",
+                                  field_quoted(app, buf_bytes(&keys->change_key)), field_quoted(app, target));
     prepare(keys, target, keys->changes_prefix);
     app_run(app, &(struct app_job){.line = line, .then = keys->changes_prefix ? NULL : select_changed});
-    arena_free(arena);
 }
 
 static void take_new_name(struct view *view, struct app *app, const char *const *answers)
@@ -282,17 +257,14 @@ static void ask_for_name(struct keys_view *keys, struct app *app, const char *la
 {
     const struct key_node *node = keys_selected_node(keys);
     if (node == NULL) return;
-    struct buf name = {0};
-    value_format_line(key_node_path(node), &name);
     prepare(keys, key_node_path(node), node->is_directory);
     app_prompt(app,
                &(struct app_field){.label = label,
-                                   .text = buf_bytes(&name),
+                                   .text = field_text(app, key_node_path(node)),
                                    .style = FIELD_PATH,
                                    .takes = WORD_KEY,
-                                   .check = field_check_bytes},
+                                   .check = value_check_line},
                1, done);
-    buf_deinit(&name);
 }
 
 void keys_rename(struct view *view, struct app *app)
@@ -310,51 +282,47 @@ void keys_duplicate(struct view *view, struct app *app)
 static void delete_key(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct arena *arena = arena_new();
-    const char *key = field_quoted(arena, buf_bytes(&keys->change_key));
+    const char *key = field_quoted(app, buf_bytes(&keys->change_key));
     run_transaction(app,
-                    arena_printf(arena, "mod(%s) = \"%" PRId64 "\"\n\ndel -- %s\n\n\n", key,
-                                 keys->change_revision, key),
-                    (struct app_job){.title = arena_printf(arena, "delete %s", shown(arena, keys)),
-                                     .done = arena_printf(arena, "deleted %s", shown(arena, keys)),
+                    app_format(app, "mod(%s) = \"%" PRId64 "\"\n\ndel -- %s\n\n\n", key,
+                               keys->change_revision, key),
+                    (struct app_job){.title = app_format(app, "delete %s", shown_key(keys)),
+                                     .done = app_format(app, "deleted %s", shown_key(keys)),
                                      .conflict = "the key was changed in the meantime"});
-    arena_free(arena);
 }
 
 static void delete_counted(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct arena *arena = arena_new();
     struct buf text = {0};
-    const char *what = arena_printf(arena, "%s %s", units_grouped(keys->deletion.keys).text,
-                                    keys->deletion.keys == 1 ? "key" : "keys");
+    const char *what = app_format(app, "%s %s", units_grouped(keys->deletion.keys).text,
+                                  keys->deletion.keys == 1 ? "key" : "keys");
     deletion_write(&keys->deletion, &text);
     keyspace_unmark_all(keys->keyspace);
     run_transaction(app, buf_string(&text),
-                    (struct app_job){.title = arena_printf(arena, "delete %s", what),
-                                     .done = arena_printf(arena, "deleted %s", what),
+                    (struct app_job){.title = app_format(app, "delete %s", what),
+                                     .done = app_format(app, "deleted %s", what),
                                      .conflict = "keys were added in the meantime"});
     buf_deinit(&text);
-    arena_free(arena);
 }
 
 static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
 {
     int64_t number = keys->deletion.keys;
-    struct arena *arena = arena_new();
     if (number == 0) {
         app_message(app, MODEL_NOTE, "these keys have already been deleted");
         keys->view.type->reload(&keys->view, app);
     } else if (keys->deletes_marked) {
-        app_ask_number(app, delete_counted, number, "delete the %zu marked, %s %s?", keys->deletion.count,
-                       units_grouped(number).text, number == 1 ? "key" : "keys");
+        app_ask_number(app, delete_counted, number,
+                       app_format(app, "delete the %zu marked, %s %s?", keys->deletion.count,
+                                  units_grouped(number).text, number == 1 ? "key" : "keys"));
     } else if (number == 1) {
-        app_ask(app, delete_counted, "delete the only key with prefix %s?", shown(arena, keys));
+        app_ask(app, delete_counted, "delete the only key with prefix %s?", shown_key(keys));
     } else {
-        app_ask_number(app, delete_counted, number, "delete ALL %s keys with prefix %s?",
-                       units_grouped(number).text, shown(arena, keys));
+        app_ask_number(app, delete_counted, number,
+                       app_format(app, "delete ALL %s keys with prefix %s?", units_grouped(number).text,
+                                  shown_key(keys)));
     }
-    arena_free(arena);
 }
 
 void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
@@ -389,16 +357,14 @@ void keys_delete(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     const struct key_node *node = keys_selected_node(keys);
-    struct arena *arena = arena_new();
     if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
         count_to_delete(keys, app);
     } else if (node == NULL) {
         app_message(app, MODEL_NOTE, "select a key to delete it");
     } else if (keys->detail.state == KEY_DETAIL_THERE) {
         prepare(keys, key_node_path(node), false);
-        app_ask(app, delete_key, "delete %s?", shown(arena, keys));
+        app_ask(app, delete_key, "delete %s?", shown_key(keys));
     } else {
         app_message(app, MODEL_NOTE, "it is not known yet: try again in a moment");
     }
-    arena_free(arena);
 }

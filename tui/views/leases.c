@@ -397,10 +397,8 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 /* Runs an etcdctl command for the selected lease. Commands that lose data ask for confirmation themselves. */
 static void command_on_selected(struct view *view, struct app *app, const char *command)
 {
-    char line[64];
-    if (selected_id(leases_of(view)) == 0) return;
-    snprintf(line, sizeof(line), "%s %" PRIx64, command, (uint64_t)selected_id(leases_of(view)));
-    app_command(app, line);
+    uint64_t id = (uint64_t)selected_id(leases_of(view));
+    if (id != 0) app_command(app, app_format(app, "%s %" PRIx64, command, id));
 }
 
 static void run_revoke(struct view *view, struct app *app)
@@ -415,15 +413,12 @@ static void run_keep_alive(struct view *view, struct app *app)
 
 static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
-    struct buf text = {0};
-    (void)app;
-    buf_append_bytes(&text, outcome->output);
-    const char *id = strchr(buf_string(&text), ' '); /* etcd's format: "lease ID granted ..." */
+    const char *output = arena_string(app_scratch(app), outcome->output);
+    const char *id = strchr(output, ' '); /* etcd's format: "lease ID granted ..." */
     if (outcome->status == 0 && id != NULL) {
         leases_of(view)->wanted = (int64_t)strtoull(id, NULL, 16);
         view_set_filter(view, "");
     }
-    buf_deinit(&text);
 }
 
 /* In whole seconds; 0 if it is neither a number nor a duration. */
@@ -444,9 +439,8 @@ static const char *check_time(struct bytes answer)
 
 static void grant(struct view *view, struct app *app, const char *const *answers)
 {
-    char line[64];
     (void)view;
-    snprintf(line, sizeof(line), "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
+    const char *line = app_format(app, "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
     app_run(app, &(struct app_job){.line = line, .is_for_programs = true, .then = select_granted});
 }
 
@@ -464,28 +458,24 @@ static void run_grant(struct view *view, struct app *app)
 static void attach_existing(struct view *view, struct app *app)
 {
     struct leases *leases = leases_of(view);
-    char *line = mem_printf("put --ignore-value --lease=%" PRIx64 " -- %s", (uint64_t)leases->asked_about,
-                            buf_string(&leases->key));
+    const char *line = app_format(app, "put --ignore-value --lease=%" PRIx64 " -- %s",
+                                  (uint64_t)leases->asked_about, buf_string(&leases->key));
     app_run(app, &(struct app_job){.line = line, .done = "the key now expires with this lease"});
-    free(line);
 }
 
 static void attach_new(struct view *view, struct app *app, const char *const *answers)
 {
     struct leases *leases = leases_of(view);
-    struct arena *arena = arena_new();
     const char *key = buf_string(&leases->key);
     const char *text =
-        arena_printf(arena, "create(%s) = \"0\"\n\nput --lease=%" PRIx64 " -- %s %s\n\n\n", key,
-                     (uint64_t)leases->asked_about, key, field_quoted(arena, field_bytes(arena, answers[0])));
-    app_run(app,
-            &(struct app_job){.line = "txn",
-                              .title = arena_printf(arena, "add %s", key),
-                              .input = bytes_from_string(text),
-                              .is_for_programs = true,
-                              .done = arena_printf(arena, "added %s, which expires with this lease", key),
-                              .conflict = "the key was created in the meantime"});
-    arena_free(arena);
+        app_format(app, "create(%s) = \"0\"\n\nput --lease=%" PRIx64 " -- %s %s\n\n\n", key,
+                   (uint64_t)leases->asked_about, key, field_quoted(app, field_bytes(app, answers[0])));
+    app_run(app, &(struct app_job){.line = "txn",
+                                   .title = app_format(app, "add %s", key),
+                                   .input = bytes_from_string(text),
+                                   .is_for_programs = true,
+                                   .done = app_format(app, "added %s, which expires with this lease", key),
+                                   .conflict = "the key was created in the meantime"});
 }
 
 static void go_on_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
@@ -493,7 +483,7 @@ static void go_on_attaching(struct view *view, struct app *app, const struct app
     static const struct app_field value = {.label = "value",
                                            .hint = FIELD_QUOTES,
                                            .may_be_empty = true,
-                                           .check = field_check_bytes};
+                                           .check = value_check_line};
     if (outcome->status != 0) return;
     if (!app_may_ask(app, view))
         app_message(app, MODEL_NOTE, "no key was attached");
@@ -507,16 +497,14 @@ static void go_on_attaching(struct view *view, struct app *app, const struct app
 /* A transaction without operations tells whether the key is new. */
 static void look_for_key(struct view *view, struct app *app, const char *const *answers)
 {
-    struct arena *arena = arena_new();
-    const char *key = field_quoted(arena, field_bytes(arena, answers[0]));
+    const char *key = field_quoted(app, field_bytes(app, answers[0]));
     buf_clear(&leases_of(view)->key);
     buf_append_string(&leases_of(view)->key, key);
-    app_run(app, &(struct app_job){.line = "txn",
-                                   .input = bytes_from_string(
-                                       arena_printf(arena, "create(%s) = \"0\"\n\n\n\n", key)),
-                                   .is_for_programs = true,
-                                   .then = go_on_attaching});
-    arena_free(arena);
+    app_run(app,
+            &(struct app_job){.line = "txn",
+                              .input = bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
+                              .is_for_programs = true,
+                              .then = go_on_attaching});
 }
 
 static void run_attach(struct view *view, struct app *app)
@@ -524,16 +512,15 @@ static void run_attach(struct view *view, struct app *app)
     static const struct app_field key = {.label = "key",
                                          .hint = "New or existing, it will expire with this lease.",
                                          .takes = WORD_KEY,
-                                         .check = field_check_bytes};
+                                         .check = value_check_line};
     leases_of(view)->asked_about = selected_id(leases_of(view));
     if (leases_of(view)->asked_about != 0) app_prompt(app, &key, 1, look_for_key);
 }
 
 static void run_copy(struct view *view, struct app *app)
 {
-    char text[24];
     if (selected_id(leases_of(view)) == 0) return;
-    snprintf(text, sizeof(text), "%" PRIx64, (uint64_t)selected_id(leases_of(view)));
+    const char *text = app_format(app, "%" PRIx64, (uint64_t)selected_id(leases_of(view)));
     app_copy(app, bytes_from_string(text), "%s", text);
 }
 

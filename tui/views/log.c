@@ -262,10 +262,7 @@ static void run_copy(struct view *view, struct app *app)
     const struct log_view *own = log_of(view);
     if (own->shown.count == 0) return;
     const struct member_log_line *line = &own->shown.lines[own->rows.selected];
-    struct buf text = {0};
-    buf_printf(&text, "%s  %s", line->message, line->details);
-    app_copy(app, buf_bytes(&text), "the line");
-    buf_deinit(&text);
+    app_copy(app, bytes_from_string(app_format(app, "%s  %s", line->message, line->details)), "the line");
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)

@@ -181,11 +181,8 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
 /* Commands that lose data or stop a member ask for confirmation themselves. */
 static void run_defragment(struct view *view, struct app *app)
 {
-    char line[MODEL_TEXT + 32];
     const struct model_member *member = sheet_commanded_member(view, app);
-    if (member == NULL) return;
-    snprintf(line, sizeof(line), "--endpoints=%s defrag", member->endpoint);
-    app_command(app, line);
+    if (member != NULL) app_command(app, app_format(app, "--endpoints=%s defrag", member->endpoint));
 }
 
 static void run_hash(struct view *view, struct app *app)
@@ -206,17 +203,14 @@ static void run_disarm(struct view *view, struct app *app)
 
 static void compact(struct view *view, struct app *app, const char *const *answers)
 {
-    struct arena *arena = arena_new();
     (void)view;
-    app_command(app, arena_printf(arena, "compaction -- %s", field_word(arena, answers[0])));
-    arena_free(arena);
+    app_command(app, app_format(app, "compaction -- %s", field_word(app, answers[0])));
 }
 
 static void run_compact(struct view *view, struct app *app)
 {
     (void)view;
-    char revision[32];
-    snprintf(revision, sizeof(revision), "%" PRId64, app_model(app)->revision);
+    const char *revision = app_format(app, "%" PRId64, app_model(app)->revision);
     app_prompt(app,
                &(struct app_field){.label = "compact up to revision", .text = bytes_from_string(revision)}, 1,
                compact);
@@ -230,19 +224,16 @@ static void save(struct view *view, struct app *app, const char *const *answers)
         app_message(app, MODEL_WARNING, "not done: %s already exists", answers[0]);
         return;
     }
-    struct arena *arena = arena_new();
-    app_run(app, &(struct app_job){.line = arena_printf(arena, "--endpoints=%s snapshot save -- %s",
-                                                        member->endpoint, field_word(arena, answers[0])),
-                                   .done = arena_printf(arena, "saved a snapshot of %s to %s",
-                                                        model_member_label(member).text, answers[0])});
-    arena_free(arena);
+    app_run(app, &(struct app_job){.line = app_format(app, "--endpoints=%s snapshot save -- %s",
+                                                      member->endpoint, field_word(app, answers[0])),
+                                   .done = app_format(app, "saved a snapshot of %s to %s",
+                                                      model_member_label(member).text, answers[0])});
 }
 
 static void run_save(struct view *view, struct app *app)
 {
-    char name[48];
     (void)view;
-    snprintf(name, sizeof(name), "snapshot-%" PRId64 ".db", app_model(app)->revision);
+    const char *name = app_format(app, "snapshot-%" PRId64 ".db", app_model(app)->revision);
     app_prompt(app, &(struct app_field){.label = "save a snapshot to file", .text = bytes_from_string(name)},
                1, save);
 }

@@ -142,11 +142,9 @@ static const char *check_urls(struct bytes answer)
 static void update(struct view *view, struct app *app, const char *const *answers)
 {
     struct members *own = (struct members *)view;
-    struct arena *arena = arena_new();
     size_t size = strlen(own->line);
-    snprintf(own->line + size, sizeof(own->line) - size, " --peer-urls %s", field_word(arena, answers[0]));
+    snprintf(own->line + size, sizeof(own->line) - size, " --peer-urls %s", field_word(app, answers[0]));
     app_ask(app, run_line, "change this member's peer URLs to %s?", answers[0]);
-    arena_free(arena);
 }
 
 static void run_update(struct view *view, struct app *app)
@@ -170,12 +168,10 @@ static const char *check_role(struct bytes answer)
 /* Its output has the settings for the new member, so it gets a page. */
 static void add(struct view *view, struct app *app, const char *const *answers)
 {
-    struct arena *arena = arena_new();
     (void)view;
-    app_command(app, arena_printf(arena, "member add%s --peer-urls %s -- %s",
-                                  strcmp(answers[2], "learner") == 0 ? " --learner" : "",
-                                  field_word(arena, answers[1]), field_word(arena, answers[0])));
-    arena_free(arena);
+    app_command(app, app_format(app, "member add%s --peer-urls %s -- %s",
+                                strcmp(answers[2], "learner") == 0 ? " --learner" : "",
+                                field_word(app, answers[1]), field_word(app, answers[0])));
 }
 
 static void run_add(struct view *view, struct app *app)

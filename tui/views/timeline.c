@@ -196,14 +196,9 @@ static void enter(struct view *base, struct app *app)
 static void take_since(struct view *base, struct app *app, const char *const *answers)
 {
     struct moment moment;
-    struct error *error = moment_parse(answers[0], app_present(app)->wall, &moment);
-    if (error == NULL) {
-        ((struct timeline_view *)base)->reach = app_present(app)->wall - moment.time;
-        read_again(base, app);
-    } else {
-        app_message(app, MODEL_WARNING, "%s", error->text);
-    }
-    error_free(error);
+    if (!app_succeeds(app, MODEL_WARNING, moment_parse(answers[0], app_present(app)->wall, &moment))) return;
+    ((struct timeline_view *)base)->reach = app_present(app)->wall - moment.time;
+    read_again(base, app);
 }
 
 static void run_since(struct view *base, struct app *app)

@@ -457,12 +457,9 @@ static void run_revert(struct view *view, struct app *app)
         return;
     }
 
-    struct buf line = {0};
-    buf_printf(&line, "revert --overwrite --rev=%" PRId64 " -- ",
-               cursor->shown.version > 0 ? cursor->shown.held_at : cursor->shown.mod_revision - 1);
-    app_append_word(&line, buf_bytes(&cursor->key));
-    app_command(app, buf_string(&line));
-    buf_deinit(&line);
+    int64_t revision = cursor->shown.version > 0 ? cursor->shown.held_at : cursor->shown.mod_revision - 1;
+    const char *key = app_word(app, buf_bytes(&cursor->key));
+    app_command(app, app_format(app, "revert --overwrite --rev=%" PRId64 " -- %s", revision, key));
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
